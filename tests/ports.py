@@ -1,28 +1,55 @@
 """Ports for the servers that tests start.
 
-Not "port 0": the system takes those from the range that outgoing connections use as well, so that between choosing one and
-listening on it some client may have it. These come from below that range, at random, and are free when they are handed out.
+Port 0 will not do: the system takes those from the range that outgoing connections use as well, so a client may get the port before
+the server listens, or while it restarts. These ports come from below that range.
+
+Tests run side by side, and a port looks free while its server is down. So each process reserves whole blocks of ports, by binding
+a Unix socket that is named after the block. The system releases the name when the process ends, however it ends.
 """
 import random
 import socket
+import threading
 
-_FIRST, _LAST = 10000, 32000
-_random = random.SystemRandom()
-_given = set()
+_FIRST, _LAST, _BLOCK = 10000, 32000, 100
+_reservations = []
+
+
+def _binds(listener, address):
+    try:
+        listener.bind(address)
+    except OSError:
+        return False
+    return True
+
+
+def _reserve(first):
+    reservation = socket.socket(socket.AF_UNIX)
+    if not _binds(reservation, f"\0etcd-test-ports-{first}"):
+        reservation.close()
+        return False
+    _reservations.append(reservation)
+    return True
+
+
+def _is_free(port):
+    with socket.socket() as probe:
+        return _binds(probe, ("127.0.0.1", port))
+
+
+def _own_ports():
+    blocks = list(range(_FIRST, _LAST, _BLOCK))
+    random.SystemRandom().shuffle(blocks)
+    for first in filter(_reserve, blocks):
+        yield from filter(_is_free, range(first, first + _BLOCK))
+    raise OSError(f"tests have used all ports from {_FIRST} to {_LAST}")
+
+
+_ports, _lock = _own_ports(), threading.Lock()
 
 
 def free_port():
-    while True:
-        port = _random.randrange(_FIRST, _LAST)
-        if port in _given:
-            continue
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        _given.add(port)
-        return port
+    with _lock:
+        return next(_ports)
 
 
 def free_ports(count):
