@@ -207,15 +207,20 @@ def events_beside_reads(servers, options):
 
 
 def load_and_restart(servers, options):
-    memory, start = [], []
+    """Begins with empty servers, because the faster one has stored more revisions so far."""
+    memory, start = [], [[] for _ in servers]
     for server in servers:
+        server.stop()
+        shutil.rmtree(server.data)
+        server.start()
         run_program([options.loader, server.address, options.keys])
         time.sleep(1)
         memory.append([server.resident()])
     row("resident with %d keys, MB" % options.keys, memory[0], memory[1] if len(memory) > 1 else None, "%.0f", True)
-    for server in servers:
-        server.stop()
-        start.append([server.start()])
+    for _ in range(options.rounds):
+        for i, server in enumerate(servers):
+            server.stop()
+            start[i].append(server.start())
     row("start to healthy, s", start[0], start[1] if len(start) > 1 else None, "%.2f", True)
     memory = [[server.resident()] for server in servers]
     row("resident after restart, MB", memory[0], memory[1] if len(memory) > 1 else None, "%.0f", True)
