@@ -54,21 +54,35 @@ static void remove_file(const struct backup_place *place, const char *name, cons
     free(path);
 }
 
-/* Deletes the digest last: a digest without its backup does less harm than a backup without its digest. */
-static void remove_old(const struct backup_place *place)
+static bool list_files(const struct backup_place *place, char ***names, size_t *count)
+{
+    struct error *error = fs_list(place->fs, place->directory, names, count);
+    if (error == NULL) return true;
+    log_warn(place->logger, "failed to look for old backups", LOG_STRING("error", error->text));
+    error_free(error);
+    return false;
+}
+
+static void remove_parts(const struct backup_place *place)
+{
+    char **names;
+    size_t count;
+    if (!list_files(place, &names, &count)) return;
+    for (size_t i = 0; i < count; i++)
+        if (is_part(names[i])) remove_file(place, names[i], "");
+    fs_names_free(names, count);
+}
+
+/* Backups with a later time than `newest` are neither counted nor removed: one of the two clocks was wrong, and it is
+ * unknown which. The digest goes last, because it does less harm without its backup than the other way round. */
+static void remove_old(const struct backup_place *place, const char *newest)
 {
     char **names;
     size_t count, backups = 0;
-    struct error *error = fs_list(place->fs, place->directory, &names, &count);
-    if (error != NULL) {
-        log_warn(place->logger, "failed to look for old backups", LOG_STRING("error", error->text));
-        error_free(error);
-        return;
-    }
-    for (size_t i = 0; i < count; i++) backups += is_backup(names[i]);
-    for (size_t i = 0; i < count; i++) {
-        if (is_part(names[i])) remove_file(place, names[i], "");
-        if (!is_backup(names[i]) || place->keep == 0 || backups <= place->keep) continue;
+    if (place->keep == 0 || !list_files(place, &names, &count)) return;
+    for (size_t i = 0; i < count; i++) backups += is_backup(names[i]) && strcmp(names[i], newest) <= 0;
+    for (size_t i = 0; backups > place->keep; i++) {
+        if (!is_backup(names[i])) continue;
         backups--;
         remove_file(place, names[i], "");
         remove_file(place, names[i], DIGEST);
@@ -125,11 +139,12 @@ struct error *backup_make(const struct backup_place *place, const struct bolt_tx
     time_t seconds = (time_t)now;
     gmtime_r(&seconds, &parts);
     strftime(made->name, sizeof(made->name), TIME_FORMAT, &parts);
+    remove_parts(place); /* the new backup may need their space */
     struct error *error = make(place, tx, made->name, goes_on, context);
     if (error != NULL) return error_wrap(error, "backup %s/%s", place->directory, made->name);
     made->at = now;
     made->size = bolt_size(tx) + SNAPSHOT_DIGEST_SIZE;
-    remove_old(place);
+    remove_old(place, made->name);
     return NULL;
 }
 

@@ -12,15 +12,18 @@ import sys
 
 sys.dont_write_bytecode = True
 
+import contextlib
 import itertools
 import json
 import os
+import pathlib
 import subprocess
 import time
 
 import etcd
 from clusters import Cluster, wait_for
 from etcd import expect
+from small_disk import SmallDisk
 
 KILLS = etcd.setting("UPKEEP_KILLS", 1)
 ELECTION = 300  # ms; the leader asks the members every five election timeouts
@@ -180,10 +183,40 @@ def beside_a_real_member(scratch):
     cluster.stop()
 
 
+def wait_for_backups(server, count):
+    wait_for(f"{count} backups", lambda: len(lines(server, "made a backup")) >= count)
+
+
+def a_wrong_clock_costs_no_backup(scratch):
+    directory, future = scratch.path("clock.backup"), "etcd-20991231T000000Z.db"
+    os.mkdir(directory)
+    pathlib.Path(directory, future).touch()
+    server = scratch.server("clock", flags=[*FAST, f"--backup-dir={directory}", "--backup-interval=2s", "--backup-keep=1"]).start()
+    wait_for_backups(server, 2)
+    server.stop()
+    names = sorted(name for name in os.listdir(directory) if name.endswith(".db"))
+    expect(names[1:] == [future], f"not one new backup and the one from the future: {names}")
+
+
+def an_interrupted_backup_leaves_its_space(scratch):
+    directory = scratch.path("part.backup")
+    os.mkdir(directory)
+    with contextlib.closing(SmallDisk(directory, 4)) as disk:
+        if not disk.mounted:
+            print("skipped: a full disk, because no file system can be mounted here", flush=True)
+            return
+        pathlib.Path(directory, "etcd-20200101T000000Z.db.part").write_bytes(bytes(4 << 20))
+        server = scratch.server("part", flags=[*FAST, f"--backup-dir={directory}"]).start()
+        wait_for_backups(server, 1)
+        server.stop()
+
+
 def run(scratch):
     etcd.side_by_side([("cluster", lambda: a_cluster_maintains_itself(scratch)),
                        *([("beside a real member", lambda: beside_a_real_member(scratch))] if REAL else []),
-                       ("quota", lambda: a_full_member_recovers(scratch))])
+                       ("quota", lambda: a_full_member_recovers(scratch)),
+                       ("clock", lambda: a_wrong_clock_costs_no_backup(scratch)),
+                       ("interrupted backup", lambda: an_interrupted_backup_leaves_its_space(scratch))])
 
 
 etcd.main(run)
