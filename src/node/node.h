@@ -132,6 +132,7 @@ struct node_request {
         int64_t revision; /* Range: the revision at which it is answered */
         uint64_t batch;   /* the request waits until this many batches are committed; 0: not set yet */
         uint64_t member;  /* MemberAdd: the chosen id */
+        uint64_t read_index;    /* reads: the entry that must be applied first; 0: none */
         uint64_t auth_revision; /* reads: revision of the users and roles that allowed it; 0: not checked */
         void *job;              /* a range or hash that is read in slices */
         uint64_t turn;          /* a large range keeps its turn until it has done this much work */

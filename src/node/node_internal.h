@@ -214,7 +214,7 @@ struct node {
     struct node_request_queue reads_local;   /* serializable reads and local calls: served in the next run */
     struct node_request_queue reads_waiting; /* waiting for the next ReadIndex round */
     struct node_request_queue reads_asked;   /* part of the current round */
-    struct node_request_queue reads_confirmed;  /* waiting until applied >= read_index */
+    struct node_request_queue reads_confirmed;  /* waiting until their read_index is applied; ordered by it */
     uint64_t read_index;                        /* highest index of the confirmed reads */
     uint64_t read_ids[NODE_READ_INDEX_IDS_MAX]; /* ids sent in the current round */
     size_t read_id_count;

@@ -140,6 +140,8 @@ void node_read_state(struct node *node, const struct raft_read_state *state)
                                                         .index = node->read_index,
                                                         .applied = node->applied,
                                                         .waits = true};
+        struct node_request *request;
+        TAILQ_FOREACH (request, &node->reads_asked, node.link) request->node.read_index = node->read_index;
         move_all(&node->reads_asked, &node->reads_confirmed);
         node->read_id_count = 0;
         return;
@@ -567,14 +569,25 @@ static struct error *step_jobs(struct node *node)
     return NULL;
 }
 
+/* A request waits for the index of its own round only. On a member whose disk is slower than the others', the index of
+ * the latest round is never applied while writes and reads keep coming. */
+static bool is_due(const struct node *node, const struct node_request *request)
+{
+    return request != NULL && request->node.read_index <= node->applied;
+}
+
 /* Requests that are put back into the queue wait for the next run. So does the rest of the queue once this
  * run has read enough, because heartbeats, writes and events must not wait for many large reads. At least one
  * request is served, and only reading counts as work, so every queue gets done. */
 static struct error *serve_queue(struct node *node, struct node_request_queue *queue)
 {
     struct node_request_queue now = TAILQ_HEAD_INITIALIZER(now);
-    move_all(queue, &now);
-    struct node_request *request = TAILQ_FIRST(&now);
+    struct node_request *request;
+    while (is_due(node, request = TAILQ_FIRST(queue))) {
+        node_queue_remove(request);
+        node_queue_put(&now, request);
+    }
+    request = TAILQ_FIRST(&now);
     while (request != NULL) {
         node_queue_remove(request);
         TRY(serve(node, request));
@@ -596,7 +609,7 @@ struct error *node_read_serve(struct node *node)
         node->read_round.waits = false;
         if (node_is_traced(node->read_round.asked_at, (uint64_t)node->now)) node_trace_read_round(node);
     }
-    if (node->applied >= node->read_index) TRY(serve_queue(node, &node->reads_confirmed));
+    TRY(serve_queue(node, &node->reads_confirmed));
     if (!leaves_jobs(node)) TRY(step_jobs(node));
     free_unwanted(node);
     node->more = node->more || !TAILQ_EMPTY(&node->jobs) || node->unwanted.count > 0;

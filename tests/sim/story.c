@@ -51,12 +51,30 @@ static const ProtobufCMessageDescriptor *answer_to(enum node_operation operation
     }
 }
 
+/* A request of story_submit_aside. */
+struct aside {
+    struct node_request request;
+    struct buf raw;
+};
+
+static void drop_answer(struct node_request *request)
+{
+    struct aside *aside = (struct aside *)request;
+    assert_int_equal(request->error, API_OK);
+    blob_unref(request->response);
+    buf_deinit(&aside->raw);
+    free(aside);
+}
+
 static void on_reply(void *context, size_t member, struct node_request *request)
 {
     struct story *story = context;
     struct buf bytes = {0};
     (void)member;
-    assert_ptr_equal(request, &story->request);
+    if (request != &story->request) {
+        drop_answer(request);
+        return;
+    }
     story->answered = true;
     story->response = NULL;
     arena_reset(story->arena);
@@ -253,6 +271,16 @@ void story_submit(struct story *story, size_t member, enum node_operation operat
     story->asked = true;
     story->answered = false;
     sim_cluster_submit(story->cluster, member, &story->request);
+}
+
+void story_submit_aside(struct story *story, size_t member, enum node_operation operation,
+                        const ProtobufCMessage *message)
+{
+    struct aside *aside = mem_zalloc(1, sizeof(*aside));
+    message_pack(&aside->raw, message);
+    aside->request =
+        (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&aside->raw)};
+    sim_cluster_submit(story->cluster, member, &aside->request);
 }
 
 static bool is_answered(struct story *story, void *context)

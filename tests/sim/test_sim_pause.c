@@ -159,6 +159,42 @@ static void a_leader_whose_disk_hangs_hands_over(void **state)
     story_free(story);
 }
 
+/* Other clients write and read at the member for a second, without waiting for answers. */
+static void keep_busy(struct story *story, size_t member)
+{
+    static Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    static Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    put.key = range.key = message_binary(BYTES_LITERAL("busy"));
+    for (int i = 0; i < 50; i++) {
+        story_submit_aside(story, member, NODE_PUT, &put.base);
+        story_submit_aside(story, member, NODE_RANGE, &range.base);
+        story_run(story, 20 * STORY_MILLISECOND);
+    }
+}
+
+static void a_busy_leader_with_a_slow_disk_renews_leases(void **state)
+{
+    (void)state;
+    struct story *story = story_new(31, 3, SNAPSHOT_NEVER, KEEP_ALL);
+    size_t slow = story_leader(story);
+    Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    Etcdserverpb__LeaseKeepAliveRequest renewal = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    grant.id = renewal.id = 7;
+    grant.ttl = 3;
+    assert_non_null(story_ask(story, slow, NODE_LEASE_GRANT, &grant.base));
+    story_put(story, slow, "key", "leased", grant.id);
+    sim_member_set_write_time(sim_cluster_member(story->cluster, slow), 150 * STORY_MILLISECOND);
+    for (int64_t second = 0; second < 2 * grant.ttl; second++) {
+        story_submit(story, slow, NODE_LEASE_KEEP_ALIVE, &renewal.base);
+        keep_busy(story, slow);
+        assert_true(story->answered);
+        assert_non_null(story_answer(story));
+    }
+    story_run(story, STORY_SECOND);
+    assert_non_null(story_get(story, slow, "key", false));
+    story_free(story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +203,7 @@ int main(void)
         cmocka_unit_test(it_renews_no_revoked_lease),
         cmocka_unit_test(its_writes_are_applied_everywhere_or_nowhere),
         cmocka_unit_test(a_leader_whose_disk_hangs_hands_over),
+        cmocka_unit_test(a_busy_leader_with_a_slow_disk_renews_leases),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
