@@ -55,6 +55,7 @@ struct http1_connection {
     size_t span_count, span_capacity;
     size_t dropped; /* size of the request's trailers and chunk extensions, which are ignored */
     bool in_value;
+    bool after_cr;           /* the last byte that the parser has read is a carriage return */
     bool halted;             /* the parser has paused and may continue without new input */
     bool at_headers, at_end; /* why it has paused */
     bool too_large;
@@ -149,9 +150,10 @@ static int on_header_value(llhttp_t *parser, const char *at, size_t size)
 static int on_headers_complete(llhttp_t *parser)
 {
     struct http1_connection *connection = parser->data;
+    if (parser->content_length > INT64_MAX) return -1;
     connection->at_headers = true;
-    parser->upgrade =
-        0; /* a handler that upgrades takes over the connection; otherwise it is an ordinary request */
+    /* A handler that upgrades takes over the connection; otherwise it is an ordinary request. */
+    parser->upgrade = 0;
     return HPE_PAUSED;
 }
 
@@ -488,16 +490,42 @@ static void parser_paused(struct http1_connection *connection, struct bytes inpu
     }
 }
 
+/* Runs the parser, and returns how much of the input it has read. */
+static size_t execute(struct http1_connection *connection, struct bytes input, enum llhttp_errno *code)
+{
+    /* llhttp treats NULL as "no start" of a body span, so pass a valid pointer even without input. */
+    const char *at = input.size == 0 ? "" : (const char *)input.data;
+    *code = llhttp_execute(&connection->parser, at, input.size);
+    size_t size = *code == HPE_OK ? input.size : (size_t)(llhttp_get_error_pos(&connection->parser) - at);
+    if (size > 0) connection->after_cr = at[size - 1] == '\r';
+    return size;
+}
+
+/* Parses the start of the input and removes it. Go accepts a bare line feed in a request's head, which is what
+ * `echo | nc` sends, and llhttp does not. So a head is passed line by line, with the missing carriage returns. */
+static enum llhttp_errno parse(struct http1_connection *connection, struct bytes *input)
+{
+    enum llhttp_errno code;
+    struct bytes piece = *input;
+    if (connection->exchange == NULL && piece.size > 0) {
+        if (piece.data[0] == '\n' && !connection->after_cr) {
+            execute(connection, BYTES_LITERAL("\r"), &code);
+            return code;
+        }
+        const uint8_t *line_feed = memchr(piece.data + 1, '\n', piece.size - 1);
+        if (line_feed != NULL) piece.size = (size_t)(line_feed - piece.data);
+    }
+    size_t size = execute(connection, piece, &code);
+    if (size > 0) *input = bytes_of(input->data + size, input->size - size);
+    return code;
+}
+
 /* Passes input to the parser and stores what must wait. If a handler has taken over the transport, this frees
  * the connection. */
 static void connection_input(struct http1_connection *connection, struct bytes input)
 {
     while ((input.size > 0 || connection->halted) && !is_blocked(connection)) {
-        /* llhttp treats NULL as "no start" of a body span, so pass a valid pointer even without input. */
-        const char *at = input.size == 0 ? "" : (const char *)input.data, *end = at + input.size;
-        enum llhttp_errno code = llhttp_execute(&connection->parser, at, input.size);
-        if (code != HPE_OK) at = llhttp_get_error_pos(&connection->parser);
-        input = code == HPE_OK ? BYTES_EMPTY : bytes_of(at, (size_t)(end - at));
+        enum llhttp_errno code = parse(connection, &input);
         connection->halted = code == HPE_PAUSED;
         if (connection->halted) {
             parser_paused(connection, input);

@@ -325,6 +325,19 @@ static void old_clients_get_their_connection_closed(void **state)
     stop(&f);
 }
 
+static void lines_of_a_head_may_end_without_a_carriage_return(void **state)
+{
+    (void)state;
+    struct fixture f = {0};
+    start(&f);
+    connect_memory(&f);
+    feed(&f, "GET /hello HTTP/1.1\nHost: h\r\nEmpty:\n\nPOST /echo HTTP/1.1\nHost: h\nContent-Length: "
+             "4\n\n\na\nb");
+    assert_int_equal(occurrences(&f, "200 OK"), 2);
+    assert_true(ends_with(&f, "\r\n\r\n\na\nb"));
+    stop(&f);
+}
+
 static void a_connection_without_http_is_closed(void **state)
 {
     (void)state;
@@ -353,7 +366,8 @@ static void malformed_requests_get_400_and_are_disconnected(void **state)
         {"GET /hello HTTP/1.1\r\n\r\n", ": missing required Host header"},
         {"POST /echo HTTP/1.1\r\nHost: h\r\nContent-Length: 1x\r\n\r\n", ""},
         {"NOPE /hello HTTP/1.1\r\nHost: h\r\n\r\n", ""},
-        {"GET /hello HTTP/1.1\r\nHost: \n", ""}, /* the mistake is at the end of the input */
+        {"POST /echo HTTP/1.1\r\nHost: h\r\nContent-Length: 18446744073709551615\r\n\r\n", ""},
+        {"GET /hello HTTP/1.1\r\nHost: \x01", ""}, /* the mistake is at the end of the input */
     };
     struct fixture f = {0};
     start(&f);
@@ -928,6 +942,7 @@ int main(void)
         cmocka_unit_test(pipelined_requests_are_answered_in_order),
         cmocka_unit_test(head_has_the_headers_of_get_and_no_body),
         cmocka_unit_test(old_clients_get_their_connection_closed),
+        cmocka_unit_test(lines_of_a_head_may_end_without_a_carriage_return),
         cmocka_unit_test(a_connection_without_http_is_closed),
         cmocka_unit_test(malformed_requests_get_400_and_are_disconnected),
         cmocka_unit_test(an_early_answer_keeps_the_connection_when_the_rest_is_short),
