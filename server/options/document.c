@@ -248,13 +248,15 @@ static struct error *read_entries(struct reader *reader, int depth, struct docum
         size_t line = line_of(reader);
         bool merges = is_merge(&reader->event);
         TRY(read_value(reader, depth, &key));
+        bool is_alias = reader->event.type == YAML_ALIAS_EVENT;
         TRY(read_value(reader, depth, &value));
         if (merges) {
             TRY(merge(reader, block, value));
             continue;
         }
         if (key->text == NULL) return malformed(line, "a key must be a string");
-        TRY(set_entry(block, (struct document_entry){.key = key->text, .value = value, .line = line}));
+        TRY(set_entry(block, (struct document_entry){
+                                 .key = key->text, .value = value, .line = line, .is_alias = is_alias}));
     }
     return NULL;
 }

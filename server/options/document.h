@@ -35,7 +35,8 @@ struct document_value {
 struct document_entry {
     const char *key;
     const struct document_value *value;
-    size_t line; /* of the key */
+    size_t line;   /* of the key */
+    bool is_alias; /* the value is written elsewhere */
 };
 
 /* Allocates everything in `arena`. An empty text yields DOCUMENT_NULL. Values may be shared but never form a

@@ -15,13 +15,15 @@
 #include "base/text.h"
 #include "server/options/document.h"
 
+#include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <strings.h>
 
 #define SECURITY_BLOCK "-transport-security/"
 
-enum { DEPTH_MAX = 8, FILE_MAX = 4 << 20 };
+enum { DEPTH_MAX = 8, SEARCHED_LEVELS = 2, FILE_MAX = 4 << 20 };
 
 struct file {
     struct option_parser *parser;
@@ -184,13 +186,21 @@ static void note_unknown(struct file *file, const char *key, size_t line)
 
 /* ---- misplaced security settings ---- */
 
+/* Ignores case, and takes an underscore for a dash. */
+static bool is_spelling_of(const char *name, const char *written)
+{
+    for (; *name != '\0'; name++, written++)
+        if (*name != (*written == '_' ? '-' : tolower((unsigned char)*written))) return false;
+    return *written == '\0';
+}
+
 /* Returns the TLS option with this flag name or this key in its block, or NULL. */
 static const struct option *find_security(const char *name)
 {
     for (size_t i = 0; i < option_count; i++) {
         const char *path = key_of(&option_table[i]), *block = strstr(path, SECURITY_BLOCK);
         if (block == NULL) continue;
-        if (strcasecmp(option_table[i].name, name) == 0 || strcasecmp(strchr(block, '/') + 1, name) == 0)
+        if (is_spelling_of(option_table[i].name, name) || is_spelling_of(strchr(block, '/') + 1, name))
             return &option_table[i];
     }
     return NULL;
@@ -202,6 +212,26 @@ static bool asks_for_security(const struct document_entry *entry)
     const struct document_value *value = entry->value;
     return option != NULL && value->kind != DOCUMENT_NULL &&
            (value->text == NULL || !option_is_default(option, value->plain));
+}
+
+/* Whether the entry exists only to hold common settings that others refer to. A misspelled security block does not. */
+static bool is_template(const struct document_entry *entry)
+{
+    return entry->value->is_shared && !entry->is_alias &&
+           fnmatch("@(client|peer)?transport?sec*", entry->key, FNM_EXTMATCH | FNM_CASEFOLD) != 0;
+}
+
+/* Returns a security setting that is at most `levels` below the entry, or NULL. */
+static const struct document_entry *find_security_in(const struct document_entry *entry, int levels)
+{
+    const struct document_value *value = entry->value;
+    const struct document_entry *found = NULL;
+    if (value->kind != DOCUMENT_BLOCK || levels == 0 || is_template(entry)) return NULL;
+    for (size_t i = 0; found == NULL && i < value->count; i++) {
+        const struct document_entry *inner = &value->entries[i];
+        found = asks_for_security(inner) ? inner : find_security_in(inner, levels - 1);
+    }
+    return found;
 }
 
 static struct error *check_unknown(struct file *file, const char *prefix, const struct document_entry *entry)
@@ -216,14 +246,13 @@ static struct error *check_unknown(struct file *file, const char *prefix, const 
         return value_error(file, entry->line, key,
                            arena_printf(file->memory, "a security setting has no effect here; move it to %s",
                                         key_of(find_security(entry->key))));
-    if (value->is_shared) return NULL; /* a block of common settings that others refer to */
-    for (size_t i = 0; value->kind == DOCUMENT_BLOCK && i < value->count; i++)
-        if (asks_for_security(&value->entries[i]))
-            return value_error(file, entry->line, key,
-                               arena_printf(file->memory,
-                                            "this block is unknown, but it contains the security setting %s",
-                                            value->entries[i].key));
-    note_unknown(file, key, entry->line);
+    const struct document_entry *inner = find_security_in(entry, SEARCHED_LEVELS);
+    if (inner != NULL)
+        return value_error(file, entry->line, key,
+                           arena_printf(file->memory,
+                                        "this block is unknown, but it contains the security setting %s",
+                                        inner->key));
+    if (!is_template(entry)) note_unknown(file, key, entry->line);
     return NULL;
 }
 

@@ -570,6 +570,13 @@ static void unknown_security_settings_refuse_the_start(void **state)
     refuses_file("peer-trusted-ca-file: /ca\n", "move it to peer-transport-security/trusted-ca-file");
     refuses_file("client-transport-securty: {client-cert-auth: yes}\n",
                  "this block is unknown, but it contains the security setting client-cert-auth");
+    refuses_file("x: &t {client-cert-auth: true}\nclient-tls: *t\n", ":2: client-tls: this block is unknown");
+    refuses_file("client-transport-securty: &t {client-cert-auth: true}\npeer-transport-security: *t\n",
+                 ":1: client-transport-securty: this block is unknown");
+    refuses_file("tls: {client-transport-security: {client-cert-auth: true}}\n",
+                 "tls: this block is unknown");
+    refuses_file("client_transport_security: {client_cert_auth: true}\n",
+                 "security setting client_cert_auth");
     refuses_file("peer-transport-security:\n  allowed-cn: [\"\"]\n", "is empty or contains a comma");
     refuses_file("peer-transport-security:\n  allowed-cn: ['a,b']\n", "is empty or contains a comma");
     refuses_file("client-transport-security: {client-cert-auth: 'ja'}\n", "true or false is expected");
