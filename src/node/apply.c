@@ -212,6 +212,7 @@ static struct error *apply_downgrade(struct node *node, struct node_application 
                          (unsigned long long)application->entry->index, request->ver);
     node_downgrade_changes(node, request->enabled);
     cluster_set_downgrade(node->cluster, node->backend, downgrade);
+    node_log_version(node);
     node->membership_changed = true;
     node_check_version_soon(node);
     if (application->response != NULL) node_begin_downgrade_response(node);

@@ -148,7 +148,10 @@ void node_log_version(struct node *node)
     char present[NODE_VERSION_SIZE], flag[64];
     if (node->config.max_cluster_version != NULL || !cluster_version(node->cluster, &cluster)) return;
     if (!version_parse(bytes_from_string(node->config.version), &own)) return;
-    if (version_compare_minor(cluster, own) >= 0 || cluster_downgrade(node->cluster).enabled) return;
+    if (version_compare_minor(cluster, own) >= 0 || cluster_downgrade(node->cluster).enabled || node->returns)
+        return;
+    if (version_compare_minor(cluster, versions.unnamed) < 0)
+        cluster = versions.unnamed; /* it rises so far */
     snprintf(present, sizeof(present), "%u.%u", cluster.major, cluster.minor);
     snprintf(flag, sizeof(flag), "--max-cluster-version=%u.%u", own.major, own.minor);
     log_info(node->logger,
