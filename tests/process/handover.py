@@ -232,10 +232,10 @@ class Cell:
             self.survive()
         else:
             self.replace(etcd.OURS)
+        self.restart("ours")
         if self.situation == "promoted" and self.source == "3.5":
             for server in self.cluster.servers:
                 must_log_promotion(server, self.snapshots)
-        self.restart("ours")
         self.prepare("under ours")
         back = "3.5" if self.source == "3.4" else self.source
         if os.access(program(back), os.X_OK):
@@ -275,9 +275,9 @@ def promote(cell):
 
 def must_log_promotion(server, snapshots):
     """The log must say so in etcd's words. Under 3.5 the database does not record the promotion."""
-    text = "Syncing member in v3store" if snapshots == "snap" else "Forcibly apply member promotion request"
-    with open(server.log_path, encoding="utf-8", errors="replace") as log:
-        expect(text in log.read(), f"{server.name} does not say '{text}'")
+    replayed = ("Forcibly apply member promotion request", "ignore already promoted member")  # first and later starts
+    for text in ("Syncing member in v3store",) if snapshots == "snap" else replayed:
+        expect(text in server.log_tail(1 << 30), f"{server.name} does not say '{text}'")
 
 
 def move(cell):

@@ -446,6 +446,7 @@ def check_metrics(scratch):
     check_protobuf(server, families)
     value = lambda name, labels=None: families[name.partition("|")[0]]["samples"][name.replace("|", ""), labels]
     expect(value("etcd_server_has_leader") == 1, "no leader")
+    expect(sum(families["etcd_network_known_peers"]["samples"].values()) == 1, "a member knows itself")
     expect(value("etcd_mvcc_put_total") == 10, f"{value('etcd_mvcc_put_total')} puts")
     expect(value("etcd_debugging_mvcc_events_total") == 4, "a put and a deletion, each told to two watches")
     expect(value("etcd_server_apply_duration_seconds|_count", 'op="Put",success="true",version="v3"') == 10, "applies")

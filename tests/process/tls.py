@@ -15,6 +15,7 @@ sys.dont_write_bytecode = True
 import concurrent.futures
 import json
 import os
+import re
 import shutil
 import socket
 import ssl
@@ -254,6 +255,28 @@ def tools_are_refused(world, server):
     expect(done.returncode == 0 and done.stdout, f"--insecure-skip-tls-verify: {done}")
 
 
+def tools_name_the_fault_of_a_certificate(scratch, world):
+    for name, pair, cause in (("expired", world.old, "x509: certificate has expired"),
+                              ("misnamed", world.elsewhere, "x509: certificate is valid for 10.9.8.7, not 127.0.0.1")):
+        server = scratch.server(name, security=Security(world.authority, pair))
+        server.spawn()
+        wait_for("a member serves", lambda server=server: "ready to serve client requests" in server.log_tail())
+        names_the_cause(tool(OUR_CTL, server, "--command-timeout=2s", "get", "x"), cause)
+        server.stop()
+
+
+def members_name_the_fault_of_a_certificate(scratch, world):
+    servers = [scratch.server(f"misnamed{number}", flags=["--feature-gates=SetMemberLocalAddr=true"],
+                              security=Security(world.authority, world.elsewhere, clients=False, peers=True)) for number in range(2)]
+    for server in servers:
+        server.initial_cluster = ",".join(f"{other.name}={other.peer_url}" for other in servers)
+        server.spawn()
+    cause = "x509: certificate is valid for 10.9.8.7, not 127.0.0.1"
+    wait_for(f"both log {cause}", lambda: all(cause in server.log_tail(1 << 20) for server in servers))
+    for server in servers:
+        server.kill()
+
+
 # ---- users ----
 
 def the_name_is_the_user(scratch, world, program):
@@ -278,6 +301,10 @@ def the_name_is_the_user(scratch, world, program):
            done.stdout, f"the gateway looks at the certificate: {done}")
     done = tool(OUR_CTL, server, "--user=root:secret", "get", "mine")
     expect(done.returncode == 0 and done.stdout == "mine\n1\n", f"a login over TLS: {done}")
+    done = tool(OUR_CTL, server, "--user=root:secret", "put", "mine", "3")
+    logins = re.search(r'grpc_server_started_total{grpc_method="Authenticate".*} (\d+)',
+                       curl(f"{server.endpoint}/metrics", server.security, None).stdout).group(1)
+    expect(done.returncode == 0 and logins == "2", f"{logins} password checks for a get and a put: {done}")
     server.stop()
 
 
@@ -753,6 +780,8 @@ def one_of_ours(scratch, world):
     tls_to_plain_text_is_refused(plain)
     plain.stop()
     an_unreadable_list_lets_nobody_in(scratch, world)
+    tools_name_the_fault_of_a_certificate(scratch, world)
+    members_name_the_fault_of_a_certificate(scratch, world)
     old_protocols_by_flag(scratch, world)
     both_on_one_port(scratch, world)
     a_unix_socket(scratch, world)
