@@ -86,37 +86,31 @@ static bool read_text(const struct option *option, const char *text, struct buf 
 
 bool option_read(const struct option *option, const char *text, union option_value *value, struct buf *reason)
 {
-    struct buf details = {0};
-    bool ok = true;
+    bool ok, is_number = false;
     switch (option->type) {
     case OPTION_BOOL:
-        ok = text_parse_bool(text, &value->boolean, &details);
+        ok = text_parse_bool(text, &value->boolean, NULL);
         break;
     case OPTION_UINT:
     case OPTION_UINT32:
-        ok = text_parse_uint64(text, 0, &value->unsigned_integer, &details);
-        if (ok && option->type == OPTION_UINT32 && value->unsigned_integer > UINT32_MAX) {
-            buf_append_string(&details, "value out of range");
-            ok = false;
-        }
+        is_number = text_is_integer(text, false);
+        ok = text_parse_uint64(text, 0, &value->unsigned_integer, NULL) &&
+             (option->type == OPTION_UINT || value->unsigned_integer <= UINT32_MAX);
         break;
     case OPTION_INT:
-        ok = text_parse_int64(text, 0, &value->integer, &details);
+        is_number = text_is_integer(text, true);
+        ok = text_parse_int64(text, 0, &value->integer, NULL);
         break;
     case OPTION_DURATION:
-        ok = text_parse_go_duration(text, &value->integer, &details);
+        ok = text_parse_go_duration(text, &value->integer, NULL);
         break;
     default:
         value->string = text;
         ok = read_text(option, text, reason);
         break;
     }
-    /* Go's flag package omits the prefix that strconv puts before the reason. */
-    if (!ok && reason->size == 0) {
-        bool out_of_range = strstr(buf_string(&details), "value out of range") != NULL;
-        buf_append_string(reason, out_of_range ? "value out of range" : "parse error");
-    }
-    buf_deinit(&details);
+    /* These are the words of Go's flag package. */
+    if (!ok && reason->size == 0) buf_append_string(reason, is_number ? "value out of range" : "parse error");
     return ok;
 }
 

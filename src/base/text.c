@@ -663,6 +663,13 @@ bool text_parse_uint64(const char *text, int base, uint64_t *value, struct buf *
     return parse_ends(parse_magnitude(text, base, value), "ParseUint", text, reason);
 }
 
+bool text_is_integer(const char *text, bool is_signed)
+{
+    uint64_t ignored;
+    if (is_signed && (*text == '-' || *text == '+')) text++;
+    return parse_magnitude(text, 0, &ignored) != PARSE_SYNTAX;
+}
+
 bool text_parse_bool(const char *text, bool *value, struct buf *reason)
 {
     static const char *const words[][2] = {

@@ -40,6 +40,8 @@ bool text_parse_base64(struct bytes text, struct buf *out);
  * Go's text, such as `strconv.ParseInt: parsing "abc": invalid syntax`. */
 bool text_parse_int64(const char *text, int base, int64_t *value, struct buf *reason);
 bool text_parse_uint64(const char *text, int base, uint64_t *value, struct buf *reason);
+/* Whether the text is written like a number in base 0, however large. */
+bool text_is_integer(const char *text, bool is_signed);
 /* Like Go's strconv.ParseBool. */
 bool text_parse_bool(const char *text, bool *value, struct buf *reason);
 

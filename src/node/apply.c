@@ -360,7 +360,7 @@ static void answer(struct node *node, struct node_application *application)
     if (request->operation == NODE_COMPACT &&
         ((const Etcdserverpb__CompactionRequest *)request->message)->physical &&
         (application->status == API_OK || application->status == API_ERROR_COMPACTED)) {
-        request->node.lease = mvcc_compact_revision(node->store);
+        request->node.revision = mvcc_compact_revision(node->store);
         request->error = application->status;
         node_queue_put(&node->compactions, request);
         return;

@@ -392,7 +392,7 @@ static void answer_compactions(struct node *node)
 {
     struct node_request *request;
     while ((request = TAILQ_FIRST(&node->compactions)) != NULL) {
-        if (mvcc_compact_finished(node->store) < request->node.lease) return;
+        if (mvcc_compact_finished(node->store) < request->node.revision) return;
         if (!node_is_settled(node, request)) return;
         node_queue_remove(request);
         node_trace_compaction(node, request);

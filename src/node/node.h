@@ -128,8 +128,8 @@ struct node_request {
     struct {
         uint64_t began;   /* when reading, or applying a compaction, began; by config.now */
         uint64_t id;      /* the proposal's id (InternalRaftRequest.header.ID); key of the table of waiters */
-        int64_t lease;    /* LeaseGrant: the chosen id; Compact: the revision it waits for */
-        int64_t revision; /* Range: the revision at which it is answered */
+        int64_t lease;    /* LeaseGrant: the chosen id */
+        int64_t revision; /* Range: the revision at which it is answered; Compact: the one it waits for */
         uint64_t batch;   /* the request waits until this many batches are committed; 0: not set yet */
         uint64_t member;  /* MemberAdd: the chosen id */
         uint64_t read_index;    /* reads: the entry that must be applied first; 0: none */
