@@ -69,7 +69,7 @@ tests: all
 test-programs: $(UNIT_TESTS) $(SCRIPT_HELPERS) $(WITH_KNOWN_BUGS)
 CLEANFILES += $(EXTRA_PROGRAMS)
 
-# The source as clang-format leaves it, and what editors and clang-tidy want to know of the build.
+# `make format` runs clang-format. compile_commands.json gives the compiler flags to editors and clang-tidy.
 .PHONY: format compile_commands.json
 format:
 	cd $(srcdir) && PATH=$$PATH:$$PWD/build-check/tools/only && formatter=$$(command -v clang-format-14 || command -v clang-format) && \

@@ -18,7 +18,7 @@ struct number {
 
 #define NUMBER(struct_, field_, is_signed_)                                                                  \
     {                                                                                                        \
-#field_, offsetof(struct struct_, field_), is_signed_                                                \
+        .name = #field_, .offset = offsetof(struct struct_, field_), .is_signed = is_signed_                 \
     }
 
 static const struct number question_numbers[] = {

@@ -31,7 +31,7 @@ struct tracer {
     uint64_t rate;
     struct buf resource; /* the encoded description of this member */
     struct grpc_channel *collector;
-    struct mailbox fresh; /* spans from the loops of their calls */
+    struct mailbox fresh; /* the I/O loops put finished spans here */
     atomic_size_t count;  /* spans in the mailbox, in the queue and in the batch */
     struct loop_task wake;
     /* Used on the tracer's loop only: */

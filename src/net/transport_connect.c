@@ -113,7 +113,7 @@ static void note_system_failure(const struct attempt *attempt, int system)
 {
     char text[128], reason[160];
     snprintf(reason, sizeof(reason), "connect: %s", address_error_text(system, text, sizeof(text)));
-    /* A Unix socket that nobody has made is as good as one that nobody listens at. */
+    /* A missing Unix socket counts as a refused connection. */
     bool is_refused = system == ECONNREFUSED || system == ENOENT;
     note_failure(attempt, is_refused ? ERROR_REFUSED : ERROR_UNREACHABLE, reason);
 }
