@@ -18,7 +18,7 @@ dist_man_MANS =
 UNIT_TESTS =
 SCRIPT_TESTS =
 SOURCE_TESTS =
-# What only these scripts start.
+# Programs that only the test scripts start.
 SCRIPT_HELPERS =
 # Programs with known bugs. They take long to build, so the few scripts that need one name it in a rule of their own.
 WITH_KNOWN_BUGS =
@@ -62,7 +62,7 @@ EXTRA_PROGRAMS = $(UNIT_TESTS) $(SCRIPT_HELPERS) $(TOOLS)
 TESTS = $(SOURCE_TESTS) $(UNIT_TESTS) $(SCRIPT_TESTS)
 EXTRA_DIST += $(SOURCE_TESTS) $(SCRIPT_TESTS) tests/source/compile_commands.py
 $(addsuffix .log,$(SCRIPT_TESTS)): $(SCRIPT_HELPERS)
-# Everything that `make check` runs, before it runs: compiling beside a test that measures time would disturb it.
+# `make tests` builds all tests beforehand, because a compiler would disturb those that depend on timeouts.
 .PHONY: tests test-programs
 tests: all
 	$(MAKE) $(AM_MAKEFLAGS) test-programs

@@ -20,7 +20,7 @@ LIBRARY_PACKAGES="libuv1-dev libnghttp2-dev libllhttp-dev libprotobuf-c-dev libs
     libyaml-dev libcrypt-dev libreadline-dev libncurses-dev uthash-dev"
 LICENCE_PACKAGES="libreadline8t64 libtinfo6"
 
-# unpack SUITE PACKAGE...: of Debian, into the sysroot, with security fixes.
+# unpack SUITE PACKAGE...: unpacks Debian packages into the sysroot, with their security fixes.
 unpack() {
     local apt=$work/apt mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian} suite=$1 package
     shift
@@ -56,7 +56,7 @@ make_sysroot() {
     find "$root" -lname '/lib/*' -printf '%p %l\n' | while read -r link target; do ln -sfn "$root$target" "$link"; done
 }
 
-# -B: also the code that starts a program comes from the older glibc, which would start no constructors with a newer one's.
+# -B takes the startup code from the older glibc, too. With newer startup code, that glibc would run no constructors.
 build() {
     mkdir -p "$work/build"
     gcc --sysroot="$root" -O2 -c "$source/packaging/newer_glibc.c" -o "$work/newer_glibc.o"

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The linters: clang compiles every program without a warning, as gcc does; scripts pass shellcheck and ruff, and C files clang-tidy, if
-they came after the commit RELEASED. A linter that is missing is named and passed over."""
+"""Runs the linters. clang must accept the source of every program without a warning. Files that were added or moved after the commit
+RELEASED must pass clang-tidy, shellcheck or ruff. A missing linter is reported and skipped."""
 import concurrent.futures
 import os
 import shlex
@@ -19,8 +19,8 @@ def output(*command):
 
 
 def new_files(source):
-    """Of the tree: those that git knows and the released commit does not, under any name."""
-    base = output("git", "-C", source, "diff", "--name-only", "--diff-filter=A", "-M40%", "-l10000", RELEASED, "HEAD")
+    """Returns the committed files whose paths the released commit does not have."""
+    base = output("git", "-C", source, "diff", "--name-only", "--diff-filter=A", "--no-renames", RELEASED, "HEAD")
     return base.stdout.split() if base.returncode == 0 else []
 
 
@@ -30,13 +30,13 @@ def is_shell(path):
 
 
 def build_flags():
-    """What the build gives the preprocessor, from the Makefile of this folder."""
+    """Returns the preprocessor flags from the Makefile in the current folder."""
     shown = output("make", "--silent", "--no-print-directory", "--eval", "flags: ; @echo '$(DEFS) $(AM_CPPFLAGS)'", "flags")
     return shlex.split(shown.stdout.splitlines()[-1])
 
 
 def jobs(source):
-    """What each run looks at, and its command."""
+    """Yields the subject and the command of each run."""
     flags = [*MACROS, *build_flags()]
     new = [f"{source}/{path}" for path in new_files(source) if os.path.isfile(f"{source}/{path}")]
     every = output("find", *[f"{source}/{room}" for room in PROGRAMS], "-name", "*.c").stdout.split()
