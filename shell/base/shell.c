@@ -166,6 +166,16 @@ void shell_print_bytes(struct shell *shell, struct bytes bytes)
     write_sink(&shell->streams.out, bytes);
 }
 
+struct error *shell_print_checked(struct shell *shell, struct bytes bytes)
+{
+    if (shell->streams.write_checked == NULL || bytes.size == 0) {
+        shell_print_bytes(shell, bytes);
+        return NULL;
+    }
+    int failure = shell->streams.write_checked(shell->streams.out.context, bytes);
+    return failure == 0 ? NULL : error_system(failure, "write the output");
+}
+
 void shell_print_error(struct shell *shell, const char *format, ...)
 {
     va_list arguments;
@@ -419,16 +429,21 @@ void shell_log(struct shell *shell, enum log_level level, const char *message, c
 
 /* ---- The process's own streams ---- */
 
-static void write_descriptor(void *context, struct bytes bytes)
+static int write_descriptor_checked(void *context, struct bytes bytes)
 {
     int descriptor = *(const int *)context;
     while (bytes.size > 0) {
         ssize_t size = write(descriptor, bytes.data, bytes.size);
         if (size < 0 && errno == EINTR) continue;
-        /* The reader of the output is gone. */
-        if (size <= 0) return;
-        bytes = bytes_of(bytes.data + size, bytes.size - (size_t)size);
+        if (size <= 0) return size < 0 ? errno : EIO;
+        bytes = bytes_of(bytes.data + (size_t)size, bytes.size - (size_t)size);
     }
+    return 0;
+}
+
+static void write_descriptor(void *context, struct bytes bytes)
+{
+    (void)write_descriptor_checked(context, bytes);
 }
 
 static long read_descriptor(void *context, void *at, size_t size)
@@ -444,5 +459,6 @@ struct shell_streams shell_standard_streams(void)
         .out = {write_descriptor, (void *)(uintptr_t)&out},
         .err = {write_descriptor, (void *)(uintptr_t)&err},
         .in = {read_descriptor, (void *)(uintptr_t)&in, STDIN_FILENO},
+        .write_checked = write_descriptor_checked,
     };
 }

@@ -66,6 +66,8 @@ struct shell_streams {
     struct shell_sink
         progress; /* a line of the terminal that is drawn repeatedly; write is NULL if there is none */
     struct shell_source in;
+    /* Like out.write and with its context, but returns 0 or an errno. NULL: writing cannot fail. */
+    int (*write_checked)(void *context, struct bytes bytes);
     /* Asks whether to continue. NULL: commands never ask. */
     bool (*confirm)(void *context, const char *question);
     /* Edits an interactive transaction. Returns true with the lines of the transaction, in three blocks as on
@@ -167,6 +169,9 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
 int shell_show_help(struct shell *shell, const struct command_path *path);
 void shell_print(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void shell_print_bytes(struct shell *shell, struct bytes bytes);
+/* For output whose loss must make the command fail. Commands that etcd has ignore such a loss, as they do there. */
+struct error *shell_print_checked(struct shell *shell, struct bytes bytes)
+    __attribute__((warn_unused_result));
 void shell_print_error(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Writes one JSON log line to the error stream, in the format of etcd's clients. */
 void shell_log(struct shell *shell, enum log_level level, const char *message, const struct log_field *fields,

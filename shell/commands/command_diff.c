@@ -6,6 +6,8 @@
 #include "shell/present/value_text.h"
 #include "shell/transfer/keys.h"
 
+#include <errno.h>
+
 static const struct flag diff_flags[] = {
     {"rev", 0, FLAG_INT, "0", "the first prefix as it was at this revision (0: now)", NULL},
     {"to-rev", 0, FLAG_INT, "0", "the second prefix as it was at this revision (0: now)", NULL},
@@ -32,7 +34,8 @@ static struct bytes rest_of(struct bytes key, struct bytes prefix)
     return bytes_of(key.data + prefix.size, key.size - prefix.size);
 }
 
-static void show(struct comparison *comparison, const struct record *before, const struct record *after)
+static struct error *show(struct comparison *comparison, const struct record *before,
+                          const struct record *after)
 {
     struct buf text = {0};
     if (comparison->keys_only && before != NULL && after != NULL) {
@@ -43,8 +46,9 @@ static void show(struct comparison *comparison, const struct record *before, con
         difference_key(&text, after != NULL ? after->key : before->key,
                        before != NULL ? &before->value : NULL, after != NULL ? &after->value : NULL);
     }
-    shell_print_bytes(comparison->shell, buf_bytes(&text));
+    struct error *error = shell_print_checked(comparison->shell, buf_bytes(&text));
     buf_deinit(&text);
+    return error;
 }
 
 /* Both sets are sorted by key. A key that comes first in one set is missing in the other. */
@@ -53,19 +57,20 @@ static struct error *compare(struct comparison *comparison, struct keys *const s
     struct record before, after;
     TRY(keys_next(sides[0], &before));
     TRY(keys_next(sides[1], &after));
-    while ((before.key.data != NULL || after.key.data != NULL) && !comparison->shell->interrupted) {
+    while (before.key.data != NULL || after.key.data != NULL) {
+        if (comparison->shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
         int order = before.key.data == NULL  ? 1
                     : after.key.data == NULL ? -1
                                              : bytes_compare(rest_of(before.key, comparison->prefixes[0]),
                                                              rest_of(after.key, comparison->prefixes[1]));
         if (order < 0) {
-            show(comparison, &before, NULL);
+            TRY(show(comparison, &before, NULL));
             comparison->removed++;
         } else if (order > 0) {
-            show(comparison, NULL, &after);
+            TRY(show(comparison, NULL, &after));
             comparison->added++;
         } else if (!bytes_equal(before.value, after.value)) {
-            show(comparison, &before, &after);
+            TRY(show(comparison, &before, &after));
             comparison->changed++;
         }
         if (order <= 0) TRY(keys_next(sides[0], &before));
@@ -101,7 +106,7 @@ static int finish(struct comparison *comparison, struct error *error)
 {
     struct shell *shell = comparison->shell;
     if (error != NULL) {
-        shell_fail(shell, TROUBLE, "%s", error->text);
+        if (error->system != EPIPE) shell_fail(shell, TROUBLE, "%s", error->text);
         error_free(error);
         return TROUBLE;
     }

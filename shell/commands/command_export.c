@@ -28,7 +28,7 @@ static struct error *flush(struct target *target)
 {
     struct bytes left = buf_bytes(&target->text);
     if (target->descriptor < 0) {
-        if (left.size > 0) shell_print_bytes(target->shell, left);
+        TRY(shell_print_checked(target->shell, left));
         left.size = 0;
     }
     while (left.size > 0) {
@@ -106,8 +106,7 @@ static int run_export(struct shell *shell, const struct invocation *line)
         shell_print_error(shell, "%llu key%s of revision %lld\n", (unsigned long long)count,
                           count == 1 ? "" : "s", (long long)keys_revision(keys));
     else
-        status = shell_fail(shell, SHELL_FAILED, "%s (%llu keys were written)", error->text,
-                            (unsigned long long)count);
+        status = error->system == EPIPE ? SHELL_FAILED : shell_fail(shell, SHELL_FAILED, "%s", error->text);
     error_free(error);
     keys_close(keys);
     buf_deinit(&target.text);

@@ -224,7 +224,7 @@ static int run_statement(struct repl *repl, struct line_statement *statement, st
         int64_t took = client_now() - start;
         if (repl->draft_is_sent && status == SHELL_OK) buf_clear(&repl->draft);
         repl->draft_is_sent = false;
-        repl_output_close(repl, &outer);
+        status = repl_output_close(repl, &outer, status);
         if (repl->timing && word_string(words, 0)[0] != '\\') show_time(repl, took);
     } else {
         status = SHELL_FAILED;
@@ -330,6 +330,7 @@ static void take_streams(struct repl *repl)
         .err = {repl_write_err, repl},
         .progress = repl->has_terminal ? shell_standard_streams().progress : (struct shell_sink){0},
         .in = {read_input, repl, STDIN_FILENO},
+        .write_checked = repl_write_checked,
         .context = repl,
         .manner = SHELL_SCRIPTED,
     };

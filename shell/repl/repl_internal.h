@@ -22,7 +22,7 @@ struct repl_output {
     volatile int pipe; /* descriptor of the pipe to that program, for the signal handler; else 0 */
     bool holds;        /* output is kept until the end, for the pager */
     struct buf held;
-    bool is_wanted; /* false after the program behind | has ended */
+    int failure; /* errno of the write that failed; EPIPE if the reader has ended */
 };
 
 /* A file of commands that is being run. */
@@ -106,7 +106,10 @@ int repl_source(struct repl *repl, const char *path, bool keep_going, struct byt
  * after the error was printed. */
 bool repl_output_open(struct repl *repl, const struct line_statement *statement, bool endless,
                       struct repl_output *outer);
-void repl_output_close(struct repl *repl, const struct repl_output *outer);
+/* Takes the exit code of the command and returns that of the statement, which also fails if its output could not be written or its program failed. */
+int repl_output_close(struct repl *repl, const struct repl_output *outer, int status);
+/* See shell_streams.write_checked. */
+int repl_write_checked(void *context, struct bytes bytes);
 void repl_write_out(void *context, struct bytes bytes);
 void repl_write_err(void *context, struct bytes bytes);
 void repl_release_held(struct repl *repl);

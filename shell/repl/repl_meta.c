@@ -130,7 +130,7 @@ static int watch(struct repl *repl, const struct words *words)
         strftime(clock, sizeof(clock), "%H:%M:%S", localtime_r(&now, &parts));
         repl_print(repl, "-- %s  %s   (Ctrl-C ends it)\n", clock, buf_string(&line));
         status = repl_obey(repl, buf_bytes(&line));
-    } while (!repl->quits && !repl_was_interrupted() && repl_pause(every));
+    } while (!repl->quits && repl->output.failure == 0 && !repl_was_interrupted() && repl_pause(every));
     repl->pager = pager;
     buf_deinit(&line);
     return status;

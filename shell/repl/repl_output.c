@@ -9,6 +9,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static bool to_terminal(const struct repl *repl)
@@ -30,17 +31,20 @@ void repl_write_out(void *context, struct bytes bytes)
         print_visible(&visible, bytes);
         bytes = buf_bytes(&visible);
     }
-    if (output->is_wanted || output->file == NULL) {
-        bool written = fwrite(bytes.data, 1, bytes.size, file) == bytes.size;
-        written = fflush(file) == 0 && written;
-        /* The program behind | has ended. Interrupts the command, because a watch would continue for
-         * nobody. */
-        if (!written && output->is_program) {
-            output->is_wanted = false;
-            shell_interrupt(repl->shell);
-        }
+    bool is_broken = output->file != NULL && output->failure != 0;
+    if (!is_broken && (fwrite(bytes.data, 1, bytes.size, file) != bytes.size || fflush(file) != 0)) {
+        output->failure = errno;
+        /* Otherwise a watch would continue for nobody. */
+        shell_interrupt(repl->shell);
     }
     buf_deinit(&visible);
+}
+
+int repl_write_checked(void *context, struct bytes bytes)
+{
+    struct repl *repl = context;
+    repl_write_out(repl, bytes);
+    return repl->output.failure;
 }
 
 /* Prints the text that was kept for the pager, because the user must see it before the next input. */
@@ -144,8 +148,6 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         path == NULL ? popen(statement->program, "we") : fopen(path, statement->appends ? "ae" : "we");
     output->is_program = path == NULL;
     output->is_own = output->file != NULL;
-    output->pipe = output->is_program && output->file != NULL ? fileno(output->file) : 0;
-    output->is_wanted = true;
     if (output->file == NULL) repl_fail(repl, "%s: %s", path != NULL ? path : "/bin/sh", strerror(errno));
     return output->file != NULL;
 }
@@ -156,10 +158,13 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
     struct repl_output *output = &repl->output;
     *outer = *output;
     output->is_own = false;
+    output->failure = 0;
     if (!open_target(repl, statement)) {
         *output = *outer;
         return false;
     }
+    /* A command that ends by itself must not be canceled because its program was quicker. */
+    output->pipe = endless && output->is_program ? fileno(output->file) : 0;
     bool shown = repl->has_terminal && to_terminal(repl);
     output->holds = shown && repl->pager && !endless && repl->script == NULL && pager_program() != NULL;
     repl->shell->streams.style = (struct output_style){
@@ -205,7 +210,20 @@ static void show_held(struct repl_output *output)
     buf_deinit(&visible);
 }
 
-void repl_output_close(struct repl *repl, const struct repl_output *outer)
+/* Returns the exit code of the program as /bin/sh would, or SHELL_OK for a file. */
+static int close_target(struct repl_output *output)
+{
+    enum { BY_SIGNAL = 128 };
+    if (!output->is_program) {
+        if (fclose(output->file) != 0 && output->failure == 0) output->failure = errno;
+        return SHELL_OK;
+    }
+    int end = pclose(output->file);
+    if (end < 0) return SHELL_FAILED;
+    return WIFEXITED(end) ? WEXITSTATUS(end) : BY_SIGNAL + WTERMSIG(end);
+}
+
+int repl_output_close(struct repl *repl, const struct repl_output *outer, int status)
 {
     struct repl_output *output = &repl->output;
     if (output->holds) {
@@ -214,11 +232,13 @@ void repl_output_close(struct repl *repl, const struct repl_output *outer)
         buf_clear(&output->held);
     }
     output->pipe = 0;
-    if (output->is_own && output->is_program)
-        pclose(output->file);
-    else if (output->is_own && fclose(output->file) != 0)
-        repl_fail(repl, "the file was not written whole: %s", strerror(errno));
+    int target_status = output->is_own ? close_target(output) : SHELL_OK;
+    if (target_status != SHELL_OK) status = target_status;
+    /* A reader such as head may leave before the end. */
+    if (status == SHELL_OK && output->failure != 0 && output->failure != EPIPE && !repl_was_interrupted())
+        status = repl_fail(repl, "the output was not written whole: %s", strerror(output->failure));
     struct buf held = output->held;
     *output = *outer;
     output->held = held;
+    return status;
 }

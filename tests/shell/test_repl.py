@@ -403,6 +403,21 @@ class Repl(ShellTest):
         self.assertEqual(self.etcdctl('--file', path, '--keep-going', status=1).count('OK'), 3)
         self.assertEqual(self.etcdctl('get', 'f'), 'f\n3\n')
 
+    def test_lost_output_is_a_failure(self):
+        self.run_line('put k v')
+        for command in ('export k', 'get k', 'watch k --rev=1'):
+            self.assertIn('No space left', self.run_line(command + ' > /dev/full && del k'))
+        self.lines('export k | exit 7 && del k', status=7)
+        self.assertEqual(self.run_line('get k'), 'k\nv\n')
+        self.etcdctl('put', 'long', input='line\n' * 50000)
+        self.assertEqual(self.run_line('get long | head -n1 && del k'), 'long\n1\n')
+        self.assertEqual(self.run_line('export long | head -c1 && del long'), '{')
+        for words, status in ((['export'], 1), (['diff', 'l', 'x'], 2), ([], 1), (['get', 'long'], 0)):
+            with open('/dev/full', 'w') as full:
+                ended = subprocess.run([run_tests.options.etcdctl, '--endpoints=' + self.cluster.endpoints, *words],
+                                       input=b'get long', stdout=full, stderr=subprocess.DEVNULL, env=own_environment())
+            self.assertEqual(ended.returncode, status, words)
+
     # ---- Interrupts ----
 
     def test_control_c_stops_the_command_and_not_the_shell(self):
