@@ -142,6 +142,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     origins[0].client = shell->client;
     origins[1].client = other != NULL ? other : shell->client;
+    origins[0].timeout = origins[1].timeout = shell->command_timeout;
     struct keys *sides[2] = {NULL, NULL};
     struct error *error = keys_open(&origins[0], &sides[0]);
     if (error == NULL) error = keys_open(&origins[1], &sides[1]);

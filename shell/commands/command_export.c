@@ -2,9 +2,9 @@
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/keys.h"
+#include "shell/transfer/replacement.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <unistd.h>
 
 static const struct flag export_flags[] = {
@@ -70,38 +70,38 @@ static struct error *export_all(struct target *target, struct keys *keys, const 
     return error == NULL ? flush(target) : error;
 }
 
-static int open_target(struct target *target, const char *path)
+static struct error *export_to_output(struct target *target, struct keys *keys, const struct invocation *line,
+                                      uint64_t *count)
 {
-    if (path[0] == 0) return SHELL_OK;
-    target->descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    return target->descriptor >= 0
-               ? SHELL_OK
-               : shell_fail(target->shell, SHELL_FAILED, "open %s: %s", path, strerror(errno));
+    const char *path = flag_string(&line->flags, "output");
+    if (path[0] == 0) return export_all(target, keys, line, count);
+    struct replacement file;
+    TRY(replacement_open(&file, path, target->shell->arena));
+    target->descriptor = file.descriptor;
+    return replacement_close(&file, export_all(target, keys, line, count));
 }
 
 static int run_export(struct shell *shell, const struct invocation *line)
 {
-    const char *format = flag_string(&line->flags, "format"), *path = flag_string(&line->flags, "output");
+    const char *format = flag_string(&line->flags, "format");
     if (line->words.count > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "export takes one prefix, or none for all keys");
     if (strcmp(format, "json") != 0 && strcmp(format, "yaml") != 0)
         return shell_fail(shell, SHELL_BAD_FEATURE, "there is no format %s: there are json and yaml", format);
     int status = shell_open(shell, line);
     struct target target = {.shell = shell, .descriptor = -1};
-    if (status == SHELL_OK) status = open_target(&target, path);
     if (status != SHELL_OK) return status;
     const struct keys_origin origin = {
         .prefix = line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY,
         .client = shell->client,
+        .timeout = shell->command_timeout,
         .revision = flag_int(&line->flags, "rev"),
         .leases = true,
     };
     struct keys *keys = NULL;
     uint64_t count = 0;
     struct error *error = keys_open(&origin, &keys);
-    if (error == NULL) error = export_all(&target, keys, line, &count);
-    if (target.descriptor >= 0 && close(target.descriptor) != 0 && error == NULL)
-        error = error_system(errno, "close %s", path);
+    if (error == NULL) error = export_to_output(&target, keys, line, &count);
     if (error == NULL)
         shell_print_error(shell, "%llu key%s of revision %lld\n", (unsigned long long)count,
                           count == 1 ? "" : "s", (long long)keys_revision(keys));
@@ -120,7 +120,8 @@ const struct command command_export = {
     .summary = "Writes keys and values as JSON lines or YAML, all of one revision",
     .description = "Text is written as text, anything else in base64 (key_base64, value_base64). Keys that "
                    "have a lease\n"
-                   "come with its id and how long it was granted for. import reads both forms.",
+                   "come with its id and how long it was granted for. import reads both forms.\n"
+                   "--output replaces an earlier file only when the export is complete.",
     .flags = export_flags,
     .run = run_export,
     .takes = {WORD_KEY},

@@ -77,6 +77,13 @@ static int64_t next_limit(const Etcdserverpb__RangeResponse *page, int64_t limit
     return fitting < 1 ? 1 : fitting > LIMIT_MAX ? LIMIT_MAX : fitting;
 }
 
+static struct client_error *call(const struct keys *keys, enum client_rpc rpc,
+                                 const ProtobufCMessage *request, struct arena *arena, void *response)
+{
+    const struct client_call_options options = {.deadline = client_deadline_after(keys->origin.timeout)};
+    return blocking_call_into(keys->origin.client, rpc, request, &options, arena, response);
+}
+
 static struct error *fetch_page(struct keys *keys)
 {
     struct bytes prefix = keys->origin.prefix;
@@ -87,8 +94,7 @@ static struct error *fetch_page(struct keys *keys)
     request.limit = keys->limit;
     request.revision = keys->revision;
     Etcdserverpb__RangeResponse *page = NULL;
-    struct client_error *error =
-        blocking_call_into(keys->origin.client, CLIENT_RANGE, &request.base, NULL, keys->page_arena, &page);
+    struct client_error *error = call(keys, CLIENT_RANGE, &request.base, keys->page_arena, &page);
     if (error != NULL) return as_error(error);
     /* All further pages are read at the revision of the first one. */
     if (keys->revision == 0 && page->header != NULL) keys->revision = page->header->revision;
@@ -113,8 +119,7 @@ static struct error *find_time(struct keys *keys, int64_t lease, int64_t *ttl)
         Etcdserverpb__LeaseTimeToLiveResponse *response = NULL;
         struct arena *arena = arena_new();
         request.id = lease;
-        struct client_error *error = blocking_call_into(keys->origin.client, CLIENT_LEASE_TIME_TO_LIVE,
-                                                        &request.base, NULL, arena, &response);
+        struct client_error *error = call(keys, CLIENT_LEASE_TIME_TO_LIVE, &request.base, arena, &response);
         known = mem_zalloc(1, sizeof(*known));
         known->lease = lease;
         /* The lease may have ended since the revision that is being read. */

@@ -18,6 +18,7 @@ struct keys_origin {
     struct bytes prefix;
     const char *file;               /* a snapshot or an exported file; NULL: the cluster */
     struct blocking_client *client; /* for the cluster */
+    int64_t timeout;                /* for each call to the cluster, in nanoseconds */
     int64_t revision;               /* 0: the present one */
     bool leases;                    /* request the granted time of leases */
 };

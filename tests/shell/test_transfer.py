@@ -8,12 +8,15 @@ TRANSFER_KEYS=100000 runs the long form. REPL_ETCDCTL and REPL_ETCD in the envir
 import base64
 import json
 import os
+import pathlib
 import random
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
+import types
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -129,6 +132,24 @@ class Transfer(unittest.TestCase):
         answer = json.loads(self.etcdctl(self.first, 'get', '--prefix', '/json', '-w', 'json', '--readable'))
         self.assertEqual([(kv['key'], kv.get('value', kv.get('value_base64'))) for kv in answer['kvs']],
                          [('/json/binary', '/w=='), ('/json/text', '<"é">')])
+
+    def test_a_failed_export_keeps_the_earlier_file(self):
+        backup, link = pathlib.Path(self.path('backup')), self.path('link')
+        backup.write_text('earlier')
+        backup.chmod(0o640)
+        os.symlink(backup, link)
+        self.etcdctl(self.first, 'export', '-o', link, '--rev=99999999', status=1)
+        self.assertEqual(backup.read_text(), 'earlier')
+        with socket.create_server(('127.0.0.1', 0)) as listener:
+            silent = types.SimpleNamespace(endpoints='%s:%d' % listener.getsockname())
+            self.etcdctl(silent, 'export', '-o', link, '--command-timeout=50ms', status=1)
+            self.etcdctl(silent, 'diff', 'a', 'b', '--command-timeout=50ms', status=2)
+        self.assertEqual(backup.read_text(), 'earlier')
+        self.assertFalse(os.path.exists(self.path('backup.part')))
+        self.etcdctl(self.first, 'put', '/backup', '1')
+        self.etcdctl(self.first, 'export', '/backup', '-o', link)
+        self.assertEqual(backup.read_text(), self.etcdctl(self.first, 'export', '/backup', '-o', '/dev/stdout'))
+        self.assertEqual(backup.stat().st_mode & 0o777, 0o640)
 
 
 if __name__ == '__main__':
