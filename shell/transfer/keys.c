@@ -12,8 +12,8 @@
 #include "rpc.pb-c.h"
 
 #include <stdio.h>
-
 #include <stdlib.h>
+#include <sys/stat.h>
 
 /* The granted time of each lease, requested once. */
 struct lease_time {
@@ -170,7 +170,7 @@ static int by_key(const void *a, const void *b)
 
 /* Rows are in the order of revisions. The last row of a key decides whether it exists and with what value. A
  * deletion is stored as a record without a version. */
-static struct error *read_rows(struct keys *keys)
+static struct error *read_rows(struct keys *keys, int64_t *newest)
 {
     struct bolt_bucket bucket;
     struct bolt_cursor cursor;
@@ -186,6 +186,7 @@ static struct error *read_rows(struct keys *keys)
         bool deleted;
         if (!mvcc_row_key_parse(cursor.key, &revision, &deleted) || !mvcc_key_value_parse(cursor.value, &row))
             return error_new(ERROR_CORRUPT, "a row of bucket key is no revision of a key");
+        *newest = revision.main;
         bool wanted = keys->origin.revision == 0 || revision.main <= keys->origin.revision;
         if (wanted && bytes_starts_with(row.key, keys->origin.prefix))
             add_record(keys, &(struct record){.key = row.key,
@@ -214,18 +215,51 @@ static void keep_last_of_each(struct keys *keys, bool with_deletions)
     keys->count = kept;
 }
 
+/* A compaction counts from when it was scheduled, because it may have removed some rows already. */
+static struct error *read_compacted(struct keys *keys, int64_t *compacted)
+{
+    struct bolt_bucket bucket;
+    struct bytes value;
+    struct mvcc_revision revision;
+    bool found;
+    TRY(bolt_bucket(keys->tx, bytes_from_string(backend_bucket_name(BUCKET_META)), &bucket, &found));
+    if (found) TRY(bolt_get(&bucket, BYTES_LITERAL("scheduledCompactRev"), &value, &found));
+    if (!found) return NULL;
+    if (!mvcc_row_key_parse(value, &revision, NULL))
+        return error_new(ERROR_CORRUPT, "the revision of the last compaction is malformed");
+    *compacted = revision.main;
+    return NULL;
+}
+
+static struct error *check_revision(struct keys *keys, int64_t newest)
+{
+    int64_t wanted = keys->origin.revision, oldest = 1;
+    if (wanted == 0) return NULL;
+    TRY(read_compacted(keys, &oldest));
+    if (newest < oldest) newest = oldest;
+    if (wanted >= oldest && wanted <= newest) return NULL;
+    return error_new(ERROR_INVALID, "%s has the revisions %lld to %lld: %lld %s", keys->origin.file,
+                     (long long)oldest, (long long)newest, (long long)wanted,
+                     wanted < oldest ? "has been compacted" : "is a future revision");
+}
+
 static struct error *read_snapshot(struct keys *keys)
 {
     const struct bolt_options options = {.read_only = true, .any_rows = true};
     TRY(bolt_open(fs_real(), keys->origin.file, &options, &keys->bolt));
     TRY(bolt_begin_read(keys->bolt, &keys->tx));
-    TRY(read_rows(keys));
+    int64_t newest = 0;
+    TRY(read_rows(keys, &newest));
+    TRY(check_revision(keys, newest));
     keep_last_of_each(keys, true);
     return NULL;
 }
 
 static struct error *read_export(struct keys *keys)
 {
+    if (keys->origin.revision != 0)
+        return error_new(ERROR_INVALID, "%s is not a snapshot, so no revision can be chosen in it",
+                         keys->origin.file);
     struct record_reader *reader;
     TRY(record_reader_new(keys->origin.file, &reader));
     struct error *error = NULL;
@@ -246,6 +280,9 @@ static struct error *read_export(struct keys *keys)
 static bool is_snapshot(const char *path)
 {
     static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed};
+    struct stat status;
+    /* What is read from a pipe here would be missing later. */
+    if (stat(path, &status) != 0 || !S_ISREG(status.st_mode)) return false;
     uint8_t start[20] = {0};
     FILE *file = fopen(path, "re");
     size_t size = file == NULL ? 0 : fread(start, 1, sizeof(start), file);

@@ -151,6 +151,18 @@ class Transfer(unittest.TestCase):
         self.assertEqual(backup.read_text(), self.etcdctl(self.first, 'export', '/backup', '-o', '/dev/stdout'))
         self.assertEqual(backup.stat().st_mode & 0o777, 0o640)
 
+    def test_diff_reads_a_pipe_and_refuses_revisions_that_a_file_lacks(self):
+        run, cluster = self.etcdctl, self.second
+        for value in '12':
+            revision = json.loads(run(cluster, 'put', '/rev', value, '-w', 'json'))['header']['revision']
+        exported = run(cluster, 'export', '/rev').encode()
+        run(cluster, 'diff', '/rev', '--from-file=/dev/stdin', input=exported)
+        run(cluster, 'diff', '/rev', '--from-file=-', '--rev=1', input=exported, status=2)
+        run(cluster, 'compaction', '--physical', str(revision))
+        run(cluster, 'snapshot', 'save', self.path('compacted'))
+        for wanted, status in ((revision - 1, 2), (revision, 0), (revision + 1, 2)):
+            run(cluster, 'diff', '/rev', '--from-file', self.path('compacted'), '--rev=%d' % wanted, status=status)
+
 
 if __name__ == '__main__':
     sys.exit(run_tests(__doc__))
