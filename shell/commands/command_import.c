@@ -18,6 +18,7 @@
 
 enum {
     BATCH_BYTES = 1024 * 1024, /* etcd refuses requests of more than 1.5 MiB */
+    RECORD_OVERHEAD = 64,      /* tags, lengths, revision and lease of one compare and one put */
     OPERATIONS_DEFAULT = 128,
     ATTEMPTS_MAX = 20,
 };
@@ -252,7 +253,8 @@ static struct error *read_all(struct import *import, struct record_reader *reade
         progress_set(&import->progress, ++total, only_reads ? 0 : import->expected);
         if (only_reads) continue;
         if (!import->leases) record.lease = 0;
-        size_t size = record.key.size + record.value.size;
+        /* The key is sent in the compare and in the put. */
+        size_t size = 2 * record.key.size + record.value.size + RECORD_OVERHEAD;
         if (import->count == import->batch_max || bytes + size > BATCH_BYTES ||
             is_in_batch(import, record.key)) {
             *failure = write_batch(import);
@@ -352,7 +354,8 @@ const struct command command_import = {
     .topic = TOPIC_KEYS,
     .usage = "[options] <file>",
     .summary = "Puts the keys that export has written",
-    .description = "Reads JSON lines or YAML. Keys are put in transactions that fail when somebody has "
+    .description = "Reads JSON lines or YAML (of one or more documents), in UTF-8 or UTF-16.\n"
+                   "Keys are put in transactions that fail when somebody has "
                    "changed one of them\n"
                    "meanwhile, and are looked at again then: nothing newer is lost, nothing is put twice. "
                    "Leases are granted\n"

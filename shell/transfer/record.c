@@ -2,11 +2,12 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/base/text_file.h"
 
-#include <errno.h>
+#include <ctype.h>
 #include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <yaml.h>
 
 /* ---- Writing ---- */
@@ -25,6 +26,13 @@ static bool is_yaml_text(struct bytes text)
     return true;
 }
 
+/* YAML treats U+2028 and U+2029 as line breaks, and drops the blanks around them even inside quotes. */
+static bool has_unicode_break(struct bytes text)
+{
+    return text.size > 0 && (memmem(text.data, text.size, "\xe2\x80\xa8", 3) != NULL ||
+                             memmem(text.data, text.size, "\xe2\x80\xa9", 3) != NULL);
+}
+
 /* Whether the text can be written as an indented block: several lines, separated by "\n" only, without
  * characters that need an escape. */
 static bool is_yaml_block(struct bytes text)
@@ -32,9 +40,7 @@ static bool is_yaml_block(struct bytes text)
     if (text.size == 0 || memchr(text.data, '\n', text.size) == NULL || text.data[0] == '\n') return false;
     for (size_t i = 0; i < text.size; i++)
         if (text.data[i] < ' ' && text.data[i] != '\n') return false;
-    /* YAML treats U+2028 and U+2029 as line breaks. */
-    return memmem(text.data, text.size, "\xe2\x80\xa8", 3) == NULL &&
-           memmem(text.data, text.size, "\xe2\x80\xa9", 3) == NULL;
+    return !has_unicode_break(text);
 }
 
 static void write_yaml_block(struct buf *out, struct bytes text)
@@ -68,7 +74,8 @@ static void write_member(struct buf *out, const char *name, struct bytes value, 
         /* The text already ends its last line. */
         out->size--;
     } else {
-        text_json_quote(out, value, false);
+        /* Go's escapes for HTML include those two characters. */
+        text_json_quote(out, value, form == RECORD_YAML && has_unicode_break(value));
     }
 }
 
@@ -92,86 +99,136 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 /* ---- Reading ---- */
 
 struct record_reader {
-    const char *name;
-    FILE *file;
+    struct text_file file;
     enum record_form form;
-    char *line; /* allocated by getline */
-    size_t line_room;
+    struct bytes line; /* read from the file, but not yet parsed */
     size_t line_number;
+
     yaml_parser_t parser;
+    size_t first_line;   /* number of the line at which the parser began */
+    struct error *error; /* why the parser got no more input */
     bool has_parser;
     bool in_sequence;
 };
 
+/* The first byte that is not blank, or -1. */
+static int first_visible(struct bytes line)
+{
+    for (size_t i = 0; i < line.size; i++)
+        if (!isspace(line.data[i])) return line.data[i];
+    return -1;
+}
+
+/* Afterwards reader->line is empty only at the end of the file. */
+static struct error *skip_blank_lines(struct record_reader *reader)
+{
+    while (first_visible(reader->line) < 0) {
+        TRY(text_file_read_line(&reader->file, &reader->line));
+        if (reader->line.size == 0) break;
+    }
+    return NULL;
+}
+
+static int feed_parser(void *context, unsigned char *at, size_t room, size_t *size)
+{
+    struct record_reader *reader = context;
+    if (reader->line.size == 0) reader->error = text_file_read_line(&reader->file, &reader->line);
+    *size = reader->line.size < room ? reader->line.size : room;
+    if (*size == 0) return reader->error == NULL;
+    memcpy(at, reader->line.data, *size);
+    reader->line = bytes_of(reader->line.data + *size, reader->line.size - *size);
+    return 1;
+}
+
+static struct error *detect_form(struct record_reader *reader)
+{
+    TRY(skip_blank_lines(reader));
+    int first = first_visible(reader->line);
+    if (first == 0)
+        return error_new(ERROR_INVALID, "%s is not text; only diff reads a snapshot, and not from a pipe",
+                         reader->file.name);
+    reader->form = first == '{' || first < 0 ? RECORD_JSON : RECORD_YAML;
+    if (reader->form == RECORD_JSON) return NULL;
+    reader->first_line = reader->file.line;
+    reader->has_parser = yaml_parser_initialize(&reader->parser) == 1;
+    yaml_parser_set_input(&reader->parser, feed_parser, reader);
+    return NULL;
+}
+
 struct error *record_reader_new(const char *path, struct record_reader **result)
 {
-    bool standard = strcmp(path, "-") == 0;
-    FILE *file = standard ? stdin : fopen(path, "re");
-    if (file == NULL) return error_system(errno, "open %s", path);
+    struct text_file file;
+    TRY(text_file_open(&file, path, BYTES_EMPTY));
     struct record_reader *reader = mem_zalloc(1, sizeof(*reader));
-    reader->name = standard ? "standard input" : path;
     reader->file = file;
-    int first = getc(file);
-    while (first == '\n' || first == ' ') first = getc(file);
-    if (first != EOF) ungetc(first, file);
-    reader->form = first == '{' || first == EOF ? RECORD_JSON : RECORD_YAML;
-    if (reader->form == RECORD_YAML) {
-        reader->has_parser = yaml_parser_initialize(&reader->parser) == 1;
-        yaml_parser_set_input_file(&reader->parser, file);
-    }
-    *result = reader;
-    return NULL;
+    struct error *error = detect_form(reader);
+    *result = error == NULL ? reader : NULL;
+    if (error != NULL) record_reader_free(reader);
+    return error;
 }
 
 void record_reader_free(struct record_reader *reader)
 {
     if (reader == NULL) return;
     if (reader->has_parser) yaml_parser_delete(&reader->parser);
-    if (reader->file != stdin) fclose(reader->file);
-    free(reader->line);
+    text_file_close(&reader->file);
     free(reader);
 }
 
 static struct error *wrong(const struct record_reader *reader, const char *what)
 {
-    return error_new(ERROR_INVALID, "%s, line %zu: %s", reader->name, reader->line_number, what);
+    return error_new(ERROR_INVALID, "%s, line %zu: %s", reader->file.name, reader->line_number, what);
 }
 
-/* Stores one member. Returns NULL, or what is wrong. */
+enum member { MEMBER_KEY, MEMBER_VALUE, MEMBER_LEASE, MEMBER_TTL, MEMBER_IGNORED };
+
+static const struct member_name {
+    const char *name;
+    enum member member;
+    bool is_base64;
+} member_names[] = {
+    {"key", MEMBER_KEY, false},
+    {"key_base64", MEMBER_KEY, true},
+    {"value", MEMBER_VALUE, false},
+    {"value_base64", MEMBER_VALUE, true},
+    {"lease", MEMBER_LEASE, false},
+    {"ttl", MEMBER_TTL, false},
+    {"version", MEMBER_IGNORED, false},
+    {"create_revision", MEMBER_IGNORED, false},
+    {"mod_revision", MEMBER_IGNORED, false},
+    {0},
+};
+
+/* Stores one member and sets its bit in *seen. Returns NULL, or what is wrong. */
 static const char *take_member(struct record *record, const char *name, struct bytes value,
-                               struct arena *arena, bool *has_key)
+                               struct arena *arena, unsigned *seen)
 {
-    static const char *const passed_over[] = {"version", "create_revision", "mod_revision"};
+    const struct member_name *known = member_names;
+    while (known->name != NULL && strcmp(known->name, name) != 0) known++;
+    if (known->name == NULL) return "there is a member that is none of key, value, lease, ttl";
+    if (known->member == MEMBER_IGNORED) return NULL;
+    if ((*seen & 1U << known->member) != 0)
+        return arena_printf(arena, "the record has its %s twice; in YAML, each record begins with a dash",
+                            name);
+    *seen |= 1U << known->member;
     const char *text = arena_string(arena, value);
-    struct bytes copy = bytes_of(text, value.size);
-    bool encoded = strcmp(name, "key_base64") == 0 || strcmp(name, "value_base64") == 0;
-    struct buf decoded = {0};
-    if (encoded) {
-        bool good = text_parse_base64(value, &decoded);
-        copy = arena_copy(arena, buf_bytes(&decoded));
-        buf_deinit(&decoded);
-        if (!good) return "the base64 is malformed";
-    }
-    if (strncmp(name, "key", 3) == 0 && (encoded || name[3] == 0)) {
-        record->key = copy;
-        *has_key = true;
-        return NULL;
-    }
-    if (strncmp(name, "value", 5) == 0 && (encoded || name[5] == 0)) {
-        record->value = copy;
-        return NULL;
-    }
-    if (strcmp(name, "lease") == 0)
+    if (known->member == MEMBER_LEASE)
         return text_parse_int64(text, 16, &record->lease, NULL) ? NULL : "a lease is a hexadecimal number";
-    if (strcmp(name, "ttl") == 0)
+    if (known->member == MEMBER_TTL)
         return text_parse_int64(text, 10, &record->ttl, NULL) ? NULL : "ttl is a number of seconds";
-    for (size_t i = 0; i < sizeof(passed_over) / sizeof(passed_over[0]); i++)
-        if (strcmp(name, passed_over[i]) == 0) return NULL;
-    return "there is a member that is none of key, value, lease, ttl";
+    struct bytes *field = known->member == MEMBER_KEY ? &record->key : &record->value;
+    *field = bytes_of(text, value.size);
+    if (!known->is_base64) return NULL;
+    struct buf decoded = {0};
+    bool good = text_parse_base64(value, &decoded);
+    *field = arena_copy(arena, buf_bytes(&decoded));
+    buf_deinit(&decoded);
+    return good ? NULL : "the base64 is malformed";
 }
 
-static const char *take_json(struct record *record, json_t *object, struct arena *arena, bool *has_key)
+static const char *take_json(struct record *record, json_t *object, struct arena *arena)
 {
+    unsigned seen = 0;
     const char *name, *mistake = NULL;
     json_t *value;
     json_object_foreach(object, name, value)
@@ -183,7 +240,7 @@ static const char *take_json(struct record *record, json_t *object, struct arena
             text = bytes_from_string(arena_printf(arena, "%lld", (long long)json_integer_value(value)));
         else
             return "a value is a text: put quotes round it";
-        if (mistake == NULL) mistake = take_member(record, name, text, arena, has_key);
+        if (mistake == NULL) mistake = take_member(record, name, text, arena, &seen);
     }
     return mistake;
 }
@@ -191,40 +248,47 @@ static const char *take_json(struct record *record, json_t *object, struct arena
 static struct error *read_json(struct record_reader *reader, struct arena *arena, struct record *record,
                                bool *any)
 {
-    ssize_t size = 0;
-    do {
-        size = getline(&reader->line, &reader->line_room, reader->file);
-        reader->line_number++;
-    } while (size > 0 && reader->line[strspn(reader->line, " \t\r\n")] == 0);
-    if (size < 0 && ferror(reader->file)) return error_system(errno, "read %s", reader->name);
-    *any = size > 0;
-    if (size <= 0) return NULL;
+    TRY(skip_blank_lines(reader));
+    struct bytes line = reader->line;
+    reader->line = BYTES_EMPTY;
+    reader->line_number = reader->file.line;
+    *any = line.size > 0;
+    if (!*any) return NULL;
     json_error_t where;
-    json_t *object = json_loadb(reader->line, (size_t)size, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &where);
+    json_t *object =
+        json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &where);
     if (object == NULL) return wrong(reader, where.text);
-    bool has_key = false;
-    const char *mistake = json_is_object(object) ? take_json(record, object, arena, &has_key)
+    const char *mistake = json_is_object(object) ? take_json(record, object, arena)
                                                  : "each line is an object with a key and a value";
     json_decref(object);
-    if (mistake == NULL && !has_key) mistake = "the key is missing";
     return mistake == NULL ? NULL : wrong(reader, mistake);
 }
 
 static struct error *next_event(struct record_reader *reader, yaml_event_t *event)
 {
     if (yaml_parser_parse(&reader->parser, event) != 1) {
-        reader->line_number = reader->parser.problem_mark.line + 1;
+        if (reader->error != NULL) return reader->error;
+        /* The parser gives no position for a wrong encoding. */
+        reader->line_number = reader->parser.error == YAML_READER_ERROR
+                                  ? reader->file.line
+                                  : reader->parser.problem_mark.line + reader->first_line;
         return wrong(reader, reader->parser.problem != NULL ? reader->parser.problem : "this is no YAML");
     }
-    reader->line_number = event->start_mark.line + 1;
+    reader->line_number = event->start_mark.line + reader->first_line;
     return NULL;
+}
+
+static bool is_spelled_null(const yaml_event_t *scalar)
+{
+    const char *text = (const char *)scalar->data.scalar.value;
+    return scalar->data.scalar.plain_implicit && (strcasecmp(text, "null") == 0 || strcmp(text, "~") == 0);
 }
 
 /* Reads the members up to the end of the mapping. */
 static struct error *read_mapping(struct record_reader *reader, struct arena *arena, struct record *record)
 {
     const char *name = NULL, *mistake = NULL;
-    bool has_key = false;
+    unsigned seen = 0;
     for (;;) {
         yaml_event_t event;
         TRY(next_event(reader, &event));
@@ -236,18 +300,19 @@ static struct error *read_mapping(struct record_reader *reader, struct arena *ar
             mistake = "a record has a key and a value, which are texts";
         } else if (name == NULL) {
             name = arena_string(arena, bytes_of(event.data.scalar.value, event.data.scalar.length));
+        } else if (is_spelled_null(&event)) {
+            mistake = "null is not a text: put quotes round it, or write \"\" for an empty one";
         } else {
             const char *tag = (const char *)event.data.scalar.tag;
             bool binary = tag != NULL && strcmp(tag, "tag:yaml.org,2002:binary") == 0;
-            mistake =
-                take_member(record, binary ? arena_printf(arena, "%s_base64", name) : name,
-                            bytes_of(event.data.scalar.value, event.data.scalar.length), arena, &has_key);
+            mistake = take_member(record, binary ? arena_printf(arena, "%s_base64", name) : name,
+                                  bytes_of(event.data.scalar.value, event.data.scalar.length), arena, &seen);
             name = NULL;
         }
         yaml_event_delete(&event);
         if (mistake != NULL) return wrong(reader, mistake);
     }
-    return has_key ? NULL : wrong(reader, "the key is missing");
+    return NULL;
 }
 
 static struct error *read_yaml(struct record_reader *reader, struct arena *arena, struct record *record,
@@ -257,14 +322,16 @@ static struct error *read_yaml(struct record_reader *reader, struct arena *arena
         yaml_event_t event;
         TRY(next_event(reader, &event));
         yaml_event_type_t type = event.type;
+        bool is_empty = type == YAML_SCALAR_EVENT && event.data.scalar.length == 0;
         yaml_event_delete(&event);
         *any = type == YAML_MAPPING_START_EVENT;
         if (type == YAML_MAPPING_START_EVENT && reader->in_sequence)
             return read_mapping(reader, arena, record);
-        if (type == YAML_STREAM_END_EVENT || type == YAML_SEQUENCE_END_EVENT) return NULL;
-        if (type == YAML_SEQUENCE_START_EVENT)
-            reader->in_sequence = true;
-        else if (type != YAML_STREAM_START_EVENT && type != YAML_DOCUMENT_START_EVENT)
+        if (type == YAML_STREAM_END_EVENT) return NULL;
+        if (type == (reader->in_sequence ? YAML_SEQUENCE_END_EVENT : YAML_SEQUENCE_START_EVENT))
+            reader->in_sequence = !reader->in_sequence;
+        else if (type != YAML_STREAM_START_EVENT && type != YAML_DOCUMENT_START_EVENT &&
+                 type != YAML_DOCUMENT_END_EVENT && !is_empty)
             return wrong(reader, "a sequence of records was expected: - key: ...");
     }
 }
@@ -272,6 +339,7 @@ static struct error *read_yaml(struct record_reader *reader, struct arena *arena
 struct error *record_read(struct record_reader *reader, struct arena *arena, struct record *record, bool *any)
 {
     *record = (struct record){.lease = 0};
-    return reader->form == RECORD_JSON ? read_json(reader, arena, record, any)
-                                       : read_yaml(reader, arena, record, any);
+    TRY(reader->form == RECORD_JSON ? read_json(reader, arena, record, any)
+                                    : read_yaml(reader, arena, record, any));
+    return *any && record->key.size == 0 ? wrong(reader, "the key is missing or empty") : NULL;
 }

@@ -28,7 +28,7 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 
 struct record_reader;
 
-/* Recognises the format by the first byte. "-" is standard input. */
+/* Recognises the format by the first character that is not blank. "-" is standard input. */
 struct error *record_reader_new(const char *path, struct record_reader **reader)
     __attribute__((warn_unused_result));
 /* Accepts NULL. */

@@ -163,6 +163,23 @@ class Transfer(unittest.TestCase):
         for wanted, status in ((revision - 1, 2), (revision, 0), (revision + 1, 2)):
             run(cluster, 'diff', '/rev', '--from-file', self.path('compacted'), '--rev=%d' % wanted, status=status)
 
+    def test_import_reads_every_record_or_refuses_the_file(self):
+        one, two = '- key: /form/1\n  value: é😀\n', '- key: /form/2\n'
+        lines = '{"key":"/form/1","value":"é😀"}\r\n{"key":"/form/2"}'
+        self.etcdctl(self.first, 'import', '-', input=lines.encode())
+        for text in (f'{one}---\n{two}---\n'.encode(), ('\n' + one + two).replace('\n', '\n  ').encode(),
+                     lines.encode('utf-8-sig'), lines.encode('utf-16'), (one + two).encode('utf-16-be')):
+            self.assertEqual(self.etcdctl(self.first, 'import', '-', input=text), '0 created, 0 changed, 2 the same\n')
+        for text in (b'- key: a\n  key: b', b'- - key: a\n- key: b', b'- key: a\n  value: null', b'{"key":""}',
+                     b'{"key":"a","key_base64":"Yg=="}', lines.encode('utf-16') + b'x'):
+            self.etcdctl(self.first, 'import', '-', input=text, status=3)
+
+    def test_long_keys_and_unicode_line_breaks_come_back(self):
+        text = '\n'.join(json.dumps({'key': '/long/%08000d' % i, 'value': 'a \u2028 b \u2029 c'}) for i in range(128))
+        self.etcdctl(self.first, 'import', '-', input=text.encode())
+        exported = self.etcdctl(self.first, 'export', '/long/', '--format=yaml')
+        self.etcdctl(self.first, 'diff', '/long/', '--from-file=-', input=exported.encode())
+
 
 if __name__ == '__main__':
     sys.exit(run_tests(__doc__))
