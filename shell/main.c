@@ -41,16 +41,16 @@ struct plain_start {
 };
 
 /* Returns false if the line contains a command, or a mistake that shell_run then reports. */
-static bool is_plain_start(struct shell *shell, const struct words *words, struct plain_start *start)
+static bool is_plain_start(const struct words *words, struct arena *arena, struct plain_start *start)
 {
     struct command_path path;
     struct words rest, left;
     struct bytes unknown;
     struct flag_set flags;
     struct buf reason = {0};
-    bool found = command_find(&command_root, words, shell->arena, &path, &rest, &unknown);
+    bool found = command_find(&command_root, words, arena, &path, &rest, &unknown);
     if (!found || path.depth > 1) return false;
-    command_flags(&path, shell->arena, true, &flags);
+    command_flags(&path, arena, true, &flags);
     enum flag_outcome outcome = flag_set_parse(&flags, &rest, &left, &reason);
     buf_deinit(&reason);
     *start = (struct plain_start){flag_string(&flags, "file"), flag_bool(&flags, "keep-going")};
@@ -101,7 +101,7 @@ int main(int argument_count, char **arguments)
     int status;
     if (words.count == 1 && strcmp(word_string(&words, 0), "--help-man") == 0) {
         status = print_man_page(&shell);
-    } else if (is_plain_start(&shell, &words, &start)) {
+    } else if (is_plain_start(&words, arena, &start)) {
         status = run_without_command(&shell, &words, &start);
     } else {
         catch_signals(&shell, &words);

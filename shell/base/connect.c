@@ -395,6 +395,9 @@ int shell_connect(struct shell *shell, const struct words *words)
 int shell_reconnect(struct shell *shell, const struct words *words)
 {
     assert(shell->session != NULL);
+    /* Input that the last command left unread is not a password. */
+    buf_clear(&shell->input);
+    shell->input_ended = false;
     return open_session(shell, words, true);
 }
 

@@ -118,7 +118,8 @@ static const struct help_section sections[] = {
                           "without questions. The first that fails ends the run with its exit status;\n.B "
                           "\\-\\-keep\\-going\ngoes on and "
                           "ends with the status of the first failure. A transaction's lines follow\n.BR txn "
-                          ".\nA line that begins with # is "
+                          ".\nThey are skipped with it if it is wrong or does not run. The file is in "
+                          "UTF\\-8 or UTF\\-16.\nA line that begins with # is "
                           "a remark.\n"},
     {"ENVIRONMENT", "Every global option has a variable:\n.B ETCDCTL_\nfollowed by its name in upper case "
                     "with underscores, such as\n"

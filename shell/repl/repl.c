@@ -2,6 +2,8 @@
 #include "shell/repl/repl_internal.h"
 
 #include "base/text.h"
+#include "shell/commands/commands.h"
+#include "shell/commands/txn_grammar.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,28 +26,31 @@ struct client_error *repl_call(struct repl *repl, enum client_rpc rpc, const Pro
 
 /* ---- Files of commands ---- */
 
-/* The next line without its newline. Returns false at the end. */
+/* The next line without its line break. Returns false at the end and after an error. */
 static bool next_line(struct repl_script *script, struct buf *line)
 {
-    enum { CHUNK = 64 * 1024 };
+    struct bytes text = BYTES_EMPTY;
     buf_clear(line);
-    for (;;) {
-        const uint8_t *end =
-            script->read.size == 0 ? NULL : memchr(script->read.data, '\n', script->read.size);
-        if (end != NULL || (script->ended && script->read.size > 0)) {
-            size_t size = end != NULL ? (size_t)(end - script->read.data) : script->read.size;
-            buf_append(line, script->read.data, size);
-            if (line->size > 0 && line->data[line->size - 1] == '\r') line->size--;
-            buf_consume(&script->read, end != NULL ? size + 1 : size);
-            script->line++;
-            return true;
-        }
-        if (script->ended || script->read.size > LINE_SIZE_MAX) return false;
-        ssize_t size = read(script->descriptor, buf_reserve(&script->read, CHUNK), CHUNK);
-        if (size < 0 && errno == EINTR && !repl_was_interrupted()) continue;
-        script->ended = size <= 0;
-        if (size > 0) script->read.size += (size_t)size;
+    if (script->error == NULL) script->error = text_file_read_line(&script->file, &text);
+    if (text.size == 0) return false;
+    if (text.data[text.size - 1] == '\n') text.size--;
+    if (text.size > 0 && text.data[text.size - 1] == '\r') text.size--;
+    buf_append_bytes(line, text);
+    return true;
+}
+
+/* Moves the three blocks of a transaction to script->input. The end of the file closes all of them. */
+static void take_transaction(struct repl_script *script)
+{
+    struct buf line = {0};
+    for (int blocks = 0; blocks < 3 && script->error == NULL;) {
+        if (!next_line(script, &line) || txn_trim(buf_bytes(&line)).size == 0) blocks++;
+        buf_append_bytes(&script->input, buf_bytes(&line));
+        buf_append_byte(&script->input, '\n');
+        if (script->error == NULL && script->input.size > LINE_SIZE_MAX)
+            script->error = error_new(ERROR_LIMIT, "%s: a transaction is too long", script->file.name);
     }
+    buf_deinit(&line);
 }
 
 /* Input for a command: the terminal, the file after `<`, or the following lines of the file of commands. */
@@ -56,29 +61,33 @@ static long read_input(void *context, void *at, size_t size)
         repl_release_held(repl);
         return read(repl->input, at, size);
     }
-    struct repl_script *script = repl->script;
-    struct buf line = {0};
-    /* A transaction at the end of a file does not need the closing blank lines. */
-    bool any = next_line(script, &line) || script->blank_lines++ < 3;
-    buf_append_byte(&line, '\n');
-    size_t taken = any ? (line.size < size ? line.size : size) : 0;
-    memcpy(at, line.data, taken);
-    buf_deinit(&line);
+    struct buf *input = &repl->script->input;
+    if (input->size == 0) {
+        if (!next_line(repl->script, input)) return repl->script->error == NULL ? 0 : -1;
+        buf_append_byte(input, '\n');
+    }
+    size_t taken = input->size < size ? input->size : size;
+    memcpy(at, input->data, taken);
+    buf_consume(input, taken);
     return (long)taken;
 }
 
-static void stop_script(struct repl *repl, const struct repl_script *script, int status)
+static void note_status(struct repl_script *script, int status)
 {
-    if (repl_was_interrupted() || status == SHELL_OK) return;
-    struct buf text = {0};
-    buf_printf(&text, "etcdctl: stopped at line %u of %s (--keep-going goes on)\n", script->line,
-               script->name);
-    repl_write_err(repl, buf_bytes(&text));
-    buf_deinit(&text);
+    if (script != NULL && script->first_failure == SHELL_OK) script->first_failure = status;
+}
+
+/* Whether the next statement may run. */
+static bool goes_on(const struct repl *repl)
+{
+    const struct repl_script *script = repl->script;
+    if (repl->quits || repl_was_interrupted()) return false;
+    return script == NULL ||
+           (script->error == NULL && (script->keeps_going || script->first_failure == SHELL_OK));
 }
 
 /* A line together with its continuation lines. Returns false at the end. */
-static bool next_whole_line(struct repl *repl, struct repl_script *script, struct buf *text, int *status)
+static bool next_whole_line(struct repl_script *script, struct buf *text)
 {
     struct buf line = {0}, reason = {0};
     enum line_outcome outcome = LINE_OPEN;
@@ -94,8 +103,9 @@ static bool next_whole_line(struct repl *repl, struct repl_script *script, struc
         buf_clear(&reason);
         arena_free(arena);
     }
-    if (any && outcome == LINE_OPEN)
-        *status = repl_fail(repl, "%s ends inside a quoted text or a JSON value", script->name);
+    if (any && outcome == LINE_OPEN && script->error == NULL)
+        script->error =
+            error_new(ERROR_INVALID, "%s ends inside a quoted text or a JSON value", script->file.name);
     buf_deinit(&line);
     buf_deinit(&reason);
     return any && outcome != LINE_OPEN;
@@ -104,7 +114,7 @@ static bool next_whole_line(struct repl *repl, struct repl_script *script, struc
 static int run_script(struct repl *repl, struct repl_script *script)
 {
     struct shell_streams outer = repl->shell->streams;
-    int outer_input = repl->input, first = SHELL_OK, status = SHELL_OK;
+    int outer_input = repl->input;
     /* There is nobody to answer questions or to edit a transaction. */
     repl->shell->streams.manner = SHELL_SCRIPTED;
     repl->shell->streams.confirm = NULL;
@@ -112,33 +122,34 @@ static int run_script(struct repl *repl, struct repl_script *script)
     script->outer = repl->script;
     repl->script = script;
     struct buf text = {0};
-    while (!repl->quits && (status == SHELL_OK || script->keeps_going) && !repl_was_interrupted() &&
-           next_whole_line(repl, script, &text, &status)) {
-        status = repl_obey(repl, buf_bytes(&text));
-        if (first == SHELL_OK) first = status;
+    while (goes_on(repl) && next_whole_line(script, &text)) {
+        size_t line = script->file.line;
+        repl_obey(repl, buf_bytes(&text));
+        if (script->first_failure != SHELL_OK && !script->keeps_going && !repl_was_interrupted())
+            repl_say(repl, "etcdctl: stopped at line %zu of %s (--keep-going goes on)\n", line,
+                     script->file.name);
     }
-    if (first == SHELL_OK) first = status;
-    if (status != SHELL_OK && !script->keeps_going) stop_script(repl, script, status);
+    if (script->error != NULL && !repl_was_interrupted())
+        note_status(script, repl_fail(repl, "%s", script->error->text));
     buf_deinit(&text);
     repl->script = script->outer;
     repl->shell->streams = outer;
     repl->input = outer_input;
-    return repl_was_interrupted() ? ENDED_BY_INTERRUPT : first;
+    return repl_was_interrupted() ? ENDED_BY_INTERRUPT : script->first_failure;
 }
 
 int repl_source(struct repl *repl, const char *path, bool keep_going, struct bytes start)
 {
-    bool standard = strcmp(path, "-") == 0;
-    struct repl_script script = {.name = standard ? "standard input" : path, .keeps_going = keep_going};
+    struct repl_script script = {.keeps_going = keep_going};
     size_t depth = 0;
     for (const struct repl_script *outer = repl->script; outer != NULL; outer = outer->outer) depth++;
     if (depth == REPL_SCRIPTS_MAX) return repl_fail(repl, "%s: too many files run each other", path);
-    script.descriptor = standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-    if (script.descriptor < 0) return repl_fail(repl, "%s: %s", path, strerror(errno));
-    buf_append_bytes(&script.read, start);
+    script.error = text_file_open(&script.file, path, start);
+    bool is_open = script.error == NULL;
     int status = run_script(repl, &script);
-    if (!standard) close(script.descriptor);
-    buf_deinit(&script.read);
+    if (is_open) text_file_close(&script.file);
+    error_free(script.error);
+    buf_deinit(&script.input);
     return status;
 }
 
@@ -179,6 +190,35 @@ static void lower_name(struct words *words, struct arena *arena)
     words->items[0] = bytes_of(lower, name.size);
 }
 
+/* Like line_parse, and gives the commands their usual spelling. */
+static bool parse_commands(struct bytes text, struct arena *arena, struct line *line, struct buf *reason)
+{
+    enum line_outcome outcome = line_parse(text, arena, line, reason);
+    for (size_t i = 0; i < line->count; i++) {
+        struct words *words = &line->statements[i].words;
+        drop_program_name(words);
+        if (words->count > 0) lower_name(words, arena);
+    }
+    return outcome == LINE_COMPLETE;
+}
+
+static bool is_followed_by_transaction(const struct line_statement *statement, struct arena *arena)
+{
+    struct command_path path;
+    struct words rest, left;
+    struct bytes unknown;
+    if (statement->input_file != NULL ||
+        !command_find(&command_root, &statement->words, arena, &path, &rest, &unknown) ||
+        command_of(&path) != &command_txn)
+        return false;
+    struct flag_set flags;
+    struct buf reason = {0};
+    command_flags(&path, arena, true, &flags);
+    enum flag_outcome outcome = flag_set_parse(&flags, &rest, &left, &reason);
+    buf_deinit(&reason);
+    return outcome != FLAG_HELP;
+}
+
 static int open_input(struct repl *repl, const char *path)
 {
     repl->input = repl->script != NULL ? -1 : STDIN_FILENO;
@@ -211,9 +251,7 @@ static void show_time(struct repl *repl, int64_t took)
 static int run_statement(struct repl *repl, struct line_statement *statement, struct arena *arena)
 {
     struct words *words = &statement->words;
-    drop_program_name(words);
     if (words->count == 0) return SHELL_OK;
-    lower_name(words, arena);
     if (statement->in_background) return repl_watch_start(repl, words, statement->text);
     int status = open_input(repl, statement->input_file);
     if (status != SHELL_OK) return status;
@@ -238,21 +276,19 @@ int repl_obey(struct repl *repl, struct bytes text)
     struct arena *arena = arena_new();
     struct line *line = arena_alloc(arena, sizeof(*line));
     struct buf reason = {0};
-    int status = SHELL_OK;
-    if (line_parse(text, arena, line, &reason) != LINE_COMPLETE) {
-        status = repl_fail(repl, "%s", buf_string(&reason));
-        line->count = 0;
+    struct repl_script *script = repl->script;
+    bool is_valid = parse_commands(text, arena, line, &reason);
+    int status = is_valid ? SHELL_OK : repl_fail(repl, "%s", buf_string(&reason));
+    for (size_t i = 0; i < line->count && goes_on(repl); i++) {
+        struct line_statement *statement = &line->statements[i];
+        /* The lines of a transaction must never run as commands, even if it is wrong or skipped. */
+        if (script != NULL && is_followed_by_transaction(statement, arena)) take_transaction(script);
+        if (statement->link == LINE_ALWAYS) note_status(script, status);
+        bool is_skipped = statement->link == (status == SHELL_OK ? LINE_AFTER_FAILURE : LINE_AFTER_SUCCESS);
+        if (is_valid && !is_skipped && goes_on(repl)) status = run_statement(repl, statement, arena);
+        if (script != NULL) buf_clear(&script->input);
     }
-    for (size_t i = 0; i < line->count && !repl->quits && !repl_was_interrupted(); i++) {
-        enum line_link link = line->statements[i].link;
-        if ((link == LINE_AFTER_SUCCESS && status != SHELL_OK) ||
-            (link == LINE_AFTER_FAILURE && status == SHELL_OK))
-            continue;
-        status = run_statement(repl, &line->statements[i], arena);
-        /* In a file, a failure must be reported even if a later statement on the same line succeeds. */
-        bool hides = i + 1 < line->count && line->statements[i + 1].link == LINE_ALWAYS;
-        if (status != SHELL_OK && hides && repl->script != NULL && !repl->script->keeps_going) break;
-    }
+    note_status(script, status);
     /* A command that failed may have changed what the prompt shows. */
     if (status != SHELL_OK) repl->prompt_time = 0;
     buf_deinit(&reason);

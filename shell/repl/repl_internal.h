@@ -3,6 +3,7 @@
 #define SHELL_REPL_REPL_INTERNAL_H
 
 #include "shell/base/line.h"
+#include "shell/base/text_file.h"
 #include "shell/commands/watch.h"
 #include "shell/repl/repl.h"
 
@@ -27,12 +28,10 @@ struct repl_output {
 
 /* A file of commands that is being run. */
 struct repl_script {
-    const char *name;
-    int descriptor;
-    struct buf read; /* read from the file, but not used yet */
-    bool ended;
-    unsigned blank_lines; /* blank lines returned after the end, for a transaction that ends there */
-    unsigned line;        /* number of the last returned line */
+    struct text_file file;
+    struct error *error; /* why the file cannot be read further */
+    struct buf input;    /* lines for the running command that it has not read yet */
+    int first_failure;   /* exit code of the first failure that no || has handled */
     bool keeps_going;
     struct repl_script *outer;
 };

@@ -418,6 +418,26 @@ class Repl(ShellTest):
                                        input=b'get long', stdout=full, stderr=subprocess.DEVNULL, env=own_environment())
             self.assertEqual(ended.returncode, status, words)
 
+    def test_the_lines_of_a_transaction_stay_together(self):
+        self.lines('txn', '', 'put big ' + 'x' * 70000, '', 'put else 1', '', 'txn --help', 'put after 1')
+        self.assertEqual(self.run_line('get big --print-value-only | wc -c').strip(), '70001')
+        starts = ('txn\nvalu("a") = "1"', 'txn --nope', 'nope && txn', 'txn > /dev/null/x', 'txn >', 'get x || TXN')
+        text = ''.join(start + '\n\nput then 1\n\nput else 1\n\n' for start in starts)
+        self.etcdctl('--keep-going', input=text + 'put last 1', status=3)
+        self.assertEqual(self.run_line('ls'), 'after\nbig\nlast\n')
+
+    def test_a_file_reports_every_failure(self):
+        self.etcdctl('--keep-going', input='nope; put a 1', status=1)
+        self.assertEqual(self.lines('nope && put a 1; put b 1', status=1), '')
+        self.lines('nope || put a 1; put b 1')
+        self.etcdctl('-f', self.home, status=1)
+        path = os.path.join(self.home, 'encoded')
+        for encoding in ('utf-8-sig', 'utf-16'):
+            with open(path, 'w', encoding=encoding) as file:
+                file.write('put a %s\r\nnope\r\n' % ('x' * 2000))
+            self.shell.close(force=True)
+            self.start_shell('--endpoints=' + self.cluster.endpoints, '-f', path, prompt='line 2 of ' + path)
+
     # ---- Interrupts ----
 
     def test_control_c_stops_the_command_and_not_the_shell(self):
