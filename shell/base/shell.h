@@ -185,7 +185,7 @@ bool shell_read_line(struct shell *shell, struct buf *line);
 /* Prints the prompt, reads one line without echo and removes blanks around it. */
 void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secret);
 
-/* Asks whether to continue. Returns true if there is nobody to ask. */
+/* Asks whether to continue. Returns true if there is nobody to ask. A command that was declined fails, so that what follows && does not run. */
 bool shell_confirm(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Returns false if interrupted. */
 bool shell_sleep(struct shell *shell, int64_t nanoseconds);

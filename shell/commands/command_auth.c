@@ -60,7 +60,7 @@ static int run_enable(struct shell *shell, const struct invocation *line)
 static int run_disable(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0) return refuse_words(shell, line);
-    if (!shell_confirm(shell, "Let everybody in without a password?")) return SHELL_OK;
+    if (!shell_confirm(shell, "Let everybody in without a password?")) return SHELL_FAILED;
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     Etcdserverpb__AuthDisableRequest request = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
@@ -197,7 +197,7 @@ static int run_user_delete(struct shell *shell, const struct invocation *line)
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "user delete command requires user name as its argument");
-    if (!shell_confirm(shell, "Delete user %s?", text_of(line, 0))) return SHELL_OK;
+    if (!shell_confirm(shell, "Delete user %s?", text_of(line, 0))) return SHELL_FAILED;
     Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
     request.name = text_of(line, 0);
     const struct auth_detail detail = {.user = request.name};
@@ -371,7 +371,7 @@ static int run_role_delete(struct shell *shell, const struct invocation *line)
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "role delete command requires role name as its argument");
-    if (!shell_confirm(shell, "Delete role %s?", text_of(line, 0))) return SHELL_OK;
+    if (!shell_confirm(shell, "Delete role %s?", text_of(line, 0))) return SHELL_FAILED;
     Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     request.role = text_of(line, 0);
     const struct auth_detail detail = {.role = request.role};

@@ -254,11 +254,10 @@ const struct command command_get = {
 
 /* ---- del ---- */
 
-/* Before a range is deleted, shows its size and asks. *stops: the user refused, or there are no keys. */
+/* Before a range is deleted, shows its size and asks. Fails if the user declines. */
 static int ask_for_range(struct shell *shell, const struct invocation *line,
-                         const Etcdserverpb__DeleteRangeRequest *request, bool *stops)
+                         const Etcdserverpb__DeleteRangeRequest *request)
 {
-    *stops = false;
     if (shell->streams.confirm == NULL || request->range_end.len == 0) return SHELL_OK;
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
@@ -267,13 +266,14 @@ static int ask_for_range(struct shell *shell, const struct invocation *line,
     const char *all = count < 0
                           ? "all keys"
                           : arena_printf(shell->arena, "%lld key%s", (long long)count, count == 1 ? "" : "s");
+    bool agrees;
     bool to_the_end = request->range_end.len == 1 && request->range_end.data[0] == 0;
     if (flag_bool(&line->flags, "prefix") && line->words.items[0].size > 0)
-        *stops = !shell_confirm(shell, "Delete %s beginning with %s?", all, shown_key(shell, request->key));
+        agrees = shell_confirm(shell, "Delete %s beginning with %s?", all, shown_key(shell, request->key));
     else
-        *stops = !shell_confirm(shell, "Delete %s from %s to %s?", all, shown_key(shell, request->key),
-                                to_the_end ? "the end" : shown_key(shell, request->range_end));
-    return SHELL_OK;
+        agrees = shell_confirm(shell, "Delete %s from %s to %s?", all, shown_key(shell, request->key),
+                               to_the_end ? "the end" : shown_key(shell, request->range_end));
+    return agrees ? SHELL_OK : SHELL_FAILED;
 }
 
 static int run_del(struct shell *shell, const struct invocation *line)
@@ -287,9 +287,8 @@ static int run_del(struct shell *shell, const struct invocation *line)
     int status = kv_del_request(line, shell->arena, &request, &warns, &reason);
     if (status != SHELL_OK) return refuse(shell, status, &reason);
     bool asks = shell->streams.confirm != NULL;
-    bool stops;
-    status = ask_for_range(shell, line, &request, &stops);
-    if (status != SHELL_OK || stops) return status;
+    status = ask_for_range(shell, line, &request);
+    if (status != SHELL_OK) return status;
     if (warns && !asks) {
         shell_print_error(
             shell,
@@ -336,7 +335,7 @@ static int run_compaction(struct shell *shell, const struct invocation *line)
     if (!text_parse_int64(word_string(&line->words, 0), 10, &revision, &reason))
         return refuse(shell, SHELL_FAILED, &reason);
     if (!shell_confirm(shell, "Forget all history before revision %lld?", (long long)revision))
-        return SHELL_OK;
+        return SHELL_FAILED;
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;

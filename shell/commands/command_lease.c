@@ -73,7 +73,7 @@ static int run_revoke(struct shell *shell, const struct invocation *line)
     int status = read_id(shell, line, "lease revoke command needs 1 argument", &request.id);
     if (status != SHELL_OK) return status;
     if (!shell_confirm(shell, "Revoke lease %016llx and delete its keys?", (unsigned long long)request.id))
-        return SHELL_OK;
+        return SHELL_FAILED;
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     ProtobufCMessage *response;

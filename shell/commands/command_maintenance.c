@@ -29,7 +29,7 @@ static int run_alarm_disarm(struct shell *shell, const struct invocation *line)
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     const Etcdserverpb__AlarmResponse *active = (const Etcdserverpb__AlarmResponse *)message;
     if (active->n_alarms > 0 && !shell_confirm(shell, "Clear %zu alarm(s)?", active->n_alarms))
-        return SHELL_OK;
+        return SHELL_FAILED;
     Etcdserverpb__AlarmResponse cleared = ETCDSERVERPB__ALARM_RESPONSE__INIT;
     cleared.alarms = arena_alloc(shell->arena, (active->n_alarms + 1) * sizeof(*cleared.alarms));
     for (size_t i = 0; i < active->n_alarms; i++) {
@@ -92,7 +92,7 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     if (!shell_confirm(shell, "Defragment %zu member%s? Each may stand still meanwhile.", endpoints.count,
                        endpoints.count == 1 ? "" : "s"))
-        return SHELL_OK;
+        return SHELL_FAILED;
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     for (size_t i = 0; i < endpoints.count; i++) {
@@ -232,7 +232,7 @@ static int run_downgrade_enable(struct shell *shell, const struct invocation *li
     int status = check_version(shell, line);
     if (status != SHELL_OK) return status;
     if (!shell_confirm(shell, "Start the cluster's downgrade to %s?", word_string(&line->words, 0)))
-        return SHELL_OK;
+        return SHELL_FAILED;
     return call_downgrade(shell, line, ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE);
 }
 

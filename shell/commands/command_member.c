@@ -160,7 +160,7 @@ static int run_remove(struct shell *shell, const struct invocation *line)
     bool by_id = strcmp(typed, id) == 0;
     if (!shell_confirm(shell, "Remove member %s%s%s%s from the cluster?", typed, by_id ? "" : " (",
                        by_id ? "" : id, by_id ? "" : ")"))
-        return SHELL_OK;
+        return SHELL_FAILED;
     const struct member_detail detail = {.id = request.id};
     return shell_call_and_show(shell, line, CLIENT_MEMBER_REMOVE, &request.base, SHELL_BOUNDED,
                                &present_member_remove, &detail);

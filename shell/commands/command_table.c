@@ -102,7 +102,7 @@ static const struct help_section sections[] = {
                           "commands: the history of a key, editing a value, tables record by record, and "
                           "others. Control\\-C stops the "
                           "running command, control\\-D leaves. Commands that change much ask before they do "
-                          "it.\n.PP\nLines are joined and "
+                          "it, and fail if the answer is no.\n.PP\nLines are joined and "
                           "led elsewhere as in a shell:\n.TP\n.B get a; get b\none after the other;\n.B "
                           "&&\nand\n.B ||\nlook at how the "
                           "first one ended\n.TP\n.B get \\-\\-prefix / | grep x\nthrough a program; the line "

@@ -122,7 +122,7 @@ static int run_txn(struct shell *shell, const struct invocation *line)
         struct buf text = {0};
         if (!shell->streams.edit_transaction(shell->streams.context, &text)) {
             buf_deinit(&text);
-            return SHELL_OK;
+            return SHELL_FAILED;
         }
         buf_deinit(&shell->input);
         shell->input = text;

@@ -156,7 +156,7 @@ static bool take_pasted_line(struct repl *repl, const char *prompt, struct buf *
     return true;
 }
 
-static enum repl_answer abandon_line(struct repl *repl)
+static enum repl_answer abandon_line(void)
 {
     tcflush(STDIN_FILENO, TCIFLUSH);
     /* Printed before readline returns to the start of the line. */
@@ -165,7 +165,6 @@ static enum repl_answer abandon_line(struct repl *repl)
     rl_free_line_state();
     rl_callback_sigcleanup();
     rl_callback_handler_remove();
-    buf_clear(&repl->pasted);
     fputc('\n', stdout);
     fflush(stdout);
     return REPL_INTERRUPTED;
@@ -175,6 +174,7 @@ enum repl_answer repl_read_line(struct repl *repl, const char *prompt, const cha
 {
     buf_clear(line);
     repl_release_held(repl);
+    if (interrupted) buf_clear(&repl->pasted);
     repl_forget_interrupt();
     if (take_pasted_line(repl, prompt, line)) return REPL_LINE;
     line_is_finished = false;
@@ -183,7 +183,7 @@ enum repl_answer repl_read_line(struct repl *repl, const char *prompt, const cha
     rl_callback_handler_install(prompt, on_line);
     while (!line_is_finished && !interrupted) wait_for_input(repl);
     repl->prefill = NULL;
-    if (!line_is_finished) return abandon_line(repl);
+    if (!line_is_finished) return abandon_line();
     if (finished_line == NULL) {
         fputc('\n', stdout);
         fflush(stdout);

@@ -438,6 +438,21 @@ class Repl(ShellTest):
             self.shell.close(force=True)
             self.start_shell('--endpoints=' + self.cluster.endpoints, '-f', path, prompt='line 2 of ' + path)
 
+    def test_nothing_follows_what_was_declined_or_interrupted(self):
+        self.run_line('put k seen')
+        for command in ('del --prefix k', 'compaction 1', 'defrag', 'lease revoke 1', 'user delete u', 'member remove m2'):
+            self.shell.sendline(command + ' && put after 1')
+            self.shell.expect_exact('[y/N] ')
+            self.assertEqual(self.run_line('n'), 'not done\n')
+        self.shell.send('\x1b[200~txn && put after 1\n\n\n\nn\x1b[201~\r')
+        self.shell.expect('not sent')
+        self.prompt()
+        self.shell.send('\x1b[200~watch k --rev=1\nput after 1\x1b[201~\r')
+        self.shell.expect('seen')
+        self.shell.sendintr()
+        self.prompt()
+        self.assertEqual(self.run_line('ls'), 'k\n')
+
     # ---- Interrupts ----
 
     def test_control_c_stops_the_command_and_not_the_shell(self):
