@@ -132,7 +132,8 @@ static const struct help_section sections[] = {
                     "4\nunknown format or option value"
                     "\n.TP\n.B 5\ninterrupted: snapshot not saved, watch canceled by the server\n.TP\n.B "
                     "128\nbad arguments\n"},
-    {"FILES", ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell\n"},
+    {"FILES", ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell, except those that may "
+              "contain a password\n"},
     {"SEE ALSO", ".BR etcd (1),\n.BR etcdutl (1),\n.BR etcdtop (1)\n"},
     {0},
 };

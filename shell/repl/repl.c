@@ -339,20 +339,77 @@ static bool read_whole_line(struct repl *repl, struct buf *text)
     return !leaves;
 }
 
+static bool has_colon(const struct words *words)
+{
+    for (size_t i = 0; i < words->count; i++)
+        if (strchr(word_string(words, i), ':') != NULL) return true;
+    return false;
+}
+
+/* A mistyped command counts if it has a word like NAME:PASSWORD. */
+static bool may_have_password(const struct words *words, struct arena *arena)
+{
+    if (words->count == 0 || strcmp(word_string(words, 0), "ls") == 0) return false;
+    const char *meta = repl_meta_full_name(word_string(words, 0));
+    if (meta[0] != 0) return strcmp(meta, "\\login") == 0;
+    struct command_path path;
+    struct words rest;
+    struct bytes unknown;
+    if (!command_find(&command_root, words, arena, &path, &rest, &unknown) || command_of(&path)->run == NULL)
+        return has_colon(words);
+    const char *name = command_path_text(&path, arena);
+    return strcmp(name, "user add") == 0 || strcmp(name, "user passwd") == 0;
+}
+
+/* Keeps the statements before the first \watch, unless all of them are the shell's own. */
+static void keep_for_watch(struct repl *repl, const struct line *line)
+{
+    static const char *const links[] = {
+        [LINE_ALWAYS] = "; ", [LINE_AFTER_SUCCESS] = " && ", [LINE_AFTER_FAILURE] = " || "};
+    size_t count = 0;
+    bool has_command = false;
+    for (; count < line->count; count++) {
+        const struct words *words = &line->statements[count].words;
+        if (words->count == 0) continue;
+        if (strcmp(word_string(words, 0), "\\watch") == 0) break;
+        has_command = has_command || word_string(words, 0)[0] != '\\';
+    }
+    if (!has_command) return;
+    buf_clear(&repl->last_line);
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&repl->last_line, "%s%s", i > 0 ? links[line->statements[i].link] : "",
+                   line->statements[i].text);
+}
+
+/* Keeps a typed line for the history and for \watch. */
+static void keep_line(struct repl *repl, struct buf *text)
+{
+    struct arena *arena = arena_new();
+    struct line *line = arena_alloc(arena, sizeof(*line));
+    struct buf reason = {0};
+    bool is_valid = parse_commands(buf_bytes(text), arena, line, &reason);
+    /* The words behind a mistake are unknown. */
+    bool is_secret = !is_valid && strchr(buf_string(text), ':') != NULL;
+    for (size_t i = 0; i < line->count && !is_secret; i++)
+        is_secret = may_have_password(&line->statements[i].words, arena);
+    if (!is_secret) repl_remember(repl, buf_string(text));
+    if (is_valid)
+        keep_for_watch(repl, line);
+    else
+        buf_clear(&repl->last_line);
+    buf_deinit(&reason);
+    arena_free(arena);
+}
+
 static void read_and_obey(struct repl *repl)
 {
     struct buf text = {0};
     while (!repl->quits && read_whole_line(repl, &text)) {
-        const char *line = buf_string(&text);
-        repl_remember(repl, line);
+        keep_line(repl, &text);
         repl_obey(repl, buf_bytes(&text));
         /* The terminal has printed ^C and is still on that line. */
         if (repl->has_terminal && text.size > 0 && repl_was_interrupted())
             repl_write_err(repl, BYTES_LITERAL("\n"));
-        /* \watch repeats the last line, so it is not stored itself. */
-        if (line[strspn(line, " \t")] == '\\' || text.size == 0) continue;
-        buf_clear(&repl->last_line);
-        buf_append_bytes(&repl->last_line, buf_bytes(&text));
     }
     buf_deinit(&text);
 }

@@ -55,6 +55,7 @@ struct repl {
     enum { REPL_EXPANDED_AUTO, REPL_EXPANDED_ON, REPL_EXPANDED_OFF } expanded;
     bool quits;
     struct buf last_line; /* the last line that ran commands, for \watch */
+    bool repeats;         /* \watch is running */
     struct repl_output output;
     int input; /* descriptor of the file after `<`, or STDIN_FILENO; -1: the lines of the script */
     struct repl_script *script;
@@ -150,6 +151,8 @@ bool repl_edit_transaction(void *context, struct buf *text);
 int repl_meta(struct repl *repl, const struct words *words);
 /* The names of these commands, for completion; NULL after the last one. */
 const char *repl_meta_name(size_t index);
+/* The full name of the command that `name` abbreviates; "" if there is not exactly one. */
+const char *repl_meta_full_name(const char *name);
 /* The kind of argument that the command takes, or its choices (separated by blanks, or NULL). */
 enum word_kind repl_meta_takes(const char *name);
 const char *repl_meta_choices(const char *name);

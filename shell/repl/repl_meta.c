@@ -116,6 +116,7 @@ static int watch(struct repl *repl, const struct words *words)
     bool good = text_parse_go_duration(buf_string(&spelled), &every, NULL) && every > 0;
     buf_deinit(&spelled);
     if (!good) return repl_fail(repl, "\\watch takes seconds, or a time like 500ms");
+    if (repl->repeats) return repl_fail(repl, "\\watch cannot repeat itself");
     if (repl->last_line.size == 0)
         return repl_fail(repl, "\\watch runs the last command again and again: there was none yet");
     struct buf line = {0};
@@ -123,6 +124,7 @@ static int watch(struct repl *repl, const struct words *words)
     int status = SHELL_OK;
     bool pager = repl->pager;
     repl->pager = false;
+    repl->repeats = true;
     do {
         time_t now = time(NULL);
         struct tm parts;
@@ -131,6 +133,7 @@ static int watch(struct repl *repl, const struct words *words)
         repl_print(repl, "-- %s  %s   (Ctrl-C ends it)\n", clock, buf_string(&line));
         status = repl_obey(repl, buf_bytes(&line));
     } while (!repl->quits && repl->output.failure == 0 && !repl_was_interrupted() && repl_pause(every));
+    repl->repeats = false;
     repl->pager = pager;
     buf_deinit(&line);
     return status;
@@ -231,6 +234,13 @@ static const struct meta *find(const char *name, size_t *matches)
 const char *repl_meta_name(size_t index)
 {
     return index < METAS ? metas[index].name : NULL;
+}
+
+const char *repl_meta_full_name(const char *name)
+{
+    size_t matches;
+    const struct meta *meta = name[0] == '\\' ? find(name, &matches) : NULL;
+    return meta != NULL ? meta->name : "";
 }
 
 enum word_kind repl_meta_takes(const char *name)

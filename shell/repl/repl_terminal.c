@@ -212,10 +212,11 @@ bool repl_confirm(void *context, const char *question)
 
 /* ---- History ---- */
 
+/* These texts point to a secret wherever they stand: in an option, a key or a program behind |. */
 static bool is_secret(const char *line)
 {
     return strstr(line, "passw") != NULL || strstr(line, "--user") != NULL ||
-           strstr(line, "user add") != NULL;
+           strstr(line, "--auth-jwt") != NULL;
 }
 
 void repl_remember(struct repl *repl, const char *line)

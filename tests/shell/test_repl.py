@@ -453,6 +453,29 @@ class Repl(ShellTest):
         self.prompt()
         self.assertEqual(self.run_line('ls'), 'k\n')
 
+    def test_passwords_stay_out_of_the_history(self):
+        for line in ('user  add bob:hunter', 'get a; USER add al:hunter', 'us a cy hunter', 'usr add di:hunter',
+                     'get a;user add ed:hunter', 'get a --auth-jwt-token=hunter', '\\log root:hunter', 'get kept:key'):
+            self.run_line(line)
+        self.shell.sendline('\\q')
+        self.shell.expect(pexpect.EOF)
+        with open(os.path.join(self.home, '.etcdctl_history')) as file:
+            history = file.read()
+        self.assertNotIn('hunter', history)
+        self.assertIn('get kept:key', history)
+
+    def test_watch_repeats_the_commands_before_it_and_never_itself(self):
+        self.run_line('put k seen')
+        path = os.path.join(self.home, 'again')
+        with open(path, 'w') as file:
+            file.write('\\watch 60\n')
+        for line, shown in (('get k; \\watch 60', r'get k +\(Ctrl-C.*seen'), ('\\watch 60', r'get k +\(Ctrl-C.*seen'),
+                            ('get k; \\i ' + path, 'cannot repeat itself')):
+            self.shell.sendline(line)
+            self.shell.expect(shown)
+            self.shell.sendintr()
+            self.prompt()
+
     # ---- Interrupts ----
 
     def test_control_c_stops_the_command_and_not_the_shell(self):
