@@ -8,6 +8,7 @@
 #include "triage/examine.h"
 #include "triage/report.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -91,6 +92,42 @@ struct packing {
     int64_t now;      /* seconds since 1970 */
 };
 
+/* Handles both --password=TEXT and --password TEXT. */
+static void hide_in_words(json_t *words)
+{
+    for (size_t i = 0; i < json_array_size(words); i++) {
+        const char *word = json_string_value(json_array_get(words, i));
+        if (word == NULL || word[0] != '-') continue;
+        size_t name = strcspn(word, "=");
+        if (memmem(word, name, "password", strlen("password")) == NULL) continue;
+        if (word[name] == '=')
+            json_array_set_new(words, i, json_sprintf("%.*s=***", (int)name, word));
+        else
+            json_array_set_new(words, i + 1, json_string("***"));
+    }
+}
+
+/* Copies a page without the passwords in its command line. The copy ends at a command line that cannot be parsed. */
+static void hide_passwords(struct buf *out, struct bytes page)
+{
+    const struct bytes label = BYTES_LITERAL("\"cmdline\":");
+    const uint8_t *found = page.size == 0 ? NULL : memmem(page.data, page.size, label.data, label.size);
+    size_t start = found == NULL ? page.size : (size_t)(found - page.data) + label.size;
+    buf_append(out, page.data, start);
+    if (found == NULL) return;
+    json_error_t end;
+    json_t *words =
+        json_loadb((const char *)page.data + start, page.size - start, JSON_DISABLE_EOF_CHECK, &end);
+    hide_in_words(words);
+    char *text = json_dumps(words, JSON_COMPACT);
+    json_decref(words);
+    if (text == NULL) return;
+    size_t rest = start + (size_t)end.position;
+    buf_printf(out, " %s", text);
+    buf_append_bytes(out, bytes_of(page.data + rest, page.size - rest));
+    free(text);
+}
+
 /* Each member has a folder. The member chooses its name, so only plain characters of it are used. */
 static void pack_page(void *context, const struct model_member *member, struct bytes page, const char *error)
 {
@@ -102,7 +139,10 @@ static void pack_page(void *context, const struct model_member *member, struct b
             *at = '_';
     snprintf(name, sizeof(name), "etcd-bundle/%.40s-%llx/%s", label.text, (unsigned long long)member->id,
              packing->page);
-    archive_add(packing->archive, name, error == NULL ? page : bytes_from_string(error), packing->now);
+    struct buf content = {0};
+    hide_passwords(&content, error == NULL ? page : bytes_from_string(error));
+    archive_add(packing->archive, name, buf_bytes(&content), packing->now);
+    buf_deinit(&content);
 }
 
 static void pack(struct examination *examination, const struct report_program *program,
@@ -161,6 +201,7 @@ const struct command command_bundle = {
     .description =
         "The report of diagnose, and for each member its metrics, versions, health and command line, as a "
         ".tar.gz.\n"
-        "Values of keys are not in it; names of keys that are written much may be. Prints the file's name.",
+        "Passwords and values of keys are not in it; names of keys that are written much may be. Prints the "
+        "file's name.",
     .run = run_bundle,
 };

@@ -30,7 +30,8 @@ def own_environment(**variables):
 class Cluster:
     """Real members on free ports with the names m1, m2, ... A single member has the name m2."""
 
-    def __init__(self, size):
+    def __init__(self, size, *options):
+        self.options = options
         self.folder = tempfile.mkdtemp(prefix='repl-')
         names = ['m2'] if size == 1 else ['m%d' % (i + 1) for i in range(size)]
         self.peers = {name: free_address() for name in names}
@@ -46,7 +47,7 @@ class Cluster:
             [run_tests.options.etcd, '--name', name, '--data-dir', os.path.join(self.folder, name),
              '--listen-client-urls', client, '--advertise-client-urls', client,
              '--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer,
-             '--initial-cluster', ','.join('%s=http://%s' % pair for pair in self.peers.items())],
+             '--initial-cluster', ','.join('%s=http://%s' % pair for pair in self.peers.items()), *self.options],
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=own_environment())
 
     def wait_until_ready(self):

@@ -15,6 +15,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import tarfile
 import tempfile
 import types
 import unittest
@@ -46,7 +47,8 @@ def values():
 class Transfer(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.first, cls.second = Cluster(1), Cluster(1)
+        cls.first = Cluster(1)
+        cls.second = Cluster(1, '--discovery-password=hunter', '-discovery-password', 'hunter')
         cls.folder = tempfile.mkdtemp(prefix='transfer-')
 
     @classmethod
@@ -179,6 +181,14 @@ class Transfer(unittest.TestCase):
         self.etcdctl(self.first, 'import', '-', input=text.encode())
         exported = self.etcdctl(self.first, 'export', '/long/', '--format=yaml')
         self.etcdctl(self.first, 'diff', '/long/', '--from-file=-', input=exported.encode())
+
+    def test_a_bundle_has_no_passwords(self):
+        self.etcdctl(self.second, 'bundle', self.path('bundle'))
+        with tarfile.open(self.path('bundle')) as archive:
+            pages = {os.path.basename(page.name): archive.extractfile(page).read() for page in archive}
+        self.assertEqual([name for name, page in pages.items() if b'hunter' in page], [])
+        self.assertEqual(json.loads(pages['vars.json'])['cmdline'][-3:],
+                         ['--discovery-password=***', '-discovery-password', '***'])
 
 
 if __name__ == '__main__':
