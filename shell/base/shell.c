@@ -305,6 +305,13 @@ int shell_call_and_show(struct shell *shell, const struct invocation *line, enum
 
 /* ---- Input ---- */
 
+const char *shell_input_path(struct shell *shell, const char *path)
+{
+    int descriptor = shell->streams.in.descriptor;
+    if (strcmp(path, "-") != 0 || descriptor <= STDIN_FILENO) return path;
+    return arena_printf(shell->arena, "/dev/fd/%d", descriptor);
+}
+
 /* Reads more into shell->input. Returns false at the end of the input or after an interrupt. */
 static bool read_more(struct shell *shell)
 {

@@ -177,6 +177,8 @@ void shell_print_error(struct shell *shell, const char *format, ...) __attribute
 void shell_log(struct shell *shell, enum log_level level, const char *message, const struct log_field *fields,
                size_t field_count);
 
+/* The path to open for a file that the user has named. After `< FILE`, "-" means that file. */
+const char *shell_input_path(struct shell *shell, const char *path);
 /* Reads the rest of the input. Returns false after an interrupt. */
 bool shell_read_all(struct shell *shell, struct buf *content);
 /* Reads one line with its "\n". Returns false if the input ended first; *line then holds what came before the

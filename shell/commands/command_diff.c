@@ -79,10 +79,10 @@ static struct error *compare(struct comparison *comparison, struct keys *const s
     return NULL;
 }
 
-static const char *file_of(const struct invocation *line, const char *flag)
+static const char *file_of(struct shell *shell, const struct invocation *line, const char *flag)
 {
     const char *path = flag_string(&line->flags, flag);
-    return path[0] != 0 ? path : NULL;
+    return path[0] != 0 ? shell_input_path(shell, path) : NULL;
 }
 
 /* Opens the client for --to-endpoints. *client stays NULL without that flag. */
@@ -128,10 +128,10 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     comparison.prefixes[1] = line->words.items[line->words.count - 1];
     struct keys_origin origins[2] = {
         {.prefix = comparison.prefixes[0],
-         .file = file_of(line, "from-file"),
+         .file = file_of(shell, line, "from-file"),
          .revision = flag_int(&line->flags, "rev")},
         {.prefix = comparison.prefixes[1],
-         .file = file_of(line, "to-file"),
+         .file = file_of(shell, line, "to-file"),
          .revision = flag_int(&line->flags, "to-rev")},
     };
     struct blocking_client *other = NULL;

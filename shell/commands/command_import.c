@@ -275,7 +275,7 @@ static struct error *read_all(struct import *import, struct record_reader *reade
 static struct error *import_file(struct import *import, const struct invocation *line,
                                  struct client_error **failure)
 {
-    const char *path = word_string(&line->words, 0);
+    const char *path = shell_input_path(import->shell, word_string(&line->words, 0));
     struct stat status;
     bool twice = strcmp(path, "-") != 0 && stat(path, &status) == 0 && S_ISREG(status.st_mode);
     struct error *error = NULL;

@@ -77,7 +77,10 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
     int status = SHELL_OK;
     while (status == SHELL_OK) {
         if (!shell_read_line(shell, &line)) {
-            status = shell_fail(shell, SHELL_BAD_INPUT, "EOF");
+            status = shell_fail(shell, SHELL_BAD_INPUT, "EOF%s",
+                                shell->streams.manner == SHELL_ONE_SHOT
+                                    ? ""
+                                    : ": each of the three blocks ends with an empty line");
             break;
         }
         struct bytes text = txn_trim(buf_bytes(&line));

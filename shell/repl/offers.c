@@ -19,6 +19,8 @@ void offers_init(struct offers *offers, struct repl *repl, struct arena *arena, 
     offers->arena = arena;
     offers->typed = typed;
     offers->count = 0;
+    offers->patience = PATIENCE;
+    offers->failure = NULL;
     offers->is_cut = false;
     offers->common = BYTES_EMPTY;
 }
@@ -48,9 +50,14 @@ static const Etcdserverpb__RangeResponse *keys_from(struct offers *offers, struc
     request.limit = limit;
     const Etcdserverpb__RangeResponse *response = NULL;
     struct client_error *error =
-        repl_call(offers->repl, CLIENT_RANGE, &request.base, PATIENCE, offers->arena, &response);
+        repl_call(offers->repl, CLIENT_RANGE, &request.base, offers->patience, offers->arena, &response);
+    if (error == NULL) return response;
+    struct buf text = {0};
+    client_error_format(&text, error);
+    offers->failure = arena_string(offers->arena, buf_bytes(&text));
+    buf_deinit(&text);
     client_error_free(error);
-    return error == NULL ? response : NULL;
+    return NULL;
 }
 
 /* The key up to the first slash after the typed text, or all of it. */
@@ -92,11 +99,11 @@ static void add_keys(struct offers *offers)
 {
     enum { PAGE = 64 };
     struct bytes from = offers->typed, end = key_prefix_end(offers->typed, offers->arena);
-    int64_t deadline = client_now() + PATIENCE;
+    int64_t deadline = client_now() + offers->patience;
     struct bytes last = BYTES_EMPTY;
     for (bool more = true; more && offers->count < OFFERS_MAX;) {
         const Etcdserverpb__RangeResponse *page = keys_from(offers, from, end, PAGE);
-        if (page == NULL || client_now() > deadline) {
+        if (page == NULL || (offers->count > 0 && client_now() > deadline)) {
             offers->is_cut = offers->count > 0;
             break;
         }

@@ -15,7 +15,9 @@ struct offers {
     struct bytes typed; /* the beginning of each candidate */
     struct bytes words[OFFERS_MAX];
     size_t count;
-    bool is_cut; /* there are more candidates */
+    int64_t patience;    /* time limit for reading keys */
+    const char *failure; /* why keys could not be read, or NULL */
+    bool is_cut;         /* there are more candidates */
     /* the common beginning of all candidates, including those that were cut off; valid unless count is 0 */
     struct bytes common;
 };

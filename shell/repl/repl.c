@@ -115,10 +115,9 @@ static int run_script(struct repl *repl, struct repl_script *script)
 {
     struct shell_streams outer = repl->shell->streams;
     int outer_input = repl->input;
-    /* There is nobody to answer questions or to edit a transaction. */
+    /* There is nobody to answer questions. */
     repl->shell->streams.manner = SHELL_SCRIPTED;
     repl->shell->streams.confirm = NULL;
-    repl->shell->streams.edit_transaction = NULL;
     script->outer = repl->script;
     repl->script = script;
     struct buf text = {0};
@@ -224,6 +223,8 @@ static int open_input(struct repl *repl, const char *path)
     repl->input = repl->script != NULL ? -1 : STDIN_FILENO;
     if (path != NULL) repl->input = open(path, O_RDONLY | O_CLOEXEC);
     repl->shell->streams.in.descriptor = repl->input;
+    repl->shell->streams.edit_transaction =
+        path == NULL && repl->script == NULL ? repl_edit_transaction : NULL;
     return path != NULL && repl->input < 0 ? repl_fail(repl, "%s: %s", path, strerror(errno)) : SHELL_OK;
 }
 
@@ -252,9 +253,12 @@ static int run_statement(struct repl *repl, struct line_statement *statement, st
 {
     struct words *words = &statement->words;
     if (words->count == 0) return SHELL_OK;
+    if (statement->in_background && (statement->output_file != NULL || statement->input_file != NULL))
+        return repl_fail(repl, "what uses > or < cannot run in the background: leave out the &");
     if (statement->in_background) return repl_watch_start(repl, words, statement->text);
     int status = open_input(repl, statement->input_file);
     if (status != SHELL_OK) return status;
+    int input = repl->input;
     struct repl_output outer;
     if (repl_output_open(repl, statement, is_endless(words, arena), &outer)) {
         int64_t start = client_now();
@@ -267,7 +271,7 @@ static int run_statement(struct repl *repl, struct line_statement *statement, st
     } else {
         status = SHELL_FAILED;
     }
-    if (statement->input_file != NULL) close(repl->input);
+    if (statement->input_file != NULL) close(input);
     return status;
 }
 
@@ -430,7 +434,6 @@ static void take_streams(struct repl *repl)
     if (!repl->has_terminal) return;
     repl->shell->streams.manner = SHELL_CONVERSING;
     repl->shell->streams.confirm = repl_confirm;
-    repl->shell->streams.edit_transaction = repl_edit_transaction;
 }
 
 /* The commands to run without a terminal. */
@@ -455,7 +458,7 @@ static int run(struct repl *repl, const struct words *words, const struct source
     } else {
         status = repl_source(repl, source->path, source->keeps_going, source->start);
     }
-    repl_watch_stop_all(repl);
+    repl_watch_stop_all(repl, NULL);
     repl_terminal_close(repl);
     repl->shell->streams = before;
     return status;

@@ -21,13 +21,15 @@ int repl_list(struct repl *repl, const struct words *words)
     struct arena *arena = arena_new();
     struct offers *offers = arena_alloc(arena, sizeof(*offers));
     offers_init(offers, repl, arena, words->count > 1 ? words->items[1] : BYTES_EMPTY);
+    offers->patience = flag_int(&repl->shell->session_flags, "command-timeout");
     offers_add_kind(offers, WORD_KEY);
     for (size_t i = 0; i < offers->count; i++)
         repl_print(repl, "%.*s\n", (int)offers->words[i].size, (const char *)offers->words[i].data);
     if (offers->is_cut) repl_say(repl, "(and more: get --prefix --keys-only lists all)\n");
-    if (offers->count == 0) repl_say(repl, "(no keys)\n");
+    int status = offers->failure == NULL ? SHELL_OK : repl_fail(repl, "%s", offers->failure);
+    if (offers->count == 0 && status == SHELL_OK) repl_say(repl, "(no keys)\n");
     arena_free(arena);
-    return SHELL_OK;
+    return status;
 }
 
 /* ---- \history: a watch from the oldest revision on knows them all ---- */

@@ -134,7 +134,8 @@ void repl_prompt_deinit(struct repl *repl);
 /* Starts the watch of a line that ends in `&`. */
 int repl_watch_start(struct repl *repl, const struct words *words, const char *text);
 int repl_watch_stop(struct repl *repl, unsigned number);
-void repl_watch_stop_all(struct repl *repl);
+/* Tells the user about each watch, unless `reason` is NULL. */
+void repl_watch_stop_all(struct repl *repl, const char *reason);
 void repl_watch_list(struct repl *repl);
 /* Stores the descriptors that become readable when there is output, and returns their number. */
 size_t repl_watch_descriptors(struct repl *repl, int *descriptors, size_t room);

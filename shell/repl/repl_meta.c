@@ -73,8 +73,7 @@ static int reconnect(struct repl *repl, const char *option, const char *further)
     struct words options = {0};
     words_add(&options, repl->arena, bytes_from_string(option));
     if (further != NULL) words_add(&options, repl->arena, bytes_from_string(further));
-    /* Background watches use the old client. */
-    repl_watch_stop_all(repl);
+    repl_watch_stop_all(repl, "it used the earlier connection");
     int status = shell_reconnect(repl->shell, &options);
     repl->prompt_time = 0;
     return status;

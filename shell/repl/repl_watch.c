@@ -250,12 +250,16 @@ int repl_watch_stop(struct repl *repl, unsigned number)
     return repl_fail(repl, "there is no watch %u", number);
 }
 
-void repl_watch_stop_all(struct repl *repl)
+void repl_watch_stop_all(struct repl *repl, const char *reason)
 {
     if (repl->watches == NULL) return;
     for (size_t i = 0; i < REPL_WATCHES_MAX; i++) {
         struct repl_watch *watch = &repl->watches->places[i];
-        if (watch->number != 0 && watch->has_thread) blocking_source_cancel(watch->source);
+        if (watch->number == 0) continue;
+        if (reason != NULL)
+            repl_say(repl, "[watch %u] ended: %s; to start it again: %s\n", watch->number, reason,
+                     watch->text);
+        if (watch->has_thread) blocking_source_cancel(watch->source);
     }
     blocking_inbox_free(repl->inbox);
     repl->inbox = NULL;

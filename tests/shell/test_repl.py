@@ -10,6 +10,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -475,6 +476,20 @@ class Repl(ShellTest):
             self.shell.expect(shown)
             self.shell.sendintr()
             self.prompt()
+
+    def test_a_redirection_is_obeyed_or_refused(self):
+        path = os.path.join(self.home, 'input')
+        with open(path, 'w') as file:
+            file.write('\nput k v\n\n\n')
+        self.assertIn('SUCCESS', self.run_line('txn < ' + path))
+        self.assertIn('1 the same', self.run_line('export k > %s; import - < %s' % (path, path)))
+        self.assertIn('cannot run in the background', self.run_line('watch k > %s &' % path))
+
+    def test_ended_watches_and_a_silent_server_are_mentioned(self):
+        self.run_line('watch k &')
+        self.assertIn('[watch 1] ended', self.run_line('\\endpoints ' + self.cluster.endpoints))
+        with socket.create_server(('127.0.0.1', 0)) as silent:
+            self.etcdctl('--command-timeout=50ms', input='\\endpoints %s:%d\nls' % silent.getsockname(), status=1)
 
     # ---- Interrupts ----
 
