@@ -25,5 +25,8 @@ void text_file_close(struct text_file *file);
 /* Reads a line including its line break. It is valid until the next call, and empty at the end. Fails on malformed UTF-16, a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. */
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     __attribute__((warn_unused_result));
+/* Fails if `line`, which was just read, is a whole file whose lines end in a carriage return alone. */
+struct error *text_file_check_breaks(const struct text_file *file, struct bytes line)
+    __attribute__((warn_unused_result));
 
 #endif

@@ -32,7 +32,8 @@ static bool next_line(struct repl_script *script, struct buf *line)
     struct bytes text = BYTES_EMPTY;
     buf_clear(line);
     if (script->error == NULL) script->error = text_file_read_line(&script->file, &text);
-    if (text.size == 0) return false;
+    if (script->error == NULL) script->error = text_file_check_breaks(&script->file, text);
+    if (script->error != NULL || text.size == 0) return false;
     if (text.data[text.size - 1] == '\n') text.size--;
     if (text.size > 0 && text.data[text.size - 1] == '\r') text.size--;
     buf_append_bytes(line, text);

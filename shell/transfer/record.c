@@ -148,7 +148,7 @@ static struct error *detect_form(struct record_reader *reader)
         return error_new(ERROR_INVALID, "%s is not text; only diff reads a snapshot, and not from a pipe",
                          reader->file.name);
     reader->form = first == '{' || first < 0 ? RECORD_JSON : RECORD_YAML;
-    if (reader->form == RECORD_JSON) return NULL;
+    if (reader->form == RECORD_JSON) return text_file_check_breaks(&reader->file, reader->line);
     reader->first_line = reader->file.line;
     reader->has_parser = yaml_parser_initialize(&reader->parser) == 1;
     yaml_parser_set_input(&reader->parser, feed_parser, reader);
@@ -332,7 +332,8 @@ static struct error *read_yaml(struct record_reader *reader, struct arena *arena
             reader->in_sequence = !reader->in_sequence;
         else if (type != YAML_STREAM_START_EVENT && type != YAML_DOCUMENT_START_EVENT &&
                  type != YAML_DOCUMENT_END_EVENT && !is_empty)
-            return wrong(reader, "a sequence of records was expected: - key: ...");
+            return wrong(reader,
+                         "a sequence of records was expected (- key: ...), or JSON lines without comments");
     }
 }
 

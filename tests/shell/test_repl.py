@@ -431,6 +431,7 @@ class Repl(ShellTest):
         self.etcdctl('--keep-going', input='nope; put a 1', status=1)
         self.assertEqual(self.lines('nope && put a 1; put b 1', status=1), '')
         self.lines('nope || put a 1; put b 1')
+        self.etcdctl(input='# remark\rput a 1\r', status=1)
         self.etcdctl('-f', self.home, status=1)
         path = os.path.join(self.home, 'encoded')
         for encoding in ('utf-8-sig', 'utf-16'):
