@@ -307,7 +307,7 @@ int shell_dial(struct shell *shell, const struct client_options *options, struct
     return status;
 }
 
-static bool needs_own_client(const struct shell *shell, const struct flag_set *flags)
+bool shell_needs_own_client(const struct shell *shell, const struct flag_set *flags)
 {
     if (shell->session == NULL) return true;
     for (size_t i = 0; connection_flags[i] != NULL; i++)
@@ -329,7 +329,7 @@ int shell_open(struct shell *shell, const struct invocation *line)
     if (shell->client != NULL) return SHELL_OK;
     int status = shell_prepare(shell, line);
     if (status != SHELL_OK) return status;
-    if (!needs_own_client(shell, &line->flags)) {
+    if (!shell_needs_own_client(shell, &line->flags)) {
         use_client(shell, shell->session, false);
         return SHELL_OK;
     }

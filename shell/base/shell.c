@@ -360,7 +360,6 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
 {
     /* The question must not go to the program or file that receives the output. */
     bool converses = shell->streams.manner == SHELL_CONVERSING;
-    write_sink(converses ? &shell->streams.err : &shell->streams.out, bytes_from_string(prompt));
     struct termios before;
     int descriptor = shell->streams.in.descriptor;
     bool hidden = descriptor >= 0 && tcgetattr(descriptor, &before) == 0;
@@ -369,6 +368,8 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
         silent.c_lflag &= ~(tcflag_t)ECHO;
         tcsetattr(descriptor, TCSANOW, &silent);
     }
+    /* Only now, so that not even the quickest answer is echoed. */
+    write_sink(converses ? &shell->streams.err : &shell->streams.out, bytes_from_string(prompt));
     struct buf line = {0};
     shell_read_line(shell, &line);
     if (hidden) tcsetattr(descriptor, TCSANOW, &before);

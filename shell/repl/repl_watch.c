@@ -204,6 +204,12 @@ static bool read_request(struct repl *repl, struct repl_watch *watch, const stru
     command_flags(&path, watch->arena, true, &line.flags);
     bool good = flag_set_parse(&line.flags, &rest, &line.words, &reason) == FLAG_PARSED;
     invocation_separate(&line, &rest, watch->arena);
+    if (good && shell_needs_own_client(repl->shell, &line.flags)) {
+        buf_append_string(
+            &reason,
+            "a watch in the background uses the shell's connection; change that with \\endpoints or \\login");
+        good = false;
+    }
     if (good &&
         watch_request_read(&line, NULL, watch->arena, &watch->request, &refusable, &reason) != SHELL_OK)
         good = false;

@@ -485,6 +485,7 @@ class Repl(ShellTest):
         self.assertIn('SUCCESS', self.run_line('txn < ' + path))
         self.assertIn('1 the same', self.run_line('export k > %s; import - < %s' % (path, path)))
         self.assertIn('cannot run in the background', self.run_line('watch k > %s &' % path))
+        self.assertIn("uses the shell's connection", self.run_line('watch k --user=eve:apple &'))
 
     def test_ended_watches_and_a_silent_server_are_mentioned(self):
         self.run_line('watch k &')
@@ -702,6 +703,7 @@ class Members(ShellTest):
             self.shell.sendline('apple')
             self.assertIn('permission denied', self.prompt())
             self.assertIn('permission denied', self.run_line('get x --user eve'))
+            self.run_line('user list')  # logs in, for which Tab would not wait on a busy machine
             self.shell.send('user get \t')
             self.shell.expect('eve +root')
             self.shell.sendintr()
