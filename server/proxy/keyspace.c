@@ -15,11 +15,16 @@ struct key_field {
     size_t key;
     size_t range_end;    /* 0: a single key; no message begins with a range_end */
     bool empty_is_first; /* an empty key stands for the smallest key */
+    bool is_name;        /* of a lock or an election; members accept an empty one */
 };
 
 #define SINGLE(name, type, key_)                                                                             \
     {                                                                                                        \
         .message = &name##__descriptor, .key = offsetof(type, key_)                                          \
+    }
+#define NAME(name_, type)                                                                                    \
+    {                                                                                                        \
+        .message = &name_##__descriptor, .key = offsetof(type, name), .is_name = true                        \
     }
 #define RANGE(name, type, ...)                                                                               \
     {                                                                                                        \
@@ -33,18 +38,18 @@ static const struct key_field requests[] = {
     RANGE(etcdserverpb__compare, Etcdserverpb__Compare),
     RANGE(etcdserverpb__watch_create_request, Etcdserverpb__WatchCreateRequest, .empty_is_first = true),
     SINGLE(etcdserverpb__put_request, Etcdserverpb__PutRequest, key),
-    SINGLE(v3lockpb__lock_request, V3lockpb__LockRequest, name),
+    NAME(v3lockpb__lock_request, V3lockpb__LockRequest),
     SINGLE(v3lockpb__unlock_request, V3lockpb__UnlockRequest, key),
-    SINGLE(v3electionpb__campaign_request, V3electionpb__CampaignRequest, name),
-    SINGLE(v3electionpb__leader_request, V3electionpb__LeaderRequest, name),
-    SINGLE(v3electionpb__leader_key, V3electionpb__LeaderKey, name),
+    NAME(v3electionpb__campaign_request, V3electionpb__CampaignRequest),
+    NAME(v3electionpb__leader_request, V3electionpb__LeaderRequest),
+    NAME(v3electionpb__leader_key, V3electionpb__LeaderKey),
     SINGLE(v3electionpb__leader_key, V3electionpb__LeaderKey, key),
 };
 
 static const struct key_field responses[] = {
     SINGLE(mvccpb__key_value, Mvccpb__KeyValue, key),
     SINGLE(v3lockpb__lock_response, V3lockpb__LockResponse, key),
-    SINGLE(v3electionpb__leader_key, V3electionpb__LeaderKey, name),
+    NAME(v3electionpb__leader_key, V3electionpb__LeaderKey),
     SINGLE(v3electionpb__leader_key, V3electionpb__LeaderKey, key),
 };
 
@@ -97,8 +102,9 @@ static void enter_field(const struct entrance *entrance, const struct key_field 
                         ProtobufCMessage *message)
 {
     ProtobufCBinaryData *key = binary_at(message, field->key);
-    if (key->len == 0 && !field->empty_is_first) return;
-    *key = joined(entrance, key->len == 0 ? KEY_OPEN_END : message_bytes(*key));
+    if (key->len == 0 && field->empty_is_first) *key = message_binary(KEY_OPEN_END);
+    if (key->len == 0 && !field->is_name) return;
+    *key = joined(entrance, message_bytes(*key));
     if (field->range_end == 0) return;
     ProtobufCBinaryData *end = binary_at(message, field->range_end);
     if (end->len == 0) return;
