@@ -7,10 +7,8 @@
 #include "net/dns.h"
 #include "net/self_signed.h"
 #include "net/tls.h"
-#include "net/tls_names.h"
 #include "server/log/logging.h"
 
-#include <openssl/pem.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -141,38 +139,17 @@ static struct error *discover(struct command *command, const char *domain)
     return error;
 }
 
-static struct error *read_certificate(const char *path, X509 **certificate)
-{
-    FILE *file = fopen(path, "re");
-    *certificate = file == NULL ? NULL : PEM_read_X509(file, NULL, NULL, NULL);
-    if (file != NULL) fclose(file);
-    return *certificate != NULL ? NULL : error_new(ERROR_INVALID, "%s: no certificate can be read", path);
-}
-
-/* With --client-cert-auth a member would treat every client of the proxy as the user in the common name. */
-static struct error *check_common_name(const char *path)
-{
-    X509 *certificate = NULL;
-    if (*path == '\0') return NULL;
-    TRY(read_certificate(path, &certificate));
-    char *name = tls_names_common(certificate);
-    struct error *error =
-        name == NULL ? NULL : error_new(ERROR_INVALID, "cert has non empty Common Name (%s): %s", name, path);
-    free(name);
-    X509_free(certificate);
-    return error;
-}
-
 static struct error *set_members(struct command *command)
 {
     const struct flag_set *set = command->flags;
     const struct flag_value *endpoints = flag_find(set, "endpoints");
     int64_t keep_alive = flag_int(set, "dial-keepalive-time");
-    TRY(check_common_name(text(command, "cert")));
     command->config.members = (struct client_options){
         .tls = {.insecure_skip_verify = flag_bool(set, "insecure-skip-tls-verify"),
                 .certificate_file = text(command, "cert"),
                 .key_file = text(command, "key"),
+                /* A member would treat every client of the proxy as the user of that name. */
+                .forbid_common_name = true,
                 .ca_file = text(command, "cacert")},
         .keep_alive_time = keep_alive == 0 ? -1 : keep_alive,
         .keep_alive_timeout = flag_int(set, "dial-keepalive-timeout"),

@@ -135,6 +135,7 @@ struct error *client_tls_new(const struct client_tls_options *options, const str
         .role = TLS_CLIENT,
         .certificate_file = options->certificate_file,
         .key_file = options->key_file,
+        .forbid_common_name = options->forbid_common_name,
         .authorities_file = options->ca_file,
         .skip_verify = options->insecure_skip_verify,
         .alpn = TLS_ALPN_H2,

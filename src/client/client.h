@@ -39,6 +39,7 @@ enum {
 struct client_tls_options {
     bool enabled; /* use TLS for endpoints without a scheme; implied by the other fields */
     bool insecure_skip_verify;
+    bool forbid_common_name;      /* as in tls_config */
     const char *certificate_file; /* PEM; set certificate and key together */
     const char *key_file;
     const char *ca_file;     /* NULL: the system's authorities */

@@ -373,8 +373,8 @@ static struct error *set_up(struct tls *tls, const struct tls_config *config)
     set_callbacks(tls);
     TRY(set_ciphers(tls, config->cipher_suites));
     if (is_given(config->certificate_file))
-        TRY(tls_identity_open(config->certificate_file, config->key_file, tls->connections, tls->logger,
-                              &tls->identity));
+        TRY(tls_identity_open(config->certificate_file, config->key_file, config->forbid_common_name,
+                              tls->connections, tls->logger, &tls->identity));
     if (is_given(config->crl_file)) tls->crl = tls_crl_open(config->crl_file, tls->logger);
     if (!is_given(config->authorities_file)) return NULL;
     return tls_authorities_open(config->authorities_file, tls->connections, tls->logger, &tls->authorities);

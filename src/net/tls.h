@@ -40,6 +40,7 @@ struct tls_config {
     const char *key_file;
     const char *authorities_file; /* PEM: trusted CA certificates; none: the system's */
     const char *crl_file;         /* server: revoked certificates */
+    bool forbid_common_name;      /* our own certificate is unusable if it has one, also after a renewal */
     bool require_certificate;     /* server: require a client certificate signed by a trusted authority */
     bool check_address;           /* server: the names in the client's certificate must match its address */
     bool skip_verify;             /* client: accept any certificate */

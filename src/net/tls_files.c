@@ -2,7 +2,9 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "net/address.h"
+#include "net/tls_names.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -82,7 +84,7 @@ static struct error *read_file(const char *path, struct buf *out)
 /* Erases the buffer, so that the key does not remain in freed memory. */
 static void forget(struct buf *secret)
 {
-    if (secret->size > 0) OPENSSL_cleanse(secret->data, secret->size);
+    if (secret->capacity > 0) OPENSSL_cleanse(secret->data, secret->capacity);
     buf_deinit(secret);
 }
 
@@ -91,6 +93,75 @@ static BIO *memory(struct bytes data)
     BIO *bio = BIO_new_mem_buf(data.size == 0 ? "" : (const void *)data.data, (int)data.size);
     assert(bio != NULL);
     return bio;
+}
+
+/* ---- PEM, as Go reads it: OpenSSL is stricter about white space, and loses blocks behind a damaged one ---- */
+
+static bool cut_prefix(struct bytes *text, struct bytes prefix)
+{
+    if (!bytes_starts_with(*text, prefix)) return false;
+    *text = bytes_of(text->data + prefix.size, text->size - prefix.size);
+    return true;
+}
+
+static bool cut_suffix(struct bytes *text, struct bytes suffix)
+{
+    if (text->size < suffix.size ||
+        memcmp(text->data + text->size - suffix.size, suffix.data, suffix.size) != 0)
+        return false;
+    text->size -= suffix.size;
+    return true;
+}
+
+/* Removes the first line, and returns it without a byte order mark and without white space at its end. */
+static struct bytes cut_line(struct bytes *text)
+{
+    const uint8_t *end = memchr(text->data, '\n', text->size);
+    struct bytes line = bytes_of(text->data, end == NULL ? text->size : (size_t)(end - text->data) + 1);
+    *text = bytes_of(text->data + line.size, text->size - line.size);
+    (void)cut_prefix(&line, BYTES_LITERAL("\xef\xbb\xbf"));
+    while (line.size > 0 && line.data[line.size - 1] <= ' ') line.size--;
+    return line;
+}
+
+/* Decodes the lines between BEGIN and END. The buffers do not grow, which would leave copies of a key. */
+static bool decode_block(struct bytes lines, struct buf *content)
+{
+    struct buf digits = {0};
+    forget(content);
+    buf_reserve(content, lines.size + 1);
+    buf_reserve(&digits, lines.size + 1);
+    while (lines.size > 0) {
+        struct bytes line = cut_line(&lines);
+        if (digits.size == 0 && memchr(line.data, ':', line.size) != NULL) continue; /* a header */
+        for (size_t i = 0; i < line.size; i++)
+            if (line.data[i] != ' ' && line.data[i] != '\t' && line.data[i] != '\r')
+                buf_append_byte(&digits, line.data[i]);
+    }
+    bool is_standard = digits.size % 4 == 0 && strpbrk(buf_string(&digits), "-_") == NULL;
+    bool is_valid = is_standard && text_parse_base64(buf_bytes(&digits), content);
+    forget(&digits);
+    return is_valid;
+}
+
+/* Removes the text up to the end of the next valid block. Returns false if there is none. */
+static bool cut_block(struct bytes *text, struct bytes *type, struct buf *content)
+{
+    const uint8_t *start = NULL; /* behind the BEGIN line of the open block */
+    while (text->size > 0) {
+        const uint8_t *at = text->data;
+        struct bytes line = cut_line(text);
+        if (!cut_suffix(&line, BYTES_LITERAL("-----"))) continue;
+        if (cut_prefix(&line, BYTES_LITERAL("-----BEGIN "))) {
+            *type = line;
+            start = text->data;
+        } else if (start != NULL && cut_prefix(&line, BYTES_LITERAL("-----END "))) {
+            if (bytes_equal(line, *type) && decode_block(bytes_of(start, (size_t)(at - start)), content))
+                return true;
+            start = NULL;
+        }
+    }
+    return false;
 }
 
 /* ---- certificates ---- */
@@ -104,34 +175,27 @@ static struct error *no_certificate(struct bytes text, const char *path)
     return error_new(ERROR_INVALID, "tls: failed to find any PEM data in certificate input (%s)", path);
 }
 
+static struct error *add_certificate(struct bytes der, const char *path, STACK_OF(X509) * list)
+{
+    X509 *certificate = d2i_X509(NULL, &der.data, (long)der.size);
+    if (certificate == NULL) return error_new(ERROR_INVALID, "x509: malformed certificate in %s", path);
+    /* Makes OpenSSL parse the extensions now, rather than on several threads during the first handshakes. */
+    (void)X509_check_purpose(certificate, -1, 0);
+    sk_X509_push(list, certificate);
+    return NULL;
+}
+
 /* Reads all CERTIFICATE blocks. Skips other blocks; a malformed certificate is an error. */
 static struct error *read_certificates(struct bytes text, const char *path, STACK_OF(X509) * list)
 {
-    BIO *bio = memory(text);
+    struct bytes rest = text, type;
+    struct buf der = {0};
     struct error *error = NULL;
-    for (;;) {
-        char *name = NULL, *header = NULL;
-        unsigned char *data = NULL;
-        long size = 0;
-        if (PEM_read_bio(bio, &name, &header, &data, &size) != 1) break;
-        if (strcmp(name, PEM_STRING_X509) == 0 || strcmp(name, PEM_STRING_X509_OLD) == 0) {
-            const unsigned char *at = data;
-            X509 *certificate = d2i_X509(NULL, &at, size);
-            if (certificate == NULL) {
-                error = error_new(ERROR_INVALID, "x509: malformed certificate in %s", path);
-            } else {
-                /* Makes OpenSSL parse the extensions now, rather than on several threads during the first
-                 * handshakes. */
-                (void)X509_check_purpose(certificate, -1, 0);
-                sk_X509_push(list, certificate);
-            }
-        }
-        OPENSSL_free(name);
-        OPENSSL_free(header);
-        OPENSSL_clear_free(data, (size_t)size);
-        if (error != NULL) break;
-    }
-    BIO_free(bio);
+    while (error == NULL && cut_block(&rest, &type, &der))
+        if (bytes_equal(type, BYTES_LITERAL(PEM_STRING_X509)) ||
+            bytes_equal(type, BYTES_LITERAL(PEM_STRING_X509_OLD)))
+            error = add_certificate(buf_bytes(&der), path, list);
+    forget(&der);
     ERR_clear_error();
     if (error == NULL && sk_X509_num(list) == 0) error = no_certificate(text, path);
     return error;
@@ -181,6 +245,7 @@ static void log_renewal(const struct logger *logger, const char *message, const 
 
 struct tls_identity_file {
     char *certificate_file, *key_file;
+    bool forbid_common_name;
     const char *connections;
     const struct logger *logger;
     pthread_mutex_t lock;
@@ -190,14 +255,20 @@ struct tls_identity_file {
     EVP_PKEY *key;
 };
 
-/* Encrypted keys are not supported, because nobody could type the passphrase. */
-static int no_phrase(char *buffer, int size, int writing, void *context)
+/* Returns the first usable key, or NULL. An encrypted one is not, because nobody could type the passphrase. */
+static EVP_PKEY *parse_key(struct bytes text)
 {
-    (void)buffer;
-    (void)size;
-    (void)writing;
-    (void)context;
-    return -1;
+    struct bytes type;
+    struct buf der = {0};
+    EVP_PKEY *key = NULL;
+    while (key == NULL && cut_block(&text, &type, &der)) {
+        const uint8_t *at = der.data;
+        if (cut_suffix(&type, BYTES_LITERAL("PRIVATE KEY")))
+            key = d2i_AutoPrivateKey(NULL, &at, (long)der.size);
+    }
+    forget(&der);
+    ERR_clear_error();
+    return key;
 }
 
 static struct error *read_key(const char *path, EVP_PKEY **key)
@@ -205,10 +276,7 @@ static struct error *read_key(const char *path, EVP_PKEY **key)
     struct buf text = {0};
     struct error *error = read_file(path, &text);
     if (error == NULL) {
-        BIO *bio = memory(buf_bytes(&text));
-        *key = PEM_read_bio_PrivateKey(bio, NULL, no_phrase, NULL);
-        BIO_free(bio);
-        ERR_clear_error();
+        *key = parse_key(buf_bytes(&text));
         if (*key == NULL)
             error =
                 error_new(ERROR_INVALID, "tls: failed to find a usable private key in key input (%s)", path);
@@ -217,10 +285,21 @@ static struct error *read_key(const char *path, EVP_PKEY **key)
     return error;
 }
 
+static struct error *check_no_common_name(const X509 *certificate, const char *path)
+{
+    char *name = tls_names_common(certificate);
+    struct error *error =
+        name == NULL ? NULL : error_new(ERROR_INVALID, "cert has non empty Common Name (%s): %s", name, path);
+    free(name);
+    return error;
+}
+
 static struct error *read_pair(const struct tls_identity_file *identity, STACK_OF(X509) * *list,
                                EVP_PKEY **key)
 {
     TRY(tls_authorities_read(identity->certificate_file, list));
+    if (identity->forbid_common_name)
+        TRY(check_no_common_name(sk_X509_value(*list, 0), identity->certificate_file));
     TRY(read_key(identity->key_file, key));
     if (X509_check_private_key(sk_X509_value(*list, 0), *key) == 1) return NULL;
     ERR_clear_error();
@@ -274,12 +353,14 @@ static struct error *refresh(struct tls_identity_file *identity)
     return NULL;
 }
 
-struct error *tls_identity_open(const char *certificate_file, const char *key_file, const char *connections,
-                                const struct logger *logger, struct tls_identity_file **out)
+struct error *tls_identity_open(const char *certificate_file, const char *key_file, bool forbid_common_name,
+                                const char *connections, const struct logger *logger,
+                                struct tls_identity_file **out)
 {
     struct tls_identity_file *identity = mem_zalloc(1, sizeof(*identity));
     identity->certificate_file = mem_strdup(certificate_file);
     identity->key_file = mem_strdup(key_file);
+    identity->forbid_common_name = forbid_common_name;
     identity->connections = connections;
     identity->logger = logger;
     pthread_mutex_init(&identity->lock, NULL);
@@ -462,6 +543,16 @@ void tls_crl_free(struct tls_crl_file *crl)
     free(crl->serials);
     free(crl->path);
     free(crl);
+}
+
+/* Keeps OpenSSL from asking for a passphrase at the terminal. */
+static int no_phrase(char *buffer, int size, int writing, void *context)
+{
+    (void)buffer;
+    (void)size;
+    (void)writing;
+    (void)context;
+    return -1;
 }
 
 struct error *tls_crl_parse(struct bytes data, STACK_OF(X509_CRL) * *lists)

@@ -20,9 +20,9 @@ struct tls_identity_file;
 /* Loads a PEM certificate and its key. Errors have Go's texts, such as "open F: no such file or directory" or
  * "tls: private key does not match public key". `connections` describes the connections that use the pair, for
  * log lines; it is borrowed, here and below. */
-struct error *tls_identity_open(const char *certificate_file, const char *key_file, const char *connections,
-                                const struct logger *logger, struct tls_identity_file **identity)
-    __attribute__((warn_unused_result));
+struct error *tls_identity_open(const char *certificate_file, const char *key_file, bool forbid_common_name,
+                                const char *connections, const struct logger *logger,
+                                struct tls_identity_file **identity) __attribute__((warn_unused_result));
 /* NULL is allowed. */
 void tls_identity_free(struct tls_identity_file *identity);
 /* Configures a connection with the current certificate. As in etcd, a missing file is an error. If
@@ -53,7 +53,8 @@ struct error *tls_crl_parse(struct bytes data, STACK_OF(X509_CRL) * *lists)
 
 /* ---- trusted authorities ---- */
 
-/* Reads all certificates of a PEM file. A malformed certificate is an error, and so is a file without any. */
+/* Reads all certificates of a PEM file. A malformed certificate is an error, and so is a file without any.
+ * Blocks that are not valid PEM are skipped, as in Go. */
 struct error *tls_authorities_read(const char *path, STACK_OF(X509) * *authorities)
     __attribute__((warn_unused_result));
 

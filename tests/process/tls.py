@@ -617,6 +617,26 @@ def authorities_are_renewed(scratch, world):
     server.stop()
 
 
+def damaged_blocks_are_skipped(scratch, world, program):
+    """Go ignores a PEM block that it cannot decode, and white space inside of a block."""
+    def damaged(path):
+        with open(path, encoding="utf-8") as file:
+            text = file.read()
+        broken = [text[:100] + "\n", text[:100] + "!" + text[101:], text[:100] + "-" + text[101:], text[:100] + text[101:]]
+        copy = scratch.path(f"damaged-{program == etcd.OURS}-{os.path.basename(path)}")
+        with open(copy, "w", encoding="utf-8") as file:
+            file.write("".join(broken) + text[:100] + " \t\r\n\n" + text[100:])
+        return copy
+
+    security = Security(world.authority, world.server, world.alice)
+    for path in (world.authority.certificate, world.server.certificate, world.server.key):
+        copy = damaged(path)
+        security.flags = [flag.replace(path, copy) for flag in security.flags]
+    server = scratch.server(f"damaged-{program == etcd.OURS}", program=program, security=security).start()
+    expect('"etcdserver"' in curl(f"{server.endpoint}/version", security).stdout, "the blocks behind damaged ones are lost")
+    server.kill()
+
+
 # ---- members ----
 
 def cluster_over_tls(scratch, world, programs, flags=()):
@@ -803,6 +823,7 @@ def run(scratch):
         etcd.skip("no openssl or no curl command")
     world = World(scratch.path("certificates"))
     steps = [(renewal_under_load,), (authorities_are_renewed,), (clusters,), (one_of_ours,), (against, etcd.OURS)]
+    steps += [(damaged_blocks_are_skipped, program) for program in (etcd.OURS, REAL) if program]
     if REAL:
         steps.insert(0, (against, REAL))
 
