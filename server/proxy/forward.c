@@ -33,6 +33,12 @@ static bool is_of(const struct forward *forward, const char *service)
     return strcmp(forward->method->service, service) == 0;
 }
 
+static bool concerns_keys(const struct forward *forward)
+{
+    return is_of(forward, "etcdserverpb.KV") || forward->id == API_METHOD_LEASE_REVOKE ||
+           is_of(forward, "v3lockpb.Lock") || is_of(forward, "v3electionpb.Election");
+}
+
 static bool is_read(const struct forward *forward)
 {
     return forward->id == API_METHOD_RANGE;
@@ -79,7 +85,7 @@ static void update_cache(const struct forward *forward, const struct blob *respo
 {
     struct read_cache *cache = proxy_of(forward->call)->cache;
     if (response != NULL && is_read(forward))
-        read_cache_keep(cache, range_of(forward), blob_bytes(response));
+        read_cache_keep(cache, range_of(forward), blob_bytes(response), grpc_call_started(forward->call));
     else if (response != NULL && forward->id == API_METHOD_COMPACT)
         read_cache_on_compacted(cache, ((const Etcdserverpb__CompactionRequest *)forward->request)->revision);
     else if (response != NULL)
@@ -150,9 +156,11 @@ static bool answer_as_owner(const struct forward *forward)
 /* The same for a serializable read in the cache. */
 static bool answer_from_cache(const struct forward *forward)
 {
+    struct proxy *proxy = proxy_of(forward->call);
     bool compacted = false;
     if (!forward->is_cached || !range_of(forward)->serializable) return false;
-    struct blob *response = read_cache_find(proxy_of(forward->call)->cache, range_of(forward), &compacted);
+    struct blob *response =
+        read_cache_find(proxy->cache, range_of(forward), loop_now(proxy->loop), &compacted);
     enum api_error error = API_ERROR_COMPACTED;
     if (response != NULL)
         grpc_call_reply(forward->call, response);
@@ -193,7 +201,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     forward->method = api_method(forward->id);
     grpc_call_set_context(call, forward);
     if (forward->id == API_METHOD_MEMBER_LIST && registry_answers(proxy->registry, call)) return;
-    bool may_answer = !proxy_has_users(call) && is_of(forward, "etcdserverpb.KV");
+    bool may_answer = !proxy_has_users(call) && concerns_keys(forward);
     forward->is_cached = may_answer && !proxy->keeps_order;
     if (forward->is_cached || (may_answer && proxy->leasing != NULL)) {
         forward->request = proxy_decode(call, forward->id, message, arena);

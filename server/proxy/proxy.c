@@ -50,8 +50,15 @@ struct client_call_options proxy_call_options(struct grpc_call *call)
     };
 }
 
+static void forget_keys(struct proxy *proxy)
+{
+    read_cache_clear(proxy->cache);
+    if (proxy->leasing != NULL) leasing_end_all(proxy->leasing);
+}
+
 void proxy_finish(struct grpc_call *call, const struct client_error *error)
 {
+    if (error != NULL && proxy_is_about_user(error)) forget_keys(proxy_of(call));
     if (error == NULL)
         grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
     else
@@ -82,11 +89,9 @@ ProtobufCMessage *proxy_decode(struct grpc_call *call, enum api_method_id id, st
 /* A token shows that authentication is on, and a call of the Auth service may turn it on. */
 bool proxy_has_users(struct grpc_call *call)
 {
-    struct proxy *proxy = proxy_of(call);
     bool is_auth = strcmp(grpc_call_method(call)->service, "etcdserverpb.Auth") == 0;
     if (!is_auth && proxy_token(call) == NULL) return false;
-    read_cache_clear(proxy->cache);
-    if (proxy->leasing != NULL) leasing_end_all(proxy->leasing);
+    forget_keys(proxy_of(call));
     return true;
 }
 

@@ -38,7 +38,8 @@ static inline struct proxy *proxy_of(const struct grpc_call *call)
 const char *proxy_token(struct grpc_call *call);
 /* The options for forwarding the call: its deadline and its metadata. */
 struct client_call_options proxy_call_options(struct grpc_call *call);
-/* Ends the call with the member's error; NULL: with success. */
+/* Ends the call with the member's error; NULL: with success. An error about the user shows that
+ * authentication is on (proxy_has_users). */
 void proxy_finish(struct grpc_call *call, const struct client_error *error);
 /* Whether a member refuses the user, or the token. */
 bool proxy_is_about_user(const struct client_error *error);

@@ -5,13 +5,17 @@
 #include "base/list.h"
 #include "base/wire.h"
 
+#include "v3election.pb-c.h"
+#include "v3lock.pb-c.h"
+
 struct entry {
     UT_hash_handle by_request;
     TAILQ_ENTRY(entry) used;  /* most recently used first */
     LIST_ENTRY(entry) latest; /* entries for revision 0, which a write can change */
     struct buf request;       /* the encoded request with `serializable` set */
     struct buf key, range_end;
-    int64_t revision; /* the requested one */
+    int64_t revision; /* the requested one; 0: the latest */
+    int64_t expires_at;
     struct blob *response;
 };
 
@@ -33,13 +37,18 @@ struct read_cache *read_cache_new(void)
     return cache;
 }
 
+static size_t size_of(const struct entry *entry)
+{
+    return entry->request.capacity + entry->key.capacity + entry->range_end.capacity + entry->response->size;
+}
+
 static void drop(struct read_cache *cache, struct entry *entry)
 {
     HASH_DELETE(by_request, cache->by_request, entry);
     TAILQ_REMOVE(&cache->used, entry, used);
     if (entry->revision == 0) LIST_REMOVE(entry, latest);
     cache->count--;
-    cache->bytes -= entry->response->size;
+    cache->bytes -= size_of(entry);
     metric_set(&cache->metrics.entries, (int64_t)cache->count);
     blob_unref(entry->response);
     buf_deinit(&entry->request);
@@ -83,12 +92,16 @@ static struct entry *find(struct read_cache *cache, const struct buf *name)
     return entry;
 }
 
-struct blob *read_cache_find(struct read_cache *cache, const Etcdserverpb__RangeRequest *request,
+struct blob *read_cache_find(struct read_cache *cache, const Etcdserverpb__RangeRequest *request, int64_t now,
                              bool *compacted)
 {
     struct buf name = name_of(request);
     struct entry *entry = find(cache, &name);
     buf_deinit(&name);
+    if (entry != NULL && now >= entry->expires_at) {
+        drop(cache, entry);
+        entry = NULL;
+    }
     *compacted = request->revision > 0 && request->revision < cache->compacted;
     metric_add(entry != NULL || *compacted ? &cache->metrics.hits : &cache->metrics.misses, 1);
     if (entry == NULL || *compacted) return NULL;
@@ -112,7 +125,7 @@ int64_t read_cache_revision(struct bytes response)
 }
 
 void read_cache_keep(struct read_cache *cache, const Etcdserverpb__RangeRequest *request,
-                     struct bytes response)
+                     struct bytes response, int64_t now)
 {
     if (response.size > READ_CACHE_RESPONSE_MAX || read_cache_revision(response) < cache->written) return;
     if (request->revision > 0 && request->revision < cache->compacted) return;
@@ -121,14 +134,15 @@ void read_cache_keep(struct read_cache *cache, const Etcdserverpb__RangeRequest 
     if (entry != NULL) drop(cache, entry);
     entry = mem_zalloc(1, sizeof(*entry));
     entry->request = name;
-    entry->revision = request->revision;
+    entry->revision = request->revision > 0 ? request->revision : 0;
+    entry->expires_at = now + READ_CACHE_LIFETIME;
     entry->response = blob_from(response);
     buf_append_bytes(&entry->key, message_bytes(request->key));
     buf_append_bytes(&entry->range_end, message_bytes(request->range_end));
     HASH_ADD_KEYPTR(by_request, cache->by_request, entry->request.data, entry->request.size, entry);
     TAILQ_INSERT_HEAD(&cache->used, entry, used);
     if (entry->revision == 0) LIST_INSERT_HEAD(&cache->latest, entry, latest);
-    cache->bytes += response.size;
+    cache->bytes += size_of(entry);
     cache->count++;
     while (cache->count > READ_CACHE_ENTRIES_MAX || cache->bytes > READ_CACHE_BYTES_MAX)
         drop(cache, TAILQ_LAST(&cache->used, entry_list));
@@ -151,6 +165,21 @@ static void drop_range(struct read_cache *cache, ProtobufCBinaryData from, Proto
         next = LIST_NEXT(entry, latest);
         if (concerns(entry, message_bytes(from), message_bytes(range_end))) drop(cache, entry);
     }
+}
+
+/* The keys of a lock or an election begin with its name and a slash, which '0' follows in ASCII. */
+static void drop_contest(struct read_cache *cache, ProtobufCBinaryData name)
+{
+    struct buf end = {0};
+    buf_append_bytes(&end, message_bytes(name));
+    buf_append_byte(&end, '0');
+    drop_range(cache, name, message_binary(buf_bytes(&end)));
+    buf_deinit(&end);
+}
+
+static void drop_leader(struct read_cache *cache, const V3electionpb__LeaderKey *leader)
+{
+    if (leader != NULL) drop_range(cache, leader->key, message_binary(BYTES_EMPTY));
 }
 
 static void drop_operations(struct read_cache *cache, Etcdserverpb__RequestOp *const *operations,
@@ -180,6 +209,19 @@ void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *reque
         const Etcdserverpb__TxnRequest *txn = message;
         drop_operations(cache, txn->success, txn->n_success);
         drop_operations(cache, txn->failure, txn->n_failure);
+    } else if (request->descriptor == &etcdserverpb__lease_revoke_request__descriptor) {
+        /* Only the members know the keys of a lease. */
+        drop_range(cache, message_binary(BYTES_EMPTY), message_binary(KEY_OPEN_END));
+    } else if (request->descriptor == &v3lockpb__lock_request__descriptor) {
+        drop_contest(cache, ((const V3lockpb__LockRequest *)message)->name);
+    } else if (request->descriptor == &v3lockpb__unlock_request__descriptor) {
+        drop_range(cache, ((const V3lockpb__UnlockRequest *)message)->key, message_binary(BYTES_EMPTY));
+    } else if (request->descriptor == &v3electionpb__campaign_request__descriptor) {
+        drop_contest(cache, ((const V3electionpb__CampaignRequest *)message)->name);
+    } else if (request->descriptor == &v3electionpb__proclaim_request__descriptor) {
+        drop_leader(cache, ((const V3electionpb__ProclaimRequest *)message)->leader);
+    } else if (request->descriptor == &v3electionpb__resign_request__descriptor) {
+        drop_leader(cache, ((const V3electionpb__ResignRequest *)message)->leader);
     }
 }
 

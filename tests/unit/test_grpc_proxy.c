@@ -63,7 +63,7 @@ static struct buf response_at(int64_t revision)
 static void keep(struct read_cache *cache, const Etcdserverpb__RangeRequest *request, int64_t revision)
 {
     struct buf response = response_at(revision);
-    read_cache_keep(cache, request, buf_bytes(&response));
+    read_cache_keep(cache, request, buf_bytes(&response), 0);
     buf_deinit(&response);
 }
 
@@ -71,7 +71,7 @@ static void keep(struct read_cache *cache, const Etcdserverpb__RangeRequest *req
 static int64_t cached(struct read_cache *cache, const Etcdserverpb__RangeRequest *request)
 {
     bool compacted;
-    struct blob *response = read_cache_find(cache, request, &compacted);
+    struct blob *response = read_cache_find(cache, request, 0, &compacted);
     int64_t revision = response == NULL ? 0 : read_cache_revision(blob_bytes(response));
     blob_unref(response);
     return compacted ? -1 : revision;
@@ -131,6 +131,32 @@ static void the_cache_has_a_limit(void **state)
     read_cache_free(cache);
 }
 
+static void requests_count_against_the_limit(void **state)
+{
+    (void)state;
+    static uint8_t key[READ_CACHE_BYTES_MAX / 16];
+    struct read_cache *cache = read_cache_new();
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = message_binary(bytes_of(key, sizeof(key)));
+    for (request.limit = 0; request.limit < 16; request.limit++) keep(cache, &request, 1);
+    assert_in_range(metric_gauge_read(&read_cache_metrics(cache)->entries), 1, 15);
+    read_cache_free(cache);
+}
+
+static void entries_expire_even_if_they_are_used(void **state)
+{
+    (void)state;
+    struct read_cache *cache = read_cache_new();
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    bool compacted;
+    keep(cache, &request, 1);
+    struct blob *response = read_cache_find(cache, &request, READ_CACHE_LIFETIME - 1, &compacted);
+    assert_non_null(response);
+    blob_unref(response);
+    assert_null(read_cache_find(cache, &request, READ_CACHE_LIFETIME, &compacted));
+    read_cache_free(cache);
+}
+
 static void trace_contexts_are_read_as_w3c_has_them(void **state)
 {
     (void)state;
@@ -168,6 +194,8 @@ int main(void)
         cmocka_unit_test(a_namespace_reaches_into_nested_transactions),
         cmocka_unit_test(a_write_removes_what_it_changes_and_keeps_older_responses_out),
         cmocka_unit_test(the_cache_has_a_limit),
+        cmocka_unit_test(requests_count_against_the_limit),
+        cmocka_unit_test(entries_expire_even_if_they_are_used),
         cmocka_unit_test(trace_contexts_are_read_as_w3c_has_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
