@@ -34,6 +34,7 @@ struct feed {
     struct feed_readers readers;
     bool is_serving;            /* a message is being delivered to the readers */
     struct feed_reader *cursor; /* the next reader that receives it */
+    UT_hash_handle by_token;    /* in feed_request_progress */
 };
 
 struct feeds {
@@ -91,20 +92,21 @@ bool feeds_has(const struct feeds *feeds, struct bytes key, struct bytes range_e
 
 static void on_event(void *context, struct client_event *event);
 
-static struct feed *feed_new(struct feeds *feeds, const struct feed_reader *reader)
+/* start: a revision; 0: from now on. */
+static struct feed *feed_new(struct feeds *feeds, const struct feed_reader *reader, int64_t start)
 {
     struct feed *feed = mem_zalloc(1, sizeof(*feed));
     feed->feeds = feeds;
     feed->span = span_for(feeds, reader);
     feed->token = reader->token == NULL ? NULL : mem_strdup(reader->token);
     feed->prev_kv = reader->prev_kv;
-    feed->next = reader->next_revision;
+    feed->next = start;
     TAILQ_INIT(&feed->readers);
     LIST_INSERT_HEAD(&feed->span->feeds, feed, of_span);
     const struct client_watch_options options = {
         .key = reader->key,
         .range_end = reader->range_end,
-        .start_revision = reader->next_revision,
+        .start_revision = start,
         .progress_notify = true,
         .prev_kv = reader->prev_kv,
         .fragment = true,
@@ -173,6 +175,16 @@ static bool may_join(const struct feed *feed, const struct feed_reader *reader)
            feed->prev_kv >= reader->prev_kv;
 }
 
+static void replace(struct feed *goes, struct feed *stays)
+{
+    struct feed_reader *reader;
+    while ((reader = TAILQ_FIRST(&goes->readers)) != NULL) {
+        remove_reader(reader);
+        add_reader(stays, reader);
+    }
+    stop(goes);
+}
+
 /* Merges the feed with another one of its range that has reached the same revision. */
 static void merge(struct feed *feed)
 {
@@ -181,12 +193,7 @@ static void merge(struct feed *feed)
         if (other != feed && other->is_live && other->next == feed->next) break;
     if (other == NULL) return;
     struct feed *stays = other->prev_kv >= feed->prev_kv ? other : feed, *goes = stays == feed ? other : feed;
-    struct feed_reader *reader;
-    while ((reader = TAILQ_FIRST(&goes->readers)) != NULL) {
-        remove_reader(reader);
-        add_reader(stays, reader);
-    }
-    stop(goes);
+    replace(goes, stays);
 }
 
 /* ---- responses of the members ---- */
@@ -243,7 +250,9 @@ static void on_progress(struct feed *feed, const Etcdserverpb__WatchResponse *re
     move_on(feed, revision_of(response));
     while ((reader = next_reader(feed)) != NULL) {
         if (reader->next_revision < feed->next) reader->next_revision = feed->next;
-        reader->handler->on_progress(reader, response);
+        /* A client would resume from this revision, so it must not lie before the reader's start. */
+        if (reader->next_revision - 1 <= revision_of(response))
+            reader->handler->on_progress(reader, response);
     }
 }
 
@@ -313,6 +322,7 @@ static void on_canceled(struct feed *feed, const Etcdserverpb__WatchResponse *re
 
 static void serve(struct feed *feed, Etcdserverpb__WatchResponse *response)
 {
+    bool starts_later = response->created && feed->next > revision_of(response);
     feed->is_serving = true;
     feed->cursor = TAILQ_FIRST(&feed->readers);
     if (response->created)
@@ -322,8 +332,13 @@ static void serve(struct feed *feed, Etcdserverpb__WatchResponse *response)
     else
         on_progress(feed, response);
     feed->is_serving = false;
-    if (TAILQ_EMPTY(&feed->readers))
+    const struct feed_reader *first = TAILQ_FIRST(&feed->readers); /* a new feed has no others */
+    if (first == NULL)
         stop(feed);
+    else if (starts_later)
+        replace(feed, feed_new(feed->feeds, first, 0));
+    else if (response->created && feed->next > first->next_revision) /* the present has passed its start */
+        replace(feed, feed_new(feed->feeds, first, first->next_revision));
     else if (feed->is_live)
         merge(feed);
 }
@@ -372,7 +387,7 @@ void feed_join(struct feeds *feeds, struct feed_reader *reader)
     if (span != NULL)
         LIST_FOREACH (feed, &span->feeds, of_span)
             if (may_join(feed, reader)) break;
-    add_reader(feed != NULL ? feed : feed_new(feeds, reader), reader);
+    add_reader(feed != NULL ? feed : feed_new(feeds, reader, reader->next_revision), reader);
 }
 
 void feed_leave(struct feed_reader *reader)
@@ -386,9 +401,21 @@ void feed_leave(struct feed_reader *reader)
     if (TAILQ_EMPTY(&feed->readers) && !feed->is_serving) stop(feed);
 }
 
-void feed_request_progress(struct feed_reader *reader)
+/* The answer reaches all feeds of a stream, so one request for each token is enough. */
+void feed_request_progress(struct feed_reader *const *readers, size_t count)
 {
-    if (reader->feed != NULL) client_watch_ask_progress(reader->feed->watch);
+    struct feed *asked = NULL, *found;
+    for (size_t i = 0; i < count; i++) {
+        struct feed *feed = readers[i]->feed;
+        if (feed == NULL) continue;
+        const char *token = feed->token == NULL ? "" : feed->token;
+        size_t size = feed->token == NULL ? 0 : strlen(token) + 1;
+        HASH_FIND(by_token, asked, token, size, found);
+        if (found != NULL) continue;
+        HASH_ADD_KEYPTR(by_token, asked, token, size, feed);
+        client_watch_ask_progress(feed->watch);
+    }
+    HASH_CLEAR(by_token, asked);
 }
 
 /* ---- events as bytes ---- */

@@ -11,6 +11,10 @@
  * order, also when streams break and members die, and the members serve one watch per range except while a
  * reader catches up.
  *
+ * Feeds with the same token share a stream, on which a member answers no progress request while one watch
+ * starts in the future. A feed therefore starts in the present at the latest, and its readers skip the events
+ * that are too early for them.
+ *
  * The readers of a slow client are detached (feed_leave). A detached reader keeps only its next revision and
  * attaches again later.
  *
@@ -43,7 +47,8 @@ struct feed_reader_handler {
     void (*on_created)(struct feed_reader *reader, const Etcdserverpb__WatchResponse *response);
     /* New events. The reader may have seen some of them already; feed_encode leaves these out. */
     void (*on_events)(struct feed_reader *reader, struct feed_message *message);
-    /* The reader has received all events up to the revision in the header. */
+    /* The reader has received all events up to the revision in the header. The watch_id is -1 if this
+     * answers a progress request, which may be that of another reader. */
     void (*on_progress)(struct feed_reader *reader, const Etcdserverpb__WatchResponse *response);
     /* The last call: the member canceled the watch (response is set), or its stream failed (error is set). */
     void (*on_end)(struct feed_reader *reader, const Etcdserverpb__WatchResponse *response,
@@ -83,8 +88,9 @@ bool feeds_has(const struct feeds *feeds, struct bytes key, struct bytes range_e
 void feed_join(struct feeds *feeds, struct feed_reader *reader);
 /* Detaches the reader. A handler may call it, also for a reader that is detached already. */
 void feed_leave(struct feed_reader *reader);
-/* Asks the member for a progress notification, which arrives in on_progress. */
-void feed_request_progress(struct feed_reader *reader);
+/* Asks the members for a progress notification for each reader, which arrives in on_progress. A member ignores
+ * this while any feed on the same stream is catching up. */
+void feed_request_progress(struct feed_reader *const *readers, size_t count);
 
 /* Returns the events of the message that the reader has not seen and does not filter out, encoded as fields
  * of a WatchResponse, and advances the reader's next revision. NULL: no events are left. The caller owns the

@@ -8,6 +8,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/container.h"
+#include "base/duration.h"
 #include "base/list.h"
 #include "base/wire.h"
 #include "client/relay.h"
@@ -25,6 +26,8 @@ enum {
     FRAGMENT_SIZE = 2 * 1024 * 1024, /* the size from which members split a response */
     WATCHERS_MAX = 1000000,          /* per stream, the limit of our server */
 };
+
+static const int64_t progress_pause_first = 100 * MILLISECOND, progress_pause_last = 30 * SECOND;
 
 struct session;
 
@@ -49,7 +52,9 @@ struct session {
     struct client_relay *check; /* the read that authorizes `creating` and tells the present revision */
     int64_t progress_revision;  /* the lowest one that watches have reported for a progress request */
     size_t awaiting;            /* watches that have not reported yet */
-    bool rests;                 /* the client does not read: its watches are detached */
+    int64_t progress_pause;     /* until the members are asked again */
+    struct loop_timer progress_retry;
+    bool rests; /* the client does not read: its watches are detached */
     struct loop_deferred rest;
     Etcdserverpb__ResponseHeader header; /* of the member's last response */
 };
@@ -96,11 +101,18 @@ static struct watcher *find_watcher(struct session *session, int64_t id)
 
 static void tell_progress(struct session *session);
 
+static void set_awaited(struct watcher *watcher, bool is_awaited)
+{
+    if (watcher->awaits_progress) watcher->session->awaiting--;
+    if (is_awaited) watcher->session->awaiting++;
+    watcher->awaits_progress = is_awaited;
+}
+
 static void watcher_free(struct watcher *watcher)
 {
     struct session *session = watcher->session;
     feed_leave(&watcher->reader);
-    if (watcher->awaits_progress) session->awaiting--;
+    set_awaited(watcher, false);
     HASH_DELETE(by_id, session->by_id, watcher);
     buf_deinit(&watcher->key);
     buf_deinit(&watcher->range_end);
@@ -163,14 +175,22 @@ static void on_progress(struct feed_reader *reader, const Etcdserverpb__WatchRes
     struct session *session = watcher->session;
     int64_t revision = from->header == NULL ? 0 : from->header->revision;
     if (watcher->awaits_progress) {
-        watcher->awaits_progress = false;
-        session->awaiting--;
+        set_awaited(watcher, false);
         if (revision < session->progress_revision) session->progress_revision = revision;
         if (session->awaiting == 0) tell_progress(session);
-    } else if (watcher->progress_notify) {
+    }
+    if (watcher->progress_notify && from->watch_id != NO_ID) {
         Etcdserverpb__WatchResponse response = response_of(from->header, watcher->id);
         respond(session, &response, NULL);
     }
+}
+
+/* A member checks the token only when it creates a watch, but the proxy creates it again to catch up or to
+ * change the member. Clients give up a canceled watch, whereas they resume a broken stream with a new token. */
+static bool needs_new_token(const struct feed_reader *reader, const struct client_error *error)
+{
+    return reader->is_created && error != NULL && proxy_is_about_user(error) &&
+           error->known != API_ERROR_PERMISSION_DENIED;
 }
 
 static void on_end(struct feed_reader *reader, const Etcdserverpb__WatchResponse *canceled,
@@ -179,6 +199,11 @@ static void on_end(struct feed_reader *reader, const Etcdserverpb__WatchResponse
     struct watcher *watcher = CONTAINER(reader, struct watcher, reader);
     struct session *session = watcher->session;
     if (canceled != NULL && canceled->header != NULL) session->header = *canceled->header;
+    if (needs_new_token(reader, error)) {
+        grpc_call_fail(session->call, GRPC_UNAVAILABLE,
+                       "grpcproxy: the watch must be resumed with a new auth token");
+        return;
+    }
     if (canceled == NULL) {
         proxy_finish(session->call, error); /* a member would end the stream, too */
         return;
@@ -293,6 +318,7 @@ static void create(struct session *session, const Etcdserverpb__WatchCreateReque
     };
     set_filters(&watcher->reader, request);
     HASH_ADD(by_id, session->by_id, id, sizeof(watcher->id), watcher);
+    set_awaited(watcher, session->awaiting > 0); /* the answer will speak for this watch, too */
     session->creating = watcher;
     grpc_call_pause(session->call);
     if (request->start_revision >= 0 &&
@@ -319,22 +345,39 @@ static void cancel(struct session *session, int64_t id)
 /* All watches have reported their progress. The client can rely on the lowest revision. */
 static void tell_progress(struct session *session)
 {
+    loop_timer_clear(session->proxy->loop, &session->progress_retry);
     Etcdserverpb__ResponseHeader header = session->header;
     header.revision = session->progress_revision;
     Etcdserverpb__WatchResponse response = response_of(&header, NO_ID);
     respond(session, &response, NULL);
 }
 
-/* The response may never come when a watch is still catching up, as at a member. */
-static void request_progress(struct session *session)
+static void request_progress(struct session *session, int64_t pause)
 {
-    session->progress_revision = INT64_MAX;
+    if (session->by_id == NULL) return;
+    struct feed_reader **readers = mem_zalloc(HASH_CNT(by_id, session->by_id), sizeof(struct feed_reader *));
+    size_t count = 0;
     for (struct watcher *watcher = session->by_id; watcher != NULL; watcher = watcher->by_id.next) {
-        if (!watcher->awaits_progress) session->awaiting++;
-        watcher->awaits_progress = true;
+        set_awaited(watcher, true);
+        readers[count++] = &watcher->reader;
     }
+    session->progress_revision = INT64_MAX;
+    session->progress_pause = pause;
+    loop_timer_set(session->proxy->loop, &session->progress_retry, clock_monotonic() + pause);
+    feed_request_progress(readers, count);
+    free(readers);
+}
+
+/* A member may have ignored the request because of another client's watch. If the reason lasts, the request
+ * stays without a response, as at a member. */
+static void retry_progress(struct loop *loop, struct loop_timer *timer)
+{
+    struct session *session = CONTAINER(timer, struct session, progress_retry);
+    (void)loop;
     for (struct watcher *watcher = session->by_id; watcher != NULL; watcher = watcher->by_id.next)
-        feed_request_progress(&watcher->reader);
+        set_awaited(watcher, false);
+    if (2 * session->progress_pause <= progress_pause_last)
+        request_progress(session, 2 * session->progress_pause);
 }
 
 /* ---- clients that do not read ---- */
@@ -371,6 +414,7 @@ static void call_on_open(struct grpc_call *call)
     session->token = options.token;
     session->requires_leader = options.require_leader;
     session->rest.run = rest;
+    session->progress_retry.run = retry_progress;
     etcdserverpb__response_header__init(&session->header);
     grpc_call_set_context(call, session);
 }
@@ -388,7 +432,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
         if (request->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST)
             cancel(session, request->cancel_request->watch_id);
         if (request->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST)
-            request_progress(session);
+            request_progress(session, progress_pause_first);
     }
     arena_free(arena);
 }
@@ -397,6 +441,7 @@ static void call_on_close(struct grpc_call *call)
 {
     struct session *session = grpc_call_context(call);
     loop_defer_cancel(session->proxy->loop, &session->rest);
+    loop_timer_clear(session->proxy->loop, &session->progress_retry);
     client_relay_drop(session->check);
     while (session->by_id != NULL) watcher_free(session->by_id);
     free(session);
