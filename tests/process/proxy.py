@@ -16,6 +16,7 @@ import json
 import os
 import queue
 import re
+import shutil
 import socket
 import struct
 import subprocess
@@ -39,9 +40,9 @@ EVENTS = etcd.setting("PROXY_EVENTS", 300)
 class Stream:
     """A watch stream whose answers a thread collects; a lazy one reads nothing until read() is called."""
 
-    def __init__(self, client, lazy=False):
+    def __init__(self, client, lazy=False, metadata=None):
         self.requests, self.answers = queue.Queue(), queue.Queue()
-        self.stream = client.watch(iter(self.requests.get, None))
+        self.stream = rpc.WatchStub(client.channel).Watch(iter(self.requests.get, None), metadata=metadata)
         if not lazy:
             self.read()
 
@@ -65,6 +66,9 @@ class Stream:
 
     def cancel(self, watch_id):
         self.requests.put(rpc.WatchRequest(cancel_request=rpc.WatchCancelRequest(watch_id=watch_id)))
+
+    def request_progress(self):
+        self.requests.put(rpc.WatchRequest.FromString(wire.message({3: {}})))
 
     def next(self, timeout=20):
         try:
@@ -201,6 +205,8 @@ def check_watches(member, proxy):
         expect(puts.watch(b"w", filters=[rpc.WatchCreateRequest.NODELETE]).created, "no watch of puts")
         expect(deletes.watch(b"w", filters=[rpc.WatchCreateRequest.NOPUT]).created, "no watch of deletions")
         expect(previous.watch(b"w", prev_kv=True).created, "no watch with previous values")
+        previous.request_progress()  # a watch that still catches up could receive two events in one response
+        expect(previous.next().watch_id == -1, "no progress")
         future = plain.watch(b"w", start_revision=now + 2)
         expect(future.created and future.watch_id == 1, f"{future}")
         direct.put(b"w", b"new")
@@ -223,12 +229,48 @@ def check_watches(member, proxy):
         answer = plain.next()
         expect(answer.canceled and answer.compact_revision == now, f"{answer}")
         expect(plain.watch(b"x", range_end=b"a").canceled, "an empty range is watched")
-        plain.requests.put(rpc.WatchRequest.FromString(wire.message({3: {}})))  # a progress request
+        plain.request_progress()
         answer = plain.next()
         expect(answer.watch_id == -1 and answer.header.revision == direct.revision() and not answer.events, f"{answer}")
         for stream in (plain, old, puts, deletes, previous):
             stream.stream.cancel()
         clusters.wait_for("no watch at the member", lambda: watchers_at(member) == 0)
+
+
+def check_progress_is_private(member, proxy):
+    """A progress request has one response, and other clients receive nothing."""
+    with etcd.Client(member) as direct, etcd.Client(proxy) as client:
+        asking, other = Stream(client), Stream(client)
+        for number in range(10):
+            asking.watch(b"p%d" % number, progress_notify=True)
+        other.watch(b"p0", progress_notify=True)
+        asking.request_progress()
+        expect(asking.next().watch_id == -1, "no progress of the stream")
+        direct.put(b"p0", b"")
+        for stream in (asking, other):
+            expect(stream.next().events, "a progress notification that nobody has asked for")
+            stream.stream.cancel()
+
+
+def check_future_watches(member, proxy):
+    """Watches from future revisions must not hold up the progress of others, nor start early."""
+    with etcd.Client(member) as direct, etcd.Client(proxy) as client:
+        now = direct.put(b"soon", b"").header.revision
+        asking, soon, later = (Stream(client) for _ in range(3))
+        asking.watch(b"now")
+        soon.watch(b"soon", start_revision=now + 1)
+        later.watch(b"later", start_revision=now + 3)
+        asking.request_progress()
+        expect(asking.next().header.revision == now, "progress at another revision")
+        for key in (b"soon", b"later", b"later"):
+            direct.put(key, b"")
+        expect(soon.revisions(now + 1) == [now + 1] and later.revisions(now + 3) == [now + 3], "events before the start")
+        for revision in range(now + 4, now + 14):  # the start passes while the watch is being created
+            soon.create(b"r%d" % revision, start_revision=revision)
+            direct.put(b"r%d" % revision, b"")
+            expect(soon.revisions(revision) == [revision], "the first event is missing")
+        for stream in (asking, soon, later):
+            stream.stream.cancel()
 
 
 def check_slow(member, proxy):
@@ -377,14 +419,20 @@ def check_leases(member, proxy):
 
 
 def check_cache(member, proxy):
-    """Reads may return old data until a write goes through the proxy, as with etcd's."""
+    """Reads may return old data until the entry expires or a write goes through the proxy."""
     with etcd.Client(member) as direct, etcd.Client(proxy) as client:
         def read(**fields):
             return client.get(b"c", **fields).kvs[0].value
-        client.put(b"c", b"1")
-        expect(read(serializable=True) == b"1", "not what was put")
-        direct.put(b"c", b"2")
-        expect(read(serializable=True) == b"1" and read() == b"2" and read(serializable=True) == b"2", "the cache is not etcd's")
+
+        def is_old():
+            client.put(b"c", b"1")
+            expect(read(serializable=True) == b"1", "not what was put")
+            direct.put(b"c", b"2")
+            return read(serializable=True) == b"1"
+        clusters.wait_for("an answer from the cache", is_old)
+        expect(read() == b"2" and read(serializable=True) == b"2", "a linearizable read does not renew the entry")
+        clusters.wait_for("an answer from the cache", is_old)
+        clusters.wait_for("the entry expires", lambda: read(serializable=True) == b"2")
         client.put(b"c", b"3")
         expect(read(serializable=True) == b"3", "the cache keeps what was written over")
         client.get(b"c", range_end=b"d", serializable=True)
@@ -394,6 +442,25 @@ def check_cache(member, proxy):
     hits = next(row for row in metrics.splitlines() if row.startswith("etcd_grpc_proxy_cache_hits_total"))
     expect(float(hits.split()[1]) >= 2, hits)
     expect('grpc_method="Range"' in metrics and "process_resident_memory_bytes" in metrics, "metrics are missing")
+
+
+def check_cache_sees_writes(member, proxy):
+    """Every call that changes keys must reach the cache."""
+    with etcd.Client(member) as direct, etcd.Client(proxy) as client:
+        def change(path, fields):
+            answer = wire.fields_of(client.raw(path, wire.message(fields)))
+            for revision in (0, -1):
+                read = {"key": b"e/", "range_end": b"e0", "serializable": True, "revision": revision}
+                expect(client.range(**read).kvs == direct.range(**read).kvs, f"old data after {path}, revision {revision}")
+            return answer
+        change("/etcdserverpb.Lease/LeaseGrant", {1: 600, 2: 77})
+        key, = change("/v3lockpb.Lock/Lock", {1: b"e", 2: 77})[2]
+        change("/v3lockpb.Lock/Unlock", {1: key})
+        leader, = change("/v3electionpb.Election/Campaign", {1: b"e", 2: 77})[2]
+        change("/v3electionpb.Election/Proclaim", {1: leader, 2: b"new"})
+        change("/v3electionpb.Election/Resign", {1: leader})
+        change("/etcdserverpb.KV/Put", {1: b"e/k", 3: 77})
+        change("/etcdserverpb.Lease/LeaseRevoke", {1: 77})
 
 
 def check_http(proxy, metrics_port):
@@ -434,7 +501,10 @@ def check_one_member(scratch):
         member = scratch.server(name, program=program).start()
         proxy = Proxy(scratch, f"proxy-{name}", [member.endpoint], "--enable-pprof", f"--metrics-addr=http://127.0.0.1:{metrics_port}")
         check_watches(member, proxy)
+        check_progress_is_private(member, proxy)
+        check_future_watches(member, proxy)
         check_cache(member, proxy)
+        check_cache_sees_writes(member, proxy)
         check_http(proxy, metrics_port)
         check_leases(member, proxy)
         check_clients(proxy)
@@ -447,6 +517,17 @@ def check_one_member(scratch):
 
 
 # ---- namespaces, other proxies, members that change ----
+
+def check_empty_names(direct, client):
+    """The keys of a lock or an election without a name begin with a slash, inside the namespace."""
+    for path in ("/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"):
+        lease = client.grant(600).ID
+        client.raw(path, wire.message({2: lease}))
+        expect(direct.get(b"ns//%x" % lease).count == 1, f"{path} writes outside of the namespace")
+        leader, = wire.fields_of(client.raw("/v3electionpb.Election/Leader", b""))[2]
+        expect(wire.fields_of(leader)[1] == [b"/%x" % lease], f"another leader: {leader}")
+        client.revoke(lease)
+
 
 def check_namespace(scratch):
     member = scratch.server("shared").start()
@@ -475,6 +556,7 @@ def check_namespace(scratch):
         expect(direct.get(b"outside").count == 1, "Unlock deletes keys of others")
         expect(client.delete(b"\0", range_end=b"\0").deleted == 1 and direct.get(b"outside").count == 1, "others' keys are deleted")
         stream.stream.cancel()
+        check_empty_names(direct, client)
         other.kill()
         clusters.wait_for("the proxy that is gone is forgotten", lambda: registered() == [one.address])
     member.kill()
@@ -524,7 +606,7 @@ def check_order(scratch):
 def check_users(scratch):
     """Members must see who calls, so that nobody can read data through a watch or the cache without
     permission."""
-    member = scratch.server("users").start()
+    member = scratch.server("users", flags=["--bcrypt-cost=4"]).start()
     proxy = Proxy(scratch, "for-users", [member.endpoint])
     with etcd.Client(proxy) as nobody:
         nobody.put(b"secret", b"s")
@@ -556,6 +638,57 @@ def check_users(scratch):
     member.kill()
 
 
+def refusal(call):
+    """The text of the call's error, or None."""
+    try:
+        call()
+    except grpc.RpcError as error:
+        return error.details()
+    return None
+
+
+def check_users_at_member(scratch):
+    """Users are enabled and changed without the proxy."""
+    member = scratch.server("past", flags=["--bcrypt-cost=4"]).start()
+    proxy = Proxy(scratch, "passed", [member.endpoint])
+    with etcd.Client(member) as direct, etcd.Client(proxy) as client:
+        auth = rpc.AuthStub(direct.channel)
+        auth.UserAdd(rpc.AuthUserAddRequest(name="root", password="r"))
+        auth.UserGrantRole(rpc.AuthUserGrantRoleRequest(user="root", role="root"))
+        client.get(b"k")
+        auth.AuthEnable(rpc.AuthEnableRequest())
+        expect(refusal(lambda: client.get(b"other")), "nobody is let in")
+        expect(refusal(lambda: client.get(b"k", serializable=True)), "the cache answers after a member has asked for a user")
+
+        token = [("token", auth.Authenticate(rpc.AuthenticateRequest(name="root", password="r")).token)]
+        stream = Stream(client, metadata=token)
+        expect(not stream.watch(b"k").canceled, "no watch")
+        auth.UserChangePassword(rpc.AuthUserChangePasswordRequest(name="root", password="s"), metadata=token)  # ends the token
+        member.kill()
+        member.start()  # the proxy creates the watch again
+        end = stream.answers.get(timeout=60)
+        expect(isinstance(end, grpc.RpcError) and end.code() == grpc.StatusCode.UNAVAILABLE, f"a client would not resume: {end}")
+        expect(Stream(client, metadata=token).watch(b"k").canceled, "a new watch with the old token")
+    proxy.kill()
+    member.kill()
+
+
+def check_renewal_with_name(member, proxy, shown, named):
+    """A renewed --cert with a common name must not turn every client into that user."""
+    for user in ("root", "somebody"):  # member.start() calls as somebody
+        tool(proxy, "user", "add", f"{user}:r")
+        tool(proxy, "user", "grant-role", user, "root")
+    tool(proxy, "auth", "enable")
+    shutil.copy(named.certificate, shown.certificate)
+    shutil.copy(named.key, shown.key)
+    member.kill()
+    member.start()
+    with etcd.Client(proxy) as client:
+        clusters.wait_for("a client without a user is refused", lambda: refusal(lambda: client.get(b"k")) in
+                          ("etcdserver: user name is empty", "etcdserver: permission denied"))
+    expect("cert has non empty Common Name (root)" in proxy.log(), proxy.log())
+
+
 def check_tls(scratch):
     if certificates.OPENSSL is None:
         print("no TLS: openssl is not there", flush=True)
@@ -564,7 +697,7 @@ def check_tls(scratch):
     server_pair = authority.issue("server", names="IP:127.0.0.1")
     named = authority.issue("client", common="somebody")
     security = certificates.Security(authority, server_pair, named)
-    member = scratch.server("secure", security=security).start()
+    member = scratch.server("secure", security=security, flags=["--bcrypt-cost=4"]).start()
     trusted = f"--cacert={authority.certificate}"
     refused = subprocess.run([OURS, "grpc-proxy", "start", f"--endpoints={member.endpoint}", trusted,
                               f"--cert={named.certificate}", f"--key={named.key}"], capture_output=True, text=True, timeout=20,
@@ -585,6 +718,8 @@ def check_tls(scratch):
     ran = subprocess.run([ETCDCTL, f"--endpoints=https://{made.address}", "--insecure-skip-tls-verify", "get", "k"], capture_output=True,
                          text=True, timeout=20, check=False)
     expect(ran.stdout == "k\nv\n", f"{ran}")
+    renewing = Proxy(scratch, "renewing", [member.endpoint], trusted, *shown)
+    check_renewal_with_name(member, renewing, nameless, authority.issue("root", common="root"))
     member.kill()
 
 
@@ -595,7 +730,7 @@ def run(scratch):
     etcd.side_by_side([("calls", lambda: check_calls(scratch)), ("one member", lambda: check_one_member(scratch)),
                        ("members that die", lambda: check_kills(scratch)), ("namespace", lambda: check_namespace(scratch)),
                        ("members that change", lambda: check_endpoints_follow(scratch)), ("users", lambda: check_users(scratch)),
-                       ("order", lambda: check_order(scratch)),
+                       ("order", lambda: check_order(scratch)), ("users at the member", lambda: check_users_at_member(scratch)),
                        ("TLS", lambda: check_tls(scratch))], at_once=4)
 
 
