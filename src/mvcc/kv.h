@@ -27,7 +27,9 @@ struct kv {
     struct mvcc_store *store;
     const struct mvcc_change *changes; /* changes of the last write */
     size_t change_count;
-    uint64_t keys_read; /* number of keys that the last transaction returned for its ranges */
+    const struct kv_budget *budget; /* set during kv_txn_within, if there is a limit */
+    uint64_t keys_read;             /* number of keys that the last transaction returned for its ranges */
+    uint64_t search_work;           /* what it took to find and sort these keys, in units of mvcc_row_work */
 };
 
 /* The parts of a response header that come from the node. The revision is added here. */
@@ -36,6 +38,16 @@ struct kv_header {
     uint64_t member_id;
     uint64_t raft_term;
 };
+
+/* The largest allowed response to a read. 0: no limit. */
+struct kv_budget {
+    uint64_t keys, bytes;
+};
+
+static inline bool kv_budget_exceeded(const struct kv_budget *budget, uint64_t keys, uint64_t bytes)
+{
+    return (budget->keys != 0 && keys > budget->keys) || (budget->bytes != 0 && bytes > budget->bytes);
+}
 
 void kv_init(struct kv *kv, struct mvcc_store *store);
 
@@ -50,6 +62,10 @@ struct error *kv_delete_range(struct kv *kv, const Etcdserverpb__DeleteRangeRequ
 /* Also executes read-only transactions (kv_txn_is_read_only), which leave kv->change_count at 0. */
 struct error *kv_txn(struct kv *kv, const Etcdserverpb__TxnRequest *request, const struct kv_header *header,
                      struct buf *response, enum api_error *status) __attribute__((warn_unused_result));
+/* Executes a read-only transaction, but stops with API_ERROR_RANGE_TOO_LARGE once `response` exceeds the budget. */
+struct error *kv_txn_within(struct kv *kv, const Etcdserverpb__TxnRequest *request,
+                            const struct kv_header *header, const struct kv_budget *budget,
+                            struct buf *response, enum api_error *status) __attribute__((warn_unused_result));
 /* Deletes the keys of a revoked lease in one transaction. `keys` must be sorted bytewise. */
 void kv_revoke(struct kv *kv, const struct bytes *keys, size_t count);
 
@@ -69,6 +85,9 @@ struct kv_range_job *kv_range_begin(struct kv *kv, const Etcdserverpb__RangeRequ
 /* Omits the total number of keys, so that keys beyond the limit need not be visited. Call it before the first
  * step. */
 void kv_range_leave_count(struct kv_range_job *job);
+/* Lowers the limit of a range in key order to the keys that it has so far. The job must still be stepped until
+ * it is done. */
+void kv_range_cut(struct kv_range_job *job);
 /* Visits up to `max_keys` keys, or fewer if they are large. Writes are allowed between steps. */
 struct error *kv_range_step(struct kv_range_job *job, size_t max_keys, bool *done)
     __attribute__((warn_unused_result));

@@ -46,8 +46,9 @@ struct kv_range_job {
     struct arena *arena;
 
     struct buf out;          /* written, but not yet in `pieces` */
-    struct blob_list pieces; /* used if the job runs in slices */
+    struct blob_list pieces; /* used if in_pieces is set */
     bool in_pieces;
+    bool in_slices; /* a step ends after SLICE_SIZE bytes */
 };
 
 /* A large response is built in pieces, because growing and copying one buffer would take much longer than a
@@ -241,7 +242,7 @@ static size_t bytes_taken(const struct kv_range_job *job)
 
 static bool slice_is_large(const struct kv_range_job *job, size_t before)
 {
-    return job->in_pieces && bytes_taken(job) >= before + SLICE_SIZE;
+    return job->in_slices && bytes_taken(job) >= before + SLICE_SIZE;
 }
 
 /* Whether the remaining keys cannot change the response. */
@@ -354,7 +355,7 @@ struct kv_range_job *kv_range_begin(struct kv *kv, const Etcdserverpb__RangeRequ
     struct kv_range_job *job = mem_alloc(sizeof(*job));
     job_init(job, kv, request, at, mvcc_revision(kv->store));
     job->pinned = true;
-    job->in_pieces = true;
+    job->in_pieces = job->in_slices = true;
     mvcc_pin(kv->store, at);
     kv_header_write(&job->out, header, mvcc_revision(kv->store));
     return job;
@@ -364,6 +365,12 @@ void kv_range_leave_count(struct kv_range_job *job)
 {
     job->count_known = true;
     job->count = 0;
+}
+
+void kv_range_cut(struct kv_range_job *job)
+{
+    assert(!job->sorted);
+    job->limit = job->written;
 }
 
 struct error *kv_range_step(struct kv_range_job *job, size_t max_keys, bool *done)
@@ -379,9 +386,14 @@ uint64_t kv_range_work(const struct kv_range_job *job)
     return job->looked_at + bytes_taken(job) / MVCC_WORK_BYTES;
 }
 
+static uint64_t keys_found(const struct kv_range_job *job)
+{
+    return job->matched < job->limit ? job->matched : job->limit;
+}
+
 void kv_range_size(const struct kv_range_job *job, uint64_t *keys, uint64_t *bytes)
 {
-    *keys = job->matched < job->limit ? job->matched : job->limit;
+    *keys = keys_found(job);
     *bytes = job->pieces.size + job->out.size;
 }
 
@@ -438,11 +450,14 @@ struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *r
     job_init(&job, kv, request, at, current);
     job.out = *response; /* appends to the response directly */
     struct error *error = NULL;
-    while (error == NULL && job.phase != PHASE_DONE) error = job_step(&job, SIZE_MAX);
+    job.in_slices = kv->budget != NULL;
+    while (error == NULL && job.phase != PHASE_DONE && !kv_is_over_budget(kv, keys_found(&job), job.out.size))
+        error = job_step(&job, SIZE_MAX);
     job_end(&job);
     *response = job.out;
     job.out = (struct buf){0};
-    *count = job.written;
+    *count = keys_found(&job);
+    kv->search_work += job.looked_at + (bytes_taken(&job) - job.out.size) / MVCC_WORK_BYTES;
     job_deinit(&job);
     return error;
 }

@@ -27,9 +27,16 @@ static inline struct bytes kv_bytes(ProtobufCBinaryData data)
     return bytes_of(data.data, data.len);
 }
 
+/* keys: those of the transaction's current range. bytes: those of its whole response. */
+static inline bool kv_is_over_budget(const struct kv *kv, uint64_t keys, uint64_t bytes)
+{
+    return kv->budget != NULL && kv_budget_exceeded(kv->budget, kv->keys_read + keys, bytes);
+}
+
 enum api_error kv_error_of(enum mvcc_status status);
 
-/* Appends a RangeResponse. The request's revision was checked; `at` is the revision to read. */
+/* Appends a RangeResponse. The request's revision was checked; `at` is the revision to read. The response
+ * is incomplete if it exceeds kv->budget. */
 struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at,
                               int64_t current, const struct kv_header *header, struct buf *response,
                               uint64_t *count) __attribute__((warn_unused_result));

@@ -105,6 +105,7 @@ static struct error *apply_txn(struct node *node, struct node_application *appli
     struct kv_header header = node_kv_header(node);
     metric_add(&node->metrics.txns, 1);
     TRY(kv_txn(&node->kv, application->message, &header, application->response, &application->status));
+    if (application->waiter != NULL) application->waiter->read_work = node->kv.search_work;
     return notify_watches(node);
 }
 

@@ -330,10 +330,9 @@ static void count_work(struct node *node, struct node_request *request, uint64_t
     request->read_work += work;
 }
 
-static bool exceeds(const struct node_limits *limits, uint64_t keys, uint64_t bytes)
+static struct kv_budget budget_of(const struct node *node)
 {
-    return (limits->max_range_keys != 0 && keys > limits->max_range_keys) ||
-           (limits->max_range_bytes != 0 && bytes > limits->max_range_bytes);
+    return (struct kv_budget){node->config.limits.max_range_keys, node->config.limits.max_range_bytes};
 }
 
 static struct error *serve_txn(struct node *node, struct node_request *request)
@@ -342,10 +341,10 @@ static struct error *serve_txn(struct node *node, struct node_request *request)
     enum api_error status = API_OK;
     buf_clear(&node->scratch);
     uint64_t began = node_clock(node);
-    TRY(kv_txn(&node->kv, request->message, &header, &node->scratch, &status));
+    struct kv_budget budget = budget_of(node);
+    TRY(kv_txn_within(&node->kv, request->message, &header, &budget, &node->scratch, &status));
     count_work(node, request, 1 + node->scratch.size / MVCC_WORK_BYTES);
-    if (status == API_OK && exceeds(&node->config.limits, node->kv.keys_read, node->scratch.size))
-        status = API_ERROR_RANGE_TOO_LARGE;
+    request->read_work += node->kv.search_work;
     node_observe(node, &(const struct node_observation){
                            .request = request,
                            .began = began,
@@ -412,7 +411,8 @@ void node_read_abandon(struct node *node, struct node_request *request)
 
 static void free_unwanted(struct node *node)
 {
-    enum { PIECES_PER_RUN = 4 };
+    enum { PIECES_PER_RUN = 4, SCRATCH_KEPT = 8 * 1024 * 1024 };
+    if (node->scratch.capacity > SCRATCH_KEPT) buf_deinit(&node->scratch);
     for (int i = 0; i < PIECES_PER_RUN && node->unwanted.count > 0; i++)
         blob_unref(blob_list_take_first(&node->unwanted));
 }
@@ -429,11 +429,19 @@ static void put_job(struct node *node, struct node_request *request, bool first)
     TAILQ_INSERT_HEAD(&node->jobs, request, node.link);
 }
 
-static bool is_too_large(const struct node *node, const struct node_request *request)
+/* A part ends with the slice that reaches this size. With one more value of the default maximum size, it stays
+ * below the 4 MiB that gRPC clients accept by default. */
+enum { PART_BYTES = 2 * 1024 * 1024 };
+
+/* Ends a part that is full. Returns false for a whole range that has to be refused. */
+static bool limit_size(const struct node *node, struct node_request *request)
 {
+    struct kv_budget budget = budget_of(node);
     uint64_t keys, bytes;
     kv_range_size(request->node.job, &keys, &bytes);
-    return !request->internal && request->part == NODE_WHOLE && exceeds(&node->config.limits, keys, bytes);
+    if (request->part == NODE_WHOLE) return request->internal || !kv_budget_exceeded(&budget, keys, bytes);
+    if (bytes >= PART_BYTES) kv_range_cut(request->node.job);
+    return true;
 }
 
 /* Reads one slice of a large range or a hash. It is then answered, or the others have their turn. */
@@ -451,7 +459,7 @@ static struct error *work_on(struct node *node, struct node_request *request)
         count_work(node, request, work - before);
         stays_first = before > 0 && work < request->node.turn;
         if (!stays_first) request->node.turn = work + TURN_WORK;
-        if (is_too_large(node, request)) {
+        if (!limit_size(node, request)) {
             node_read_abandon(node, request);
             observe_range(node, request, 0, API_ERROR_RANGE_TOO_LARGE);
             node_reply(node, request, API_ERROR_RANGE_TOO_LARGE);

@@ -95,6 +95,17 @@ def ends_with_compaction(client):
         expect("has been compacted" in error.details(), error.details())
 
 
+def parts_have_a_limit(client):
+    """After many small keys, large ones must still come in messages that gRPC clients accept by default."""
+    client.txn(success=[rpc.RequestOp(request_put=rpc.PutRequest(key=b"t/a%d" % number)) for number in range(70)])
+    for number in range(12):
+        client.put(b"t/b%d" % number, b"v" * 500000)
+    for fields in ({"key": b"t/"}, {"key": b"t/", "limit": 80}, {"key": b"t/b", "revision": client.revision() - 1}):
+        check_same(client, range_end=b"t0", **fields)
+        sizes = [part.ByteSize() for part in start(client, range_end=b"t0", **fields)]
+        expect(max(sizes) < 4 << 20, f"{fields}: parts of {sizes} bytes")
+
+
 def check_tool(server):
     """etcdctl must print the same with and without --stream."""
     for words in (["--limit=20"], ["--keys-only", "-w", "json"], ["-w", "fields", "--count-only"]):
@@ -115,6 +126,7 @@ def run(scratch):
         is_one_state(server, client)
         fill(client)
         ends_with_compaction(client)
+        parts_have_a_limit(client)
     server.stop()
     print(f"parts of {ours[0][0]} keys", flush=True)
     if not os.access(REAL, os.X_OK):
