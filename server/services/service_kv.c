@@ -6,6 +6,7 @@
  */
 #include "server/services/service.h"
 
+#include "base/container.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "mvcc/kv_check.h"
@@ -19,8 +20,8 @@
 
 enum {
     FIRST_PART = 10, /* keys */
-    /* Wanted size in bytes. After a part of less than half this size the number of keys is doubled, and after
-     * one of more than twice this size it is halved. */
+    /* Wanted size in bytes. After a part of less than half this size the number of keys is doubled. The node
+     * ends a part early when its keys turn out to be large. */
     PART_SIZE = 1536 * 1024,
     FIELD_RANGE_RESPONSE = 1,
     FIELD_HEADER = 1,
@@ -33,10 +34,11 @@ enum {
 struct stream {
     struct grpc_call *call; /* a reference */
     struct rpc rpc;
-    bool asking;     /* the node has the request */
-    bool answering;  /* its response is being sent */
-    bool is_waiting; /* the connection is full; on_writable continues */
-    bool closed;     /* on_close has been called */
+    struct loop_timer delay; /* set while the client's share is used up */
+    bool asking;             /* the node has the request */
+    bool answering;          /* its response is being sent */
+    bool is_waiting;         /* the connection is full; on_writable continues */
+    bool closed;             /* on_close has been called */
 
     Etcdserverpb__RangeRequest request; /* the request for the next part */
     struct buf key;                     /* first key of the next part */
@@ -124,6 +126,12 @@ static void ask(struct stream *stream)
 {
     const struct service_context *service = grpc_call_server_context(stream->call);
     struct node_request *request = &stream->rpc.request;
+    int64_t delay =
+        service->shares == NULL ? 0 : shares_delay(service->shares, stream->call, &request->identity);
+    if (delay > 0) {
+        loop_timer_set(stream->rpc.loop, &stream->delay, clock_monotonic() + delay);
+        return;
+    }
     *request = (struct node_request){
         .operation = NODE_RANGE,
         .message = &stream->request,
@@ -133,6 +141,12 @@ static void ask(struct stream *stream)
     };
     stream->asking = true;
     rpc_start(&stream->rpc, service->engine);
+}
+
+static void on_delay_over(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    ask(CONTAINER(timer, struct stream, delay));
 }
 
 static void remember_first(struct stream *stream, const struct part *part)
@@ -157,7 +171,6 @@ static void move_on(struct stream *stream, const struct part *part)
     buf_append_byte(&stream->key, 0);
     stream->request.key = (ProtobufCBinaryData){.data = stream->key.data, .len = stream->key.size};
     if (part->size < PART_SIZE / 2) *limit *= 2;
-    if (part->size > PART_SIZE * 2 && *limit > 1) *limit /= 2;
     if ((uint64_t)*limit > stream->left) *limit = (int64_t)stream->left;
 }
 
@@ -240,6 +253,7 @@ static void stream_on_message(struct grpc_call *call, struct bytes message)
     stream->rpc.loop = grpc_call_loop(call);
     stream->rpc.done = on_answer;
     stream->rpc.context = stream;
+    stream->delay.run = on_delay_over;
     grpc_call_set_context(call, stream);
     ask(stream);
 }
@@ -263,6 +277,7 @@ static void stream_on_close(struct grpc_call *call)
     struct stream *stream = grpc_call_context(call);
     if (stream == NULL) return;
     stream->closed = true;
+    loop_timer_clear(stream->rpc.loop, &stream->delay);
     free_when_over(stream);
 }
 

@@ -187,7 +187,9 @@ static struct refusals *find_refusals(struct shares *shares, const char *name)
 
 static bool is_limited(const struct grpc_call *call)
 {
-    return strcmp(grpc_call_method(call)->service, "etcdserverpb.KV") == 0 && !grpc_call_is_for_another(call);
+    const struct grpc_method *method = grpc_call_method(call);
+    return strcmp(method->service, "etcdserverpb.KV") == 0 && strcmp(method->name, "Compact") != 0 &&
+           !grpc_call_is_for_another(call);
 }
 
 bool shares_admit(struct shares *shares, struct grpc_call *call, const struct node_identity *identity)
@@ -204,9 +206,27 @@ bool shares_admit(struct shares *shares, struct grpc_call *call, const struct no
     return is_admitted;
 }
 
+int64_t shares_delay(struct shares *shares, struct grpc_call *call, const struct node_identity *identity)
+{
+    char name[NAME_SIZE];
+    if (shares->limit == 0) return 0;
+    pthread_mutex_lock(&shares->lock);
+    name_client(shares, call, identity, name);
+    struct client *client = find_client(shares, name);
+    grow(shares, client);
+    int64_t missing = 1 - client->allowance;
+    pthread_mutex_unlock(&shares->lock);
+    if (missing <= 0) return 0;
+    if (missing >= shares->limit) return SECOND;
+    return 1 + (int64_t)((double)missing / (double)shares->limit * (double)SECOND);
+}
+
+/* The work of a read includes its response, but that of a write does not. */
 static int64_t cost_of(const struct node_request *request)
 {
-    uint64_t cost = request->read_work * MVCC_WORK_BYTES + request->raw.size;
+    uint64_t cost = request->read_work * MVCC_WORK_BYTES;
+    if (request->response != NULL && cost < request->response->size) cost = request->response->size;
+    cost += request->raw.size;
     if (cost < MVCC_WORK_BYTES) cost = MVCC_WORK_BYTES;
     return cost > INT64_MAX / 4 ? INT64_MAX / 4 : (int64_t)cost;
 }
