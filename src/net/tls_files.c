@@ -2,8 +2,8 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
-#include "base/text.h"
 #include "net/address.h"
+#include "net/pem.h"
 #include "net/tls_names.h"
 
 #include <assert.h>
@@ -81,87 +81,11 @@ static struct error *read_file(const char *path, struct buf *out)
     return error;
 }
 
-/* Erases the buffer, so that the key does not remain in freed memory. */
-static void forget(struct buf *secret)
-{
-    if (secret->capacity > 0) OPENSSL_cleanse(secret->data, secret->capacity);
-    buf_deinit(secret);
-}
-
 static BIO *memory(struct bytes data)
 {
     BIO *bio = BIO_new_mem_buf(data.size == 0 ? "" : (const void *)data.data, (int)data.size);
     assert(bio != NULL);
     return bio;
-}
-
-/* ---- PEM, as Go reads it: OpenSSL is stricter about white space, and loses blocks behind a damaged one ---- */
-
-static bool cut_prefix(struct bytes *text, struct bytes prefix)
-{
-    if (!bytes_starts_with(*text, prefix)) return false;
-    *text = bytes_of(text->data + prefix.size, text->size - prefix.size);
-    return true;
-}
-
-static bool cut_suffix(struct bytes *text, struct bytes suffix)
-{
-    if (text->size < suffix.size ||
-        memcmp(text->data + text->size - suffix.size, suffix.data, suffix.size) != 0)
-        return false;
-    text->size -= suffix.size;
-    return true;
-}
-
-/* Removes the first line, and returns it without a byte order mark and without white space at its end. */
-static struct bytes cut_line(struct bytes *text)
-{
-    const uint8_t *end = memchr(text->data, '\n', text->size);
-    struct bytes line = bytes_of(text->data, end == NULL ? text->size : (size_t)(end - text->data) + 1);
-    *text = bytes_of(text->data + line.size, text->size - line.size);
-    (void)cut_prefix(&line, BYTES_LITERAL("\xef\xbb\xbf"));
-    while (line.size > 0 && line.data[line.size - 1] <= ' ') line.size--;
-    return line;
-}
-
-/* Decodes the lines between BEGIN and END. The buffers do not grow, which would leave copies of a key. */
-static bool decode_block(struct bytes lines, struct buf *content)
-{
-    struct buf digits = {0};
-    forget(content);
-    buf_reserve(content, lines.size + 1);
-    buf_reserve(&digits, lines.size + 1);
-    while (lines.size > 0) {
-        struct bytes line = cut_line(&lines);
-        if (digits.size == 0 && memchr(line.data, ':', line.size) != NULL) continue; /* a header */
-        for (size_t i = 0; i < line.size; i++)
-            if (line.data[i] != ' ' && line.data[i] != '\t' && line.data[i] != '\r')
-                buf_append_byte(&digits, line.data[i]);
-    }
-    bool is_standard = digits.size % 4 == 0 && strpbrk(buf_string(&digits), "-_") == NULL;
-    bool is_valid = is_standard && text_parse_base64(buf_bytes(&digits), content);
-    forget(&digits);
-    return is_valid;
-}
-
-/* Removes the text up to the end of the next valid block. Returns false if there is none. */
-static bool cut_block(struct bytes *text, struct bytes *type, struct buf *content)
-{
-    const uint8_t *start = NULL; /* behind the BEGIN line of the open block */
-    while (text->size > 0) {
-        const uint8_t *at = text->data;
-        struct bytes line = cut_line(text);
-        if (!cut_suffix(&line, BYTES_LITERAL("-----"))) continue;
-        if (cut_prefix(&line, BYTES_LITERAL("-----BEGIN "))) {
-            *type = line;
-            start = text->data;
-        } else if (start != NULL && cut_prefix(&line, BYTES_LITERAL("-----END "))) {
-            if (bytes_equal(line, *type) && decode_block(bytes_of(start, (size_t)(at - start)), content))
-                return true;
-            start = NULL;
-        }
-    }
-    return false;
 }
 
 /* ---- certificates ---- */
@@ -191,11 +115,11 @@ static struct error *read_certificates(struct bytes text, const char *path, STAC
     struct bytes rest = text, type;
     struct buf der = {0};
     struct error *error = NULL;
-    while (error == NULL && cut_block(&rest, &type, &der))
+    while (error == NULL && pem_next_block(&rest, &type, &der))
         if (bytes_equal(type, BYTES_LITERAL(PEM_STRING_X509)) ||
             bytes_equal(type, BYTES_LITERAL(PEM_STRING_X509_OLD)))
             error = add_certificate(buf_bytes(&der), path, list);
-    forget(&der);
+    pem_forget(&der);
     ERR_clear_error();
     if (error == NULL && sk_X509_num(list) == 0) error = no_certificate(text, path);
     return error;
@@ -261,12 +185,11 @@ static EVP_PKEY *parse_key(struct bytes text)
     struct bytes type;
     struct buf der = {0};
     EVP_PKEY *key = NULL;
-    while (key == NULL && cut_block(&text, &type, &der)) {
+    while (key == NULL && pem_next_block(&text, &type, &der)) {
         const uint8_t *at = der.data;
-        if (cut_suffix(&type, BYTES_LITERAL("PRIVATE KEY")))
-            key = d2i_AutoPrivateKey(NULL, &at, (long)der.size);
+        if (pem_is_private_key(type)) key = d2i_AutoPrivateKey(NULL, &at, (long)der.size);
     }
-    forget(&der);
+    pem_forget(&der);
     ERR_clear_error();
     return key;
 }
@@ -281,7 +204,7 @@ static struct error *read_key(const char *path, EVP_PKEY **key)
             error =
                 error_new(ERROR_INVALID, "tls: failed to find a usable private key in key input (%s)", path);
     }
-    forget(&text);
+    pem_forget(&text);
     return error;
 }
 
