@@ -47,7 +47,8 @@ struct dashboard {
     struct recorder *recorder; /* or NULL */
     struct canvas canvas;
     struct terminal terminal;
-    struct loop_timer round_timer, refresh_timer, frame_timer;
+    struct loop_timer round_timer, refresh_timer, frame_timer, route_timer;
+    struct buf route; /* the endpoints that the clients have; empty: nothing may be sent */
     int status;
 };
 
@@ -85,6 +86,38 @@ static struct dashboard *dashboard_of_timer(struct loop_timer *timer, size_t off
     return (struct dashboard *)(void *)((char *)timer - offset);
 }
 
+/* ---- Requests ---- */
+
+/* Requests what has just become visible. */
+static void send_requests(struct dashboard *dashboard)
+{
+    struct key_request request;
+    if (dashboard->route.size == 0) return;
+    while (app_next_request(dashboard->app, &request)) asker_ask(dashboard->core.asker, &request);
+}
+
+static void on_route_timer(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    struct dashboard *dashboard = dashboard_of_timer(timer, offsetof(struct dashboard, route_timer));
+    struct route route = route_choose(dashboard->core.model);
+    struct buf text = {0};
+    route_write(&route, route.serving, &text);
+    bool is_same = bytes_equal(buf_bytes(&text), buf_bytes(&dashboard->route));
+    buf_deinit(&dashboard->route);
+    dashboard->route = text;
+    if (is_same) return;
+    client_set_endpoints(dashboard->core.client, route.endpoints, route.serving);
+    follower_set_route(dashboard->follower, &route);
+    send_requests(dashboard);
+}
+
+/* A new route closes connections, which must not happen inside their callbacks. */
+static void route_soon(struct dashboard *dashboard)
+{
+    loop_timer_set(dashboard->core.loop, &dashboard->route_timer, clock_monotonic());
+}
+
 /* ---- Frames ---- */
 
 static void draw(struct dashboard *dashboard)
@@ -94,9 +127,7 @@ static void draw(struct dashboard *dashboard)
     screen_size(&width, &height);
     app_draw(dashboard->app, &dashboard->canvas, width, height);
     terminal_show(&dashboard->terminal, &dashboard->canvas);
-    /* Requests what has just become visible. */
-    struct key_request request;
-    while (app_next_request(dashboard->app, &request)) asker_ask(dashboard->core.asker, &request);
+    send_requests(dashboard);
 }
 
 static void draw_soon(struct dashboard *dashboard)
@@ -111,6 +142,7 @@ static void refresh_model(struct dashboard *dashboard)
     int64_t now = clock_monotonic(), wall = clock_wall();
     if (dashboard->recorder != NULL) recorder_refresh(dashboard->recorder, now, wall);
     model_refresh(dashboard->core.model, now, wall);
+    route_soon(dashboard);
 }
 
 static void refresh(struct dashboard *dashboard)
@@ -155,6 +187,7 @@ static void on_answer(void *context, const struct answer *answer)
 {
     struct dashboard *dashboard = context;
     if (dashboard->recorder != NULL) recorder_answer(dashboard->recorder, answer);
+    if (answer->kind == ANSWER_STATUS) route_soon(dashboard);
 }
 
 static void on_key_answer(void *context, const struct key_answer *answer)
@@ -218,13 +251,27 @@ static void edge_quit(void *context)
 static void edge_change(void *context, const struct app_change *change)
 {
     struct dashboard *dashboard = context;
-    asker_change(dashboard->core.asker, change);
+    const char *refusal = route_choose(dashboard->core.model).refusal;
+    if (refusal == NULL)
+        asker_change(dashboard->core.asker, change);
+    else
+        app_message(dashboard->app, MODEL_WARNING, "%s", refusal);
 }
 
 static void edge_command(void *context, const char *line, struct bytes input, size_t columns)
 {
     struct dashboard *dashboard = context;
-    runner_start(dashboard->runner, line, input, columns);
+    struct route route = route_choose(dashboard->core.model);
+    struct buf text = {0};
+    if (route.refusal == NULL) {
+        route_write(&route, route.count, &text);
+        runner_start(dashboard->runner, buf_string(&text), line, input, columns);
+    } else {
+        buf_printf(&text, "Error: %s\n", route.refusal);
+        app_command_output(dashboard->app, buf_bytes(&text));
+        app_command_ended(dashboard->app, SHELL_FAILED);
+    }
+    buf_deinit(&text);
 }
 
 static void edge_stop_command(void *context)
@@ -245,11 +292,23 @@ static void edge_give_command(void *context, struct bytes secret)
     runner_give(dashboard->runner, secret);
 }
 
+static bool names_endpoints(const struct words *words)
+{
+    for (size_t i = 0; i < words->count && strcmp(word_string(words, i), "--") != 0; i++)
+        if (bytes_starts_with(words->items[i], BYTES_LITERAL("--endpoints"))) return true;
+    return false;
+}
+
 /* Runs etcdctl with our connection options and the words of the line. */
 static void edge_terminal(void *context, const char *line)
 {
     struct dashboard *dashboard = context;
     const struct options *options = dashboard->options;
+    struct route route = route_choose(dashboard->core.model);
+    if (route.refusal != NULL) {
+        app_message(dashboard->app, MODEL_WARNING, "%s", route.refusal);
+        return;
+    }
     struct arena *arena = arena_new();
     struct words words = {.items = NULL};
     if (line != NULL && !txn_split_words(bytes_from_string(line), arena, &words)) {
@@ -258,9 +317,13 @@ static void edge_terminal(void *context, const char *line)
         return;
     }
     char *program = guest_find_etcdctl();
-    char **arguments = arena_zalloc(arena, (options->connection_count + words.count + 2) * sizeof(char *));
+    char **arguments = arena_zalloc(arena, (options->connection_count + words.count + 3) * sizeof(char *));
     size_t count = 0;
     arguments[count++] = program;
+    struct buf endpoints = {0};
+    route_write(&route, route.count, &endpoints);
+    if (!names_endpoints(&words)) arguments[count++] = arena_string(arena, buf_bytes(&endpoints));
+    buf_deinit(&endpoints);
     for (size_t i = 0; i < options->connection_count; i++)
         arguments[count++] = (char *)(uintptr_t)options->connection[i];
     for (size_t i = 0; i < words.count; i++) arguments[count++] = (char *)(uintptr_t)word_string(&words, i);
@@ -275,7 +338,8 @@ static void edge_terminal(void *context, const char *line)
 static void edge_follow(void *context, struct stream *stream)
 {
     struct dashboard *dashboard = context;
-    follower_add(dashboard->follower, stream);
+    struct route route = route_choose(dashboard->core.model);
+    follower_add(dashboard->follower, stream, &route);
 }
 
 static void edge_drop(void *context, struct stream *stream)
@@ -394,6 +458,7 @@ struct error *dashboard_run(struct options *options, int *status)
     dashboard.round_timer.run = on_round_timer;
     dashboard.refresh_timer.run = on_refresh_timer;
     dashboard.frame_timer.run = on_frame_timer;
+    dashboard.route_timer.run = on_route_timer;
     terminal_open(&dashboard.terminal, dashboard.core.loop, &terminal);
     refresh_model(&dashboard);
     draw(&dashboard); /* the first frame does not wait for answers */
@@ -404,6 +469,8 @@ struct error *dashboard_run(struct options *options, int *status)
     loop_timer_clear(dashboard.core.loop, &dashboard.round_timer);
     loop_timer_clear(dashboard.core.loop, &dashboard.refresh_timer);
     loop_timer_clear(dashboard.core.loop, &dashboard.frame_timer);
+    loop_timer_clear(dashboard.core.loop, &dashboard.route_timer);
+    buf_deinit(&dashboard.route);
     terminal_close(&dashboard.terminal);
     runner_free(dashboard.runner);
     follower_free(dashboard.follower);

@@ -59,9 +59,23 @@ static void print_help(struct arena *arena)
     buf_deinit(&out);
 }
 
-static bool is_login(const char *name)
+/* Whether commands get this option as it was given. They get login and endpoints in other ways. */
+static bool is_passed_on(const struct options *options, const struct flag *flag)
 {
-    return strcmp(name, "user") == 0 || strcmp(name, "password") == 0;
+    /* Secure discovery also sets the name that certificates must have, and no other option does. */
+    if (strcmp(flag->name, "discovery-srv") == 0) return options->client.tls.server_name != NULL;
+    return strcmp(flag->name, "user") != 0 && strcmp(flag->name, "password") != 0 &&
+           strcmp(flag->name, "endpoints") != 0;
+}
+
+static bool is_variable_passed_on(const struct options *options, const char *variable)
+{
+    for (const struct flag *flag = command_global_flags; flag->name != NULL; flag++) {
+        if (is_passed_on(options, flag)) continue;
+        const char *name = environment_name(flag, options->arena);
+        if (strncmp(variable, name, strlen(name)) == 0 && variable[strlen(name)] == '=') return false;
+    }
+    return true;
 }
 
 /* Copies the environment and adds the login, so that a password that was entered at the start is not
@@ -73,11 +87,8 @@ static void keep_environment(struct options *options)
     size_t count = 0, kept = 0;
     while (environ[count] != NULL) count++;
     options->environment = arena_alloc(options->arena, (count + 3) * sizeof(*options->environment));
-    for (size_t i = 0; i < count; i++) {
-        bool is_ours = strncmp(environ[i], user, strlen(user)) == 0 ||
-                       strncmp(environ[i], password, strlen(password)) == 0;
-        if (!is_ours) options->environment[kept++] = environ[i];
-    }
+    for (size_t i = 0; i < count; i++)
+        if (is_variable_passed_on(options, environ[i])) options->environment[kept++] = environ[i];
     if (client->user != NULL) {
         options->environment[kept++] = arena_printf(options->arena, "%s%s", user, client->user);
         options->environment[kept++] = arena_printf(options->arena, "%s%s", password, client->password);
@@ -91,7 +102,8 @@ static void keep_connection(struct options *options, const struct flag_set *flag
     options->connection = arena_alloc(options->arena, (flags->count + 1) * sizeof(*options->connection));
     for (size_t i = 0; i < flags->count; i++) {
         const struct flag_value *value = &flags->values[i];
-        if (!value->inherited || !value->changed || is_login(value->flag->name)) continue;
+        if (!value->inherited || !value->changed || !is_passed_on(options, value->flag)) continue;
+        if (getenv(environment_name(value->flag, options->arena)) != NULL) continue; /* it came from there */
         struct buf text = {0};
         buf_printf(&text, "--%s=", value->flag->name);
         for (size_t k = 0; value->flag->type == FLAG_STRINGS && k < value->list_size; k++)
@@ -175,11 +187,11 @@ enum options_outcome options_read(struct options *options, int count, char **arg
     buf_deinit(&reason);
     if (outcome != OPTIONS_RUN) return outcome;
     drop_shadowed_variables(&line.flags, options->arena);
-    keep_connection(options, &line.flags);
     if (shell_prepare(&options->shell, &line) != SHELL_OK) return OPTIONS_MISTAKE;
     options->client = options->shell.options;
     /* log lines would disturb the screen; the views show who does not answer */
     options->client.logger = NULL;
+    keep_connection(options, &line.flags);
     keep_environment(options);
     return OPTIONS_RUN;
 }

@@ -107,7 +107,7 @@ static void derive_growth(struct model *model, struct model_member *member)
 
 static void derive_member(struct model *model, struct model_member *member)
 {
-    member->is_foreign = member->cluster_id != 0 && member->cluster_id != model->cluster_id;
+    member->is_foreign = model_member_is_foreign(model, member);
     member->is_fresh = !member->is_foreign && model_is_fresh(model, &member->status);
     member->is_up = member->is_fresh;
     member->trouble = model_trouble_of(member);

@@ -181,6 +181,11 @@ bool model_member_is_ours(const struct model *model, const struct model_member *
     return member->status.good && member->cluster_id == model->cluster_id;
 }
 
+bool model_member_is_foreign(const struct model *model, const struct model_member *member)
+{
+    return member->cluster_id != 0 && member->cluster_id != model->cluster_id;
+}
+
 /* `member` has reported its id. If another row already has that id, merges the two: the other row stays if it
  * came from the command line, else this one does. Returns the row that remains. */
 static struct model_member *identify(struct model *model, struct model_member *member, uint64_t id)

@@ -270,6 +270,8 @@ const char *model_health_name(enum model_health health);
 bool model_same_endpoint(const char *a, const char *b);
 /* Whether the member answers and belongs to this cluster, so that it may be asked about the cluster. */
 bool model_member_is_ours(const struct model *model, const struct model_member *member);
+/* Whether the member has named another cluster. Unlike is_foreign, this does not wait for a refresh. */
+bool model_member_is_foreign(const struct model *model, const struct model_member *member);
 /* Whether an endpoint from the command line has neither answered nor failed yet. Until all have, the member
  * list cannot be matched with them. */
 bool model_waits_for_endpoints(const struct model *model);

@@ -1119,6 +1119,45 @@ class Away(unittest.TestCase):
         self.assertNotIn(b'"level"', top.raw)  # the client's log must not appear on the screen
 
 
+class Routes(Case):
+    """The server of the class is the foreign one."""
+
+    def test_only_living_members_of_the_cluster_are_used(self):
+        members = [Server() for _ in range(3)]
+        for i, member in enumerate(members):
+            self.addCleanup(member.close)
+            member.spawn(f"n{i}", ",".join(f"n{k}=http://{m.peer}" for k, m in enumerate(members)))
+        for member in members:
+            member.await_health()
+        # A follower is killed, so that no write meets an election.
+        given, other, _ = sorted(members, key=lambda member: b"true, false" in member.control("endpoint", "status"))
+        self.server.put("alien", "x")
+        top = Terminal("-d", "300ms", ETCDCTL_ENDPOINTS=f"{given.client},{self.server.client}", ETCDCTL_COMMAND_TIMEOUT="20s")
+        self.addCleanup(top.close)
+        top.wait("foreign", "1 may fail")
+        top.send("m")
+        top.wait("membership", "foreign", absent="down")
+        top.send("d", "j", "D")
+        top.wait("not done", "belongs to another cluster")
+        top.send(":watch --prefix key --rev=1", ENTER)
+        for key in ("key1", "key2", "key3"):
+            if key == "key3":
+                given.stop()
+                top.wait("0 may fail")
+            top.send(f":put {key} v", ENTER)
+            top.wait("OK")
+            top.send("q")
+            top.wait(re.compile("NEW +" + key))
+        top.send(":keys", ENTER)
+        top.wait("3 keys", absent="alien")
+        top.send("!")
+        top.wait(re.compile(r">$", re.M), absent="3 keys  ")
+        top.send("put key4 v", ENTER)
+        top.wait("OK")
+        self.assertEqual(other.get("key4"), "v")
+        self.assertEqual(self.server.control("get", "--prefix", "key"), b"")
+
+
 class Sheets(Case):
     """The views behind r, w, l, m, d and v."""
 

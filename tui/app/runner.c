@@ -27,7 +27,7 @@ struct runner {
     bool is_running, is_connected;
     pthread_t thread;
     struct shell shell; /* used by the thread while it runs */
-    char *line;
+    char *line, *endpoints;
 
     pthread_mutex_t mutex; /* protects the fields below */
     pthread_cond_t changed;
@@ -101,9 +101,11 @@ static int connect_session(struct runner *runner)
     if (runner->is_connected) return SHELL_OK;
     struct arena *arena = arena_new();
     struct words words = {.items = NULL};
-    for (size_t i = 0; i < runner->connection_count; i++)
+    bool is_first = runner->shell.session == NULL;
+    words_add(&words, arena, bytes_from_string(runner->endpoints));
+    for (size_t i = 0; is_first && i < runner->connection_count; i++)
         words_add(&words, arena, bytes_from_string(runner->connection[i]));
-    int status = shell_connect(&runner->shell, &words);
+    int status = is_first ? shell_connect(&runner->shell, &words) : shell_reconnect(&runner->shell, &words);
     runner->is_connected = status == SHELL_OK;
     arena_free(arena);
     return status;
@@ -218,10 +220,12 @@ void runner_free(struct runner *runner)
     buf_deinit(&runner->unfinished);
     free(runner->question);
     free(runner->line);
+    free(runner->endpoints);
     uv_close((uv_handle_t *)&runner->wake, on_wake_closed);
 }
 
-void runner_start(struct runner *runner, const char *line, struct bytes input, size_t columns)
+void runner_start(struct runner *runner, const char *endpoints, const char *line, struct bytes input,
+                  size_t columns)
 {
     assert(!runner->is_running);
     bool for_people = columns > 0;
@@ -231,6 +235,9 @@ void runner_start(struct runner *runner, const char *line, struct bytes input, s
                                                         .columns = columns};
     free(runner->line);
     runner->line = mem_strdup(line);
+    runner->is_connected = runner->is_connected && strcmp(runner->endpoints, endpoints) == 0;
+    free(runner->endpoints);
+    runner->endpoints = mem_strdup(endpoints);
     runner->stopping = runner->ended = runner->answered = false;
     free(runner->question);
     runner->question = NULL;

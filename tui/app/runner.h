@@ -19,7 +19,7 @@ struct runner_handler {
     void (*on_end)(void *context, int status);
 };
 
-/* `connection` holds options such as "--endpoints=...", which apply to all commands. It is borrowed, and so
+/* `connection` holds options such as "--cacert=...", which apply to all commands. It is borrowed, and so
  * is the environment. */
 struct runner *runner_new(struct loop *loop, const char *const *connection, size_t connection_count,
                           char **environment, bool read_only, const struct runner_handler *handler)
@@ -27,8 +27,10 @@ struct runner *runner_new(struct loop *loop, const char *const *connection, size
 /* Stops a running command and waits for it, without calling a handler. Accepts NULL. */
 void runner_free(struct runner *runner);
 /* Starts a command. No other one may be running. The command reads `input`, and may then ask for passwords.
- * It formats its output for people in so many columns or, if 0, for programs. */
-void runner_start(struct runner *runner, const char *line, struct bytes input, size_t columns);
+ * It formats its output for people in so many columns or, if 0, for programs. `endpoints` is the option
+ * "--endpoints=...". */
+void runner_start(struct runner *runner, const char *endpoints, const char *line, struct bytes input,
+                  size_t columns);
 void runner_stop(struct runner *runner);
 void runner_answer(struct runner *runner, bool yes);
 /* Passes the line that the command has asked for. */

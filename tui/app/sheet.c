@@ -393,6 +393,19 @@ const struct model_member *sheet_selected_member(const struct sheet *sheet, cons
     return sheet->selected < model->member_count ? model->members[sheet->selected] : NULL;
 }
 
+const struct model_member *sheet_commanded_member(struct view *view, struct app *app)
+{
+    const struct model_member *member = sheet_selected_member(sheet_of(view), app_model(app));
+    if (member == NULL) return NULL;
+    if (model_member_is_foreign(app_model(app), member))
+        app_message(app, MODEL_WARNING, "not done: %s belongs to another cluster", member->endpoint);
+    else if (!member->has_id)
+        app_message(app, MODEL_NOTE, "the id of this member is not known");
+    else
+        return member;
+    return NULL;
+}
+
 void sheet_open_member(struct sheet *sheet, struct app *app)
 {
     const struct model_member *member = sheet_selected_member(sheet, app_model(app));

@@ -114,6 +114,8 @@ void sheet_order_members(struct sheet *sheet, size_t *order, const struct model 
  * `choose` function that opens its page. */
 const struct model_member *sheet_selected_member(const struct sheet *sheet, const struct model *model);
 void sheet_open_member(struct sheet *sheet, struct app *app);
+/* The selected member, if commands may refer to it. Otherwise shows the reason and returns NULL. */
+const struct model_member *sheet_commanded_member(struct view *view, struct app *app);
 
 /* The functions of the common bindings. */
 void sheet_leave(struct view *view, struct app *app);

@@ -99,6 +99,7 @@ struct error *follower_save(struct follower *follower, struct stream *stream, co
 {
     struct followed *followed = stream->follower;
     (void)follower;
+    if (followed == NULL) return error_new(ERROR_INVALID, "this stream has never begun");
     close_file(followed);
     if (path == NULL) return NULL;
     FILE *file = fopen(path, "ae");
@@ -222,10 +223,22 @@ static void on_again(struct loop *loop, struct loop_timer *timer)
     start((struct followed *)(void *)((char *)timer - offsetof(struct followed, again)));
 }
 
-void follower_add(struct follower *follower, struct stream *stream)
+void follower_set_route(struct follower *follower, const struct route *route)
 {
+    if (follower->client != NULL) client_set_endpoints(follower->client, route->endpoints, route->serving);
+}
+
+void follower_add(struct follower *follower, struct stream *stream, const struct route *route)
+{
+    if (route->refusal != NULL) {
+        stream_end(stream, route->refusal);
+        return;
+    }
     if (follower->client == NULL) {
-        struct error *error = client_new(follower->loop, follower->options, &follower->client);
+        struct client_options options = *follower->options;
+        options.endpoints = route->endpoints;
+        options.endpoint_count = route->serving;
+        struct error *error = client_new(follower->loop, &options, &follower->client);
         if (error != NULL) {
             stream_end(stream, error->text);
             error_free(error);

@@ -8,6 +8,7 @@
 
 #include "client/client.h"
 #include "net/loop.h"
+#include "tui/data/route.h"
 #include "tui/data/stream.h"
 
 struct follower;
@@ -20,7 +21,9 @@ struct follower *follower_new(struct loop *loop, const struct client_options *op
 void follower_free(struct follower *follower);
 
 /* Fills the stream, which is borrowed until it is dropped. */
-void follower_add(struct follower *follower, struct stream *stream);
+void follower_add(struct follower *follower, struct stream *stream, const struct route *route);
+/* Watches continue on this route when their connection breaks. */
+void follower_set_route(struct follower *follower, const struct route *route);
 void follower_drop(struct follower *follower, struct stream *stream);
 /* Appends the stream's present and future events to a file, one JSON object per line. NULL stops saving. */
 struct error *follower_save(struct follower *follower, struct stream *stream, const char *path)

@@ -125,8 +125,7 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
 static void run_defragment(struct view *view, struct app *app)
 {
     char line[MODEL_TEXT + 32];
-    const struct sheet *sheet = (const struct sheet *)(const void *)view;
-    const struct model_member *member = sheet_selected_member(sheet, app_model(app));
+    const struct model_member *member = sheet_commanded_member(view, app);
     if (member == NULL) return;
     snprintf(line, sizeof(line), "--endpoints=%s defrag", member->endpoint);
     app_command(app, line);

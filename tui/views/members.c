@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 static const struct table_column columns[] = {
-    {"ID", 16, 0, TABLE_LEFT, 0},    {"NAME", 10, 16, TABLE_LEFT, 1},   {"ROLE", 9, 0, TABLE_LEFT, 2},
+    {"ID", 16, 0, TABLE_LEFT, 0},    {"NAME", 10, 16, TABLE_LEFT, 1},   {"ROLE", 9, 11, TABLE_LEFT, 2},
     {"PEER", 22, 32, TABLE_LEFT, 4}, {"CLIENT", 20, 32, TABLE_LEFT, 3}, {"VERSION", 8, 0, TABLE_LEFT, 5},
 };
 
@@ -17,7 +17,8 @@ enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 static const char *role_of(const struct model *model, const struct model_member *member)
 {
     if (member->name[0] == 0 && member->listed) return "unstarted";
-    if (!member->is_up) return "down";
+    if (member->is_foreign) return "foreign";
+    if (!member->is_up) return model_trouble_name(member->trouble);
     if (member->has_id && member->id == model->leader) return "leader";
     return member->is_learner ? "learner" : "follower";
 }
@@ -68,19 +69,10 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
 
 /* ---- keys ---- */
 
-static const struct model_member *selected(struct view *view, struct app *app)
-{
-    const struct sheet *sheet = (const struct sheet *)(const void *)view;
-    const struct model_member *member = sheet_selected_member(sheet, app_model(app));
-    if (member == NULL || member->has_id) return member;
-    app_message(app, MODEL_NOTE, "the id of this member is not known");
-    return NULL;
-}
-
 static void command_on_selected(struct view *view, struct app *app, const char *command)
 {
     char line[64];
-    const struct model_member *member = selected(view, app);
+    const struct model_member *member = sheet_commanded_member(view, app);
     if (member == NULL) return;
     snprintf(line, sizeof(line), "%s %" PRIx64, command, member->id);
     app_command(app, line);
@@ -99,7 +91,7 @@ static void promote(struct view *view, struct app *app)
 
 static void run_promote(struct view *view, struct app *app)
 {
-    const struct model_member *member = selected(view, app);
+    const struct model_member *member = sheet_commanded_member(view, app);
     if (member == NULL) return;
     if (member->is_learner)
         app_ask(app, promote, "make the learner %s a voter?", model_member_label(member).text);
@@ -114,7 +106,7 @@ static void lead(struct view *view, struct app *app)
 
 static void run_lead(struct view *view, struct app *app)
 {
-    const struct model_member *member = selected(view, app);
+    const struct model_member *member = sheet_commanded_member(view, app);
     if (member == NULL) return;
     if (member->id == app_model(app)->leader)
         app_message(app, MODEL_NOTE, "%s leads already", model_member_label(member).text);

@@ -1,0 +1,50 @@
+#include "tui/data/route.h"
+
+/* Whether the endpoints that have not answered yet can no longer change which cluster is shown. */
+static bool is_decided(const struct model *model)
+{
+    size_t ours = 0;
+    if (model->member_count == 1 || !model_waits_for_endpoints(model)) return true;
+    for (size_t i = 0; i < model->member_count; i++) ours += model_member_is_ours(model, model->members[i]);
+    return ours > model->member_count / 2;
+}
+
+static bool serves(const struct model *model, const struct model_member *member)
+{
+    return model_member_is_ours(model, member) && !member->is_learner && !member->is_isolated;
+}
+
+static void add_serving(struct route *route, const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->from_user && serves(model, model->members[i]))
+            route->endpoints[route->count++] = model->members[i]->endpoint;
+    for (size_t i = 0; i < model->member_count && route->count == 0; i++)
+        if (serves(model, model->members[i])) route->endpoints[route->count++] = model->members[i]->endpoint;
+    route->serving = route->count;
+}
+
+struct route route_choose(const struct model *model)
+{
+    struct route route = {.count = 0};
+    if (!is_decided(model))
+        return (struct route){.refusal =
+                                  "the endpoints have not named their cluster yet: try again in a moment"};
+    add_serving(&route, model);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->from_user || serves(model, member) || model_member_is_foreign(model, member)) continue;
+        /* An endpoint that is not in the member list may turn out to be foreign when it comes up. */
+        if (member->listed || route.serving == 0) route.endpoints[route.count++] = member->endpoint;
+    }
+    /* A user who may not ask for the status may still read keys. */
+    if (route.serving == 0) route.serving = route.count;
+    if (route.count == 0) route.refusal = "another cluster answers at the endpoints now: start etcdtop again";
+    return route;
+}
+
+void route_write(const struct route *route, size_t count, struct buf *out)
+{
+    for (size_t i = 0; i < count; i++)
+        buf_printf(out, "%s%s", i == 0 ? "--endpoints=" : ",", route->endpoints[i]);
+}

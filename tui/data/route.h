@@ -1,0 +1,22 @@
+/* route: chooses the endpoints that get the requests, watches and commands of the user.
+ *
+ * These are the given endpoints, as long as one of them serves clients, because commands such as defrag act on every
+ * endpoint. Otherwise one other member stands in. A member of another cluster is never chosen. */
+#ifndef TUI_DATA_ROUTE_H
+#define TUI_DATA_ROUTE_H
+
+#include "triage/model.h"
+
+struct route {
+    const char *endpoints[MODEL_MEMBERS_MAX]; /* borrowed until the model changes */
+    size_t count;
+    size_t
+        serving; /* So many come first and get requests. The others are there for `endpoint health` to report. */
+    const char *refusal; /* why there are none, or NULL */
+};
+
+struct route route_choose(const struct model *model);
+/* Writes the first `count` endpoints as an option of etcdctl. */
+void route_write(const struct route *route, size_t count, struct buf *out);
+
+#endif
