@@ -700,11 +700,25 @@ class Interactive(Case):
         top.send("2", ENTER)
         top.wait("not done")
         self.assertEqual(self.server.get("a"), "x")
-        top.send("x", "3", ENTER)
-        top.wait("SUCCESS")
-        top.send("q")
+        self.server.put("d/3", "x")
+        top.send("x")
+        top.wait("4 keys? Type 4 to go on:")
+        top.send("4", ENTER)
         top.wait("2 keys", absent="d/")
         self.assertEqual(self.server.get("b"), "x")
+
+    def test_no_more_keys_are_deleted_than_were_confirmed(self):
+        self.server.put_many(["a/1", "b"])
+        top = self.top()
+        top.wait("HEALTHY")
+        top.send("K")
+        top.wait("1 key with this prefix")
+        self.server.put("a/2", "x")
+        top.send("x")
+        top.wait("delete ALL 2 keys")
+        self.server.put("a/3", "x")
+        top.send("2", ENTER)
+        top.wait("keys were added meanwhile", "4 keys")
 
     def test_the_password_given_at_the_start_holds_for_all(self):
         for words in (("user", "add", "root:pw"), ("user", "grant-role", "root", "root"), ("auth", "enable")):

@@ -6,6 +6,7 @@
 #define TUI_APP_APP_H
 
 #include "tui/app/view.h"
+#include "tui/data/deletion.h"
 #include "tui/data/stream.h"
 #include "tui/screen/prompt.h"
 #include "tui/screen/theme.h"
@@ -31,11 +32,12 @@ enum app_view {
 
 /* A change of data that the user has confirmed. Borrowed for the call. */
 struct app_change {
-    enum { APP_PUT, APP_DELETE, APP_DELETE_PREFIX } kind;
+    enum { APP_PUT, APP_DELETE, APP_DELETE_COUNTED } kind;
     struct bytes key;
     struct bytes value; /* PUT */
     /* for PUT and DELETE: the mod_revision of the key that the user saw; if it has changed, nothing happens */
     int64_t expected_revision;
+    const struct deletion *deletion; /* DELETE_COUNTED, where `key` only names it in messages */
 };
 
 /* Where a command line runs: commands that read from a terminal get one, a transaction gets its form, and a
@@ -140,6 +142,8 @@ void app_remember(struct app *app, const char *name, const char *value);
  * copied. */
 void app_prompt(struct app *app, const char *label, struct bytes initial,
                 void (*done)(struct view *view, struct app *app, struct bytes text));
+/* Whether the view is shown and the user is not typing or answering something else. */
+bool app_may_ask(const struct app *app, const struct view *view);
 /* Asks for y or n. `yes` is called only after y. */
 void app_ask(struct app *app, void (*yes)(struct view *view, struct app *app), const char *format, ...)
     __attribute__((format(printf, 3, 4)));

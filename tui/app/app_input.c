@@ -39,6 +39,11 @@ static void start_question(struct app *app, void (*yes)(struct view *view, struc
     app->message_frames = 0;
 }
 
+bool app_may_ask(const struct app *app, const struct view *view)
+{
+    return app->mode == MODE_VIEW && app_current(app) == view;
+}
+
 void app_ask(struct app *app, void (*yes)(struct view *view, struct app *app), const char *format, ...)
 {
     va_list arguments;

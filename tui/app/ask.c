@@ -15,6 +15,7 @@ struct inquiry {
     uint64_t id;                     /* id of the request */
     enum key_request_kind asked_for; /* keys, users and roles */
     struct buf body;                 /* for users and roles: the name; for a change: a description */
+    const char *conflict;            /* for a change: what it means if its comparison fails */
 };
 
 struct asker {
@@ -227,14 +228,14 @@ static void on_changed(void *context, struct client_reply *reply)
     struct inquiry *inquiry = context;
     struct asker *asker = inquiry->asker;
     struct buf what = inquiry->body;
+    const char *conflict = inquiry->conflict;
     inquiry->body = (struct buf){0};
     inquiry_free(inquiry);
     const char *error = NULL;
     if (reply->error != NULL) {
         error = failure_words(reply->error);
-    } else if (reply->response->descriptor == &etcdserverpb__txn_response__descriptor &&
-               !((const Etcdserverpb__TxnResponse *)(const void *)reply->response)->succeeded) {
-        error = "the key was changed meanwhile; nothing was done";
+    } else if (!((const Etcdserverpb__TxnResponse *)(const void *)reply->response)->succeeded) {
+        error = conflict;
     }
     if (!asker->closed) asker->handler.on_change_done(asker->handler.context, buf_string(&what), error);
     buf_deinit(&what);
@@ -255,8 +256,50 @@ static void change_if_unchanged(struct asker *asker, const struct app_change *ch
     txn.compare = &compares;
     txn.n_success = 1;
     txn.success = &operation;
+    inquiry->conflict = "the key was changed meanwhile; nothing was done";
     struct client_call_options options = within(ASK_KEYS_TIMEOUT_SECONDS);
     client_call(asker->client, CLIENT_TXN, &txn.base, &options, on_changed, inquiry);
+}
+
+/* Deletes one range, and compares that it has no key that is newer than its count. */
+struct guarded_delete {
+    Etcdserverpb__Compare compare;
+    Etcdserverpb__DeleteRangeRequest request;
+    Etcdserverpb__RequestOp operation;
+};
+
+static void guard_delete(struct guarded_delete *out, const struct deletion_range *range)
+{
+    *out = (struct guarded_delete){ETCDSERVERPB__COMPARE__INIT, ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT,
+                                   ETCDSERVERPB__REQUEST_OP__INIT};
+    out->compare.key = out->request.key = message_binary(buf_bytes(&range->key));
+    out->compare.range_end = out->request.range_end = message_binary(buf_bytes(&range->end));
+    out->compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
+    out->compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
+    out->compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
+    out->compare.create_revision = range->revision + 1;
+    out->operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+    out->operation.request_delete_range = &out->request;
+}
+
+static void delete_counted(struct asker *asker, const struct deletion *deletion, struct inquiry *inquiry)
+{
+    struct guarded_delete *deletes = mem_zalloc(deletion->count, sizeof(*deletes));
+    Etcdserverpb__Compare *compares[DELETION_RANGES_MAX];
+    Etcdserverpb__RequestOp *operations[DELETION_RANGES_MAX];
+    for (size_t i = 0; i < deletion->count; i++) {
+        guard_delete(&deletes[i], &deletion->ranges[i]);
+        compares[i] = &deletes[i].compare;
+        operations[i] = &deletes[i].operation;
+    }
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.n_compare = txn.n_success = deletion->count;
+    txn.compare = compares;
+    txn.success = operations;
+    inquiry->conflict = "keys were added meanwhile; nothing was done";
+    struct client_call_options options = within(ASK_KEYS_TIMEOUT_SECONDS);
+    client_call(asker->client, CLIENT_TXN, &txn.base, &options, on_changed, inquiry);
+    free(deletes);
 }
 
 void asker_change(struct asker *asker, const struct app_change *change)
@@ -281,14 +324,8 @@ void asker_change(struct asker *asker, const struct app_change *change)
         operation.request_delete_range = &delete;
         change_if_unchanged(asker, change, &operation, inquiry);
         break;
-    case APP_DELETE_PREFIX: {
-        struct buf end = {0};
-        key_request_prefix_end(change->key, &end);
-        delete.range_end = message_binary(buf_bytes(&end));
-        struct client_call_options options = within(ASK_KEYS_TIMEOUT_SECONDS);
-        client_call(asker->client, CLIENT_DELETE_RANGE, &delete.base, &options, on_changed, inquiry);
-        buf_deinit(&end);
+    case APP_DELETE_COUNTED:
+        delete_counted(asker, change->deletion, inquiry);
         break;
-    }
     }
 }

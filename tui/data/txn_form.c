@@ -161,11 +161,6 @@ void txn_form_add_prefix(struct txn_form *form, struct bytes prefix)
     add_operation(form, TXN_THEN, "get --prefix", &prefix, 1);
 }
 
-void txn_form_add_delete(struct txn_form *form, struct bytes key, bool is_prefix)
-{
-    add_operation(form, TXN_THEN, is_prefix ? "del --prefix" : "del", &key, 1);
-}
-
 /* ---- Sending ---- */
 
 const char *txn_form_problem(const struct txn_form *form)

@@ -35,8 +35,6 @@ void txn_form_add_key(struct txn_form *form, struct bytes key, int64_t mod_revis
 /* Adds a get of all keys with this prefix. */
 void txn_form_add_prefix(struct txn_form *form, struct bytes prefix);
 
-void txn_form_add_delete(struct txn_form *form, struct bytes key, bool is_prefix);
-
 /* Why the transaction cannot be sent; NULL if it can. */
 const char *txn_form_problem(const struct txn_form *form);
 /* Writes the text as `etcdctl txn` reads it. */

@@ -6,7 +6,6 @@
 #include "tui/app/sheet.h"
 #include "tui/data/key_detail.h"
 #include "tui/data/keyspace.h"
-#include "tui/data/txn_form.h"
 #include "tui/data/value_lines.h"
 
 #include <inttypes.h>
@@ -19,7 +18,7 @@ enum {
     BOTH_PANES_WIDTH = 60, /* narrower terminals show one pane at a time */
     COUNT_WIDTH = 6,
     PATH_SHOWN = 120,
-    MARKED_MAX = 128,       /* etcd's default limit for one transaction */
+    MARKED_MAX = DELETION_RANGES_MAX,
     WANTED_ROUNDS_MAX = 30, /* pages */
 };
 
@@ -36,17 +35,17 @@ struct keys_view {
     struct buf change_key, change_value;
     int64_t change_revision;
     int change_kind;
+    struct deletion deletion;
+    bool deletes_marked;
+    struct app *app; /* asks the user when the deletion is counted */
     /* The path to select as soon as it is loaded; empty: none. */
     struct buf wanted;
     bool wants_directory;
     size_t wanted_rounds; /* how often more rows were loaded to find it */
 };
 
-/* Both sources use the same range of ids. Those of the value pane are odd. */
-static uint64_t detail_id(uint64_t id)
-{
-    return id * 2 + 1;
-}
+/* Each source numbers its requests itself, so the ids are interleaved. */
+enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, SOURCES };
 
 static struct keys_view *keys_of(const struct view *view)
 {
@@ -497,7 +496,8 @@ static void change_confirmed(struct view *view, struct app *app)
     struct keys_view *keys = keys_of(view);
     struct app_change change = {.key = buf_bytes(&keys->change_key),
                                 .value = buf_bytes(&keys->change_value),
-                                .expected_revision = keys->change_revision};
+                                .expected_revision = keys->change_revision,
+                                .deletion = &keys->deletion};
     change.kind = keys->change_kind;
     app_change(app, &change);
 }
@@ -505,6 +505,7 @@ static void change_confirmed(struct view *view, struct app *app)
 static void prepare_change(struct keys_view *keys, int kind, struct bytes key)
 {
     keys->change_kind = kind;
+    deletion_clear(&keys->deletion);
     keys->change_revision = keys->detail.now.mod_revision;
     buf_clear(&keys->change_key);
     buf_append_bytes(&keys->change_key, key);
@@ -548,47 +549,56 @@ static void run_edit(struct view *view, struct app *app)
     buf_deinit(&line);
 }
 
-/* The number of keys in the marked rows; -1: not yet known. */
-static int64_t count_marked(const struct key_node **marked, size_t count)
-{
-    int64_t keys = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (marked[i]->is_directory && marked[i]->count < 0) return -1;
-        keys += marked[i]->is_directory ? marked[i]->count : 1;
-    }
-    return keys;
-}
-
-/* Deletes all of them in one transaction. */
 static void delete_marked(struct view *view, struct app *app)
 {
-    struct keys_view *keys = keys_of(view);
-    struct txn_form form = {.counts = {0}};
-    const struct key_node *marked[MARKED_MAX];
-    size_t count = keyspace_marked(keys->keyspace, marked, MARKED_MAX);
-    for (size_t i = 0; i < count && i < MARKED_MAX; i++)
-        txn_form_add_delete(&form, key_node_path(marked[i]), marked[i]->is_directory);
-    struct buf text = {0};
-    txn_form_text(&form, &text);
-    keyspace_unmark_all(keys->keyspace);
-    app_command_reading(app, "txn", buf_bytes(&text));
-    buf_deinit(&text);
-    txn_form_clear(&form);
+    keyspace_unmark_all(keys_of(view)->keyspace);
+    change_confirmed(view, app);
 }
 
-static void ask_to_delete_marked(struct keys_view *keys, struct app *app)
+static void ask_to_delete_counted(struct keys_view *keys, struct app *app)
 {
-    const struct key_node *marked[MARKED_MAX];
-    size_t count = keyspace_marked(keys->keyspace, marked, MARKED_MAX);
-    int64_t number = count > MARKED_MAX ? 0 : count_marked(marked, count);
-    if (count > MARKED_MAX)
+    int64_t number = keys->deletion.keys;
+    struct buf key = {0};
+    if (number == 0) {
+        app_message(app, MODEL_NOTE, "these keys are gone already");
+        run_reload(&keys->view, app);
+    } else if (keys->deletes_marked) {
+        app_ask_number(app, delete_marked, number, "delete the %zu marked, %s %s?", keys->deletion.count,
+                       units_grouped(number).text, number == 1 ? "key" : "keys");
+    } else {
+        app_ask_number(app, change_confirmed, number, "delete ALL %s keys with prefix %s?",
+                       units_grouped(number).text, shown_key(keys, &key));
+    }
+    buf_deinit(&key);
+}
+
+static void take_count(struct keys_view *keys, const struct key_answer *answer)
+{
+    enum deletion_news news = deletion_answer(&keys->deletion, answer);
+    if (news == DELETION_FAILED)
+        app_message(keys->app, MODEL_ALERT, "not done: the keys cannot be counted: %s", answer->error);
+    if (news == DELETION_COUNTED && app_may_ask(keys->app, &keys->view))
+        ask_to_delete_counted(keys, keys->app);
+}
+
+/* Counts the marked rows or, if there are none, the selected one. The question follows in take_count. */
+static void count_to_delete(struct keys_view *keys, struct app *app)
+{
+    const struct key_node *nodes[MARKED_MAX];
+    size_t count = keyspace_marked(keys->keyspace, nodes, MARKED_MAX);
+    if (count > MARKED_MAX) {
         app_message(app, MODEL_WARNING, "%zu are marked; one transaction deletes %d at most", count,
                     MARKED_MAX);
-    else if (number < 0)
-        app_message(app, MODEL_NOTE, "it is not known yet how many keys that are: try again in a moment");
-    else
-        app_ask_number(app, delete_marked, number, "delete the %zu marked, %s keys?", count,
-                       units_grouped(number).text);
+        return;
+    }
+    keys->app = app;
+    keys->deletes_marked = count > 0;
+    if (count == 0) nodes[count++] = selected_node(keys);
+    prepare_change(keys, APP_DELETE_COUNTED,
+                   keys->deletes_marked ? BYTES_LITERAL("the marked keys") : key_node_path(nodes[0]));
+    for (size_t i = 0; i < count; i++)
+        deletion_add(&keys->deletion, key_node_path(nodes[i]), nodes[i]->is_directory);
+    app_message(app, MODEL_NOTE, "counting the keys");
 }
 
 static void run_delete(struct view *view, struct app *app)
@@ -596,17 +606,13 @@ static void run_delete(struct view *view, struct app *app)
     struct keys_view *keys = keys_of(view);
     const struct key_node *node = selected_node(keys);
     struct buf key = {0};
-    if (keyspace_marked(keys->keyspace, NULL, 0) > 0) {
-        ask_to_delete_marked(keys, app);
+    if (keyspace_marked(keys->keyspace, NULL, 0) > 0 || (node != NULL && node->is_directory)) {
+        count_to_delete(keys, app);
     } else if (node == NULL) {
         app_message(app, MODEL_NOTE, "select a key to delete it");
-    } else if (!node->is_directory && keys->detail.state == KEY_DETAIL_THERE) {
+    } else if (keys->detail.state == KEY_DETAIL_THERE) {
         prepare_change(keys, APP_DELETE, key_node_path(node));
         app_ask(app, change_confirmed, "delete %s?", shown_key(keys, &key));
-    } else if (node->is_directory && node->count >= 0) {
-        prepare_change(keys, APP_DELETE_PREFIX, key_node_path(node));
-        app_ask_number(app, change_confirmed, node->count, "delete ALL %s keys with prefix %s?",
-                       units_grouped(node->count).text, shown_key(keys, &key));
     } else {
         app_message(app, MODEL_NOTE, "it is not known yet: try again in a moment");
     }
@@ -771,12 +777,11 @@ static const char *keys_filter_text(const struct view *view)
 static bool keys_next_request(struct view *view, struct key_request *request)
 {
     struct keys_view *keys = keys_of(view);
-    if (key_detail_next(&keys->detail, request)) {
-        request->id = detail_id(request->id);
-        return true;
-    }
-    if (!keyspace_next(keys->keyspace, request)) return false;
-    request->id = request->id * 2;
+    enum source source = deletion_next(&keys->deletion, request)   ? FROM_DELETION
+                         : key_detail_next(&keys->detail, request) ? FROM_DETAIL
+                                                                   : FROM_TREE;
+    if (source == FROM_TREE && !keyspace_next(keys->keyspace, request)) return false;
+    request->id = request->id * SOURCES + source;
     return true;
 }
 
@@ -784,11 +789,11 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
 {
     struct keys_view *keys = keys_of(view);
     struct key_answer own = *answer;
-    own.id = answer->id / 2;
-    if (answer->id % 2 == 1) {
-        key_detail_answer(&keys->detail, &own);
-        return;
-    }
+    own.id = answer->id / SOURCES;
+    enum source source = answer->id % SOURCES;
+    if (source == FROM_DELETION) take_count(keys, &own);
+    if (source == FROM_DETAIL) key_detail_answer(&keys->detail, &own);
+    if (source != FROM_TREE) return;
     struct kept_row kept = keep_row(keys);
     keyspace_answer(keys->keyspace, &own);
     restore_row(keys, &kept);
@@ -812,6 +817,7 @@ static void keys_free(struct view *view)
 {
     struct keys_view *keys = keys_of(view);
     keyspace_free(keys->keyspace);
+    deletion_clear(&keys->deletion);
     key_detail_deinit(&keys->detail);
     value_lines_deinit(&keys->lines);
     buf_deinit(&keys->wanted);

@@ -1,0 +1,31 @@
+/* deletion: keys and prefixes that the user wants to delete. They are counted anew before the user confirms,
+ * because the numbers in the tree may be old. There is no I/O here; see key_request.h. */
+#ifndef TUI_DATA_DELETION_H
+#define TUI_DATA_DELETION_H
+
+#include "tui/data/key_request.h"
+
+enum { DELETION_RANGES_MAX = 128 }; /* etcd's default limit for one transaction */
+
+struct deletion_range {
+    struct buf key, end;
+    int64_t revision; /* at which it was counted; keys that are created later must not be deleted */
+};
+
+/* All zero: empty. */
+struct deletion {
+    struct deletion_range ranges[DELETION_RANGES_MAX];
+    size_t count, asked, answered;
+    uint64_t first_id;
+    int64_t keys; /* counted so far */
+};
+
+enum deletion_news { DELETION_NO_NEWS, DELETION_COUNTED, DELETION_FAILED };
+
+/* Frees the ranges. Answers that are still to come are ignored. */
+void deletion_clear(struct deletion *deletion);
+void deletion_add(struct deletion *deletion, struct bytes key, bool is_prefix);
+bool deletion_next(struct deletion *deletion, struct key_request *request);
+enum deletion_news deletion_answer(struct deletion *deletion, const struct key_answer *answer);
+
+#endif
