@@ -94,13 +94,15 @@ static void a_form_filled_from_keys_can_be_sent(void **state)
 {
     (void)state;
     struct txn_form form = {.counts = {0}};
-    txn_form_add_key(&form, BYTES_LITERAL("/app/a"), 12, BYTES_LITERAL("{\"b\": 1}"));
-    txn_form_add_key(&form, BYTES_LITERAL("-x y"), 0, bytes_of("\0\xff", 2));
+    txn_form_add_key(&form, BYTES_LITERAL("/app/a"), 12, BYTES_LITERAL("{\"b\": 1}"), false);
+    txn_form_add_key(&form, BYTES_LITERAL("-x y"), 0, bytes_of("\0\xff", 2), true);
     txn_form_add_prefix(&form, BYTES_LITERAL("/app/"));
     assert_null(txn_form_problem(&form));
-    expect_text(&form, "mod(\"/app/a\") = \"12\"\nmod(\"-x y\") = \"0\"\n\n"
-                       "put /app/a \"{\\\"b\\\": 1}\"\nput -- \"-x y\" \"\\x00\\xff\"\nget --prefix /app/\n"
-                       "\nget /app/a\nget -- \"-x y\"\n\n");
+    expect_text(
+        &form,
+        "mod(\"/app/a\") = \"12\"\nmod(\"-x y\") = \"0\"\n\n"
+        "put /app/a \"{\\\"b\\\": 1}\"\nput --ignore-lease -- \"-x y\" \"\\x00\\xff\"\nget --prefix /app/\n"
+        "\nget /app/a\nget -- \"-x y\"\n\n");
     txn_form_clear(&form);
 }
 

@@ -143,7 +143,8 @@ static void add_operation(struct txn_form *form, enum txn_block block, const cha
     buf_deinit(&line);
 }
 
-void txn_form_add_key(struct txn_form *form, struct bytes key, int64_t mod_revision, struct bytes value)
+void txn_form_add_key(struct txn_form *form, struct bytes key, int64_t mod_revision, struct bytes value,
+                      bool has_lease)
 {
     const struct bytes words[] = {key, value};
     struct buf line = {0};
@@ -152,7 +153,8 @@ void txn_form_add_key(struct txn_form *form, struct bytes key, int64_t mod_revis
     buf_printf(&line, ") = \"%" PRId64 "\"", mod_revision);
     txn_form_insert(form, TXN_IF, SIZE_MAX, buf_bytes(&line));
     buf_deinit(&line);
-    if (value.size <= VALUE_FILLED_MAX) add_operation(form, TXN_THEN, "put", words, 2);
+    if (value.size <= VALUE_FILLED_MAX)
+        add_operation(form, TXN_THEN, has_lease ? "put --ignore-lease" : "put", words, 2);
     add_operation(form, TXN_ELSE, "get", words, 1);
 }
 

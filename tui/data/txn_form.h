@@ -31,7 +31,8 @@ void txn_form_remove(struct txn_form *form, enum txn_block block, size_t line);
 
 /* Adds "if the key has not changed, put the same value, else get it", which the user then edits. A revision
  * of 0 means that the key does not exist. */
-void txn_form_add_key(struct txn_form *form, struct bytes key, int64_t mod_revision, struct bytes value);
+void txn_form_add_key(struct txn_form *form, struct bytes key, int64_t mod_revision, struct bytes value,
+                      bool has_lease);
 /* Adds a get of all keys with this prefix. */
 void txn_form_add_prefix(struct txn_form *form, struct bytes prefix);
 

@@ -218,7 +218,7 @@ static void answer(struct view *view, const struct key_answer *answer)
     if (answer->kv_count == 0) return; /* the key was deleted meanwhile */
     const Mvccpb__KeyValue *kv = answer->kvs[0];
     txn_form_add_key(&transaction->form, bytes_of(kv->key.data, kv->key.len), kv->mod_revision,
-                     bytes_of(kv->value.data, kv->value.len));
+                     bytes_of(kv->value.data, kv->value.len), kv->lease != 0);
     load_line(transaction);
 }
 
