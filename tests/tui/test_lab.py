@@ -8,6 +8,7 @@ them again; check the differences afterwards. Exits with 77 (automake: skipped) 
 import glob
 import json
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -313,6 +314,15 @@ class FirstSteps(Case):
         self.assertTrue(story.endswith(last + "\n"))
         for line in ("1.101  S3 leads term 2", "you: crash leader", "client of S3: put x=1: OK, revision 2"):
             self.assertIn(line, story)
+
+    def test_an_export_overwrites_no_session(self):
+        with tempfile.TemporaryDirectory() as folder:
+            session = pathlib.Path(folder, "demo.txt")
+            session.write_text("seed 4\n")
+            for arguments in ([], [session]):
+                done = subprocess.run([ETCDTOP, "lab", *arguments, "--export", "demo"], cwd=folder, capture_output=True, timeout=60)
+                self.assertEqual((done.returncode, session.read_text()), (2, "seed 4\n"))
+                session.with_suffix(".cast").touch()
 
     def test_a_seed_of_the_simulator_opens_where_it_ends(self):
         lab = Terminal("17", "5", program="tests/sim/sim_lab")

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 void edge_copy(void *context, struct bytes text)
 {
@@ -34,6 +35,11 @@ void edge_keep(struct app *app, const struct settings *settings)
 
 void edge_picture(struct app *app, const char *path)
 {
+    const char *ending = strrchr(path, '.');
+    if ((ending == NULL || strcmp(ending, ".svg") != 0) && access(path, F_OK) == 0) {
+        app_message(app, MODEL_WARNING, "not done: only a .svg file is replaced, and %s exists", path);
+        return;
+    }
     struct canvas canvas = {.width = 0};
     struct buf picture = {0};
     int width, height;

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 enum record_field {
     FIELD_RECORD = 1, /* The only field of the file. */
@@ -89,6 +90,9 @@ static void write_record(struct recorder *recorder)
 
 struct error *recorder_open(const char *path, const struct model *model, struct recorder **result)
 {
+    struct stat found;
+    if (stat(path, &found) == 0 && S_ISREG(found.st_mode) && found.st_size > 0)
+        return error_new(ERROR_EXISTS, "%s exists already: record to another file, or remove it", path);
     FILE *file = fopen(path, "we");
     if (file == NULL) return error_new(ERROR_IO, "%s cannot be written: %s", path, strerror(errno));
     struct recorder *recorder = mem_zalloc(1, sizeof(*recorder));

@@ -16,6 +16,7 @@
 #include <langinfo.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define FRAME_TIME (33 * MILLISECOND)
@@ -288,8 +289,35 @@ static struct error *run(const struct lab_options *options, struct desk *desk, i
     return NULL;
 }
 
+static bool is_same_file(const char *one, const char *other)
+{
+    struct stat a, b;
+    return other != NULL && stat(one, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
+/* An export may replace an earlier one, but not its input, nor a text that has no film beside it. */
+static struct error *check_export(const struct lab_options *options)
+{
+    static const char *const endings[] = {"cast", "txt", "svg"};
+    struct error *error = NULL;
+    bool has_film = false;
+    for (size_t i = 0; i < sizeof(endings) / sizeof(endings[0]) && error == NULL; i++) {
+        char *path = mem_printf("%s.%s", options->export, endings[i]);
+        bool exists = access(path, F_OK) == 0;
+        has_film |= exists && strcmp(endings[i], "cast") == 0;
+        bool is_other_text = exists && !has_film && strcmp(endings[i], "txt") == 0;
+        if (is_other_text || is_same_file(path, options->file) || is_same_file(path, options->lesson))
+            error = lab_error(ERROR_EXISTS, "--export would overwrite %s: choose another name",
+                              "--export 会覆盖 %s：请换一个名字", path);
+        free(path);
+    }
+    return error;
+}
+
 static struct error *open_desk(struct session *session, const struct lab_options *options, int *status)
 {
+    if (options->export[0] != 0) TRY(check_export(options));
     struct desk *desk = desk_new(session, options->language, glyphs_get(options->ascii));
     struct error *error = begin(session, desk, options);
     if (error == NULL)
