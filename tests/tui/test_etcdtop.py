@@ -820,6 +820,22 @@ class Streams(Case):
         top.send("x")
         top.wait("1 yours", absent="/old...")
 
+    def test_an_incomplete_file_is_known_as_such(self):
+        top = self.top()
+        top.wait("HEALTHY")
+        top.send(":watch large", ENTER)
+        top.wait("nothing has happened yet", absent="opening")
+        top.send("f", "\x15", "/dev/full", ENTER)
+        top.wait("saved to")
+        self.server.put("large", "x" * 20000)
+        top.wait("SAVING FAILED", "No space left")
+        path = os.path.join(self.server.folder, "events")
+        top.send("f", "\x15", path, ENTER)
+        top.wait("saved to", absent="FAILED")
+        with open(path) as file:
+            event = json.load(file)
+        self.assertEqual((event.get("value"), event["value_start"], event["value_size"]), (None, "x" * 16384, 20000))
+
     def test_two_stand_side_by_side(self):
         top = self.top(width=170, height=40)
         top.wait("HEALTHY")

@@ -139,6 +139,7 @@ void app_tick(struct app *app)
     for (size_t i = 0; i < app->streams.count && app->ticked != 0; i++)
         stream_tick(app->streams.items[i], seconds);
     app->ticked = app->model->now;
+    app_tell_file_errors(app);
     for (size_t i = 0; i < APP_VIEW_COUNT; i++)
         if (app->views[i]->note != NULL) app->views[i]->note(app->views[i], app->model);
     if (app_current(app)->tick != NULL) app_current(app)->tick(app_current(app), app);

@@ -88,6 +88,9 @@ bool app_is_filter(const struct binding *binding);
 /* Whether the binding leaves the view. */
 bool app_is_quit(const struct binding *binding);
 
+/* Tells the user, once, of each stream that can no longer be saved. */
+void app_tell_file_errors(struct app *app);
+
 void app_start_prompt(struct app *app, enum prompt_use use, const char *label, struct bytes initial);
 
 #endif

@@ -82,6 +82,17 @@ static void take_path(struct view *view, struct app *app, struct bytes text)
     buf_deinit(&path);
 }
 
+void app_tell_file_errors(struct app *app)
+{
+    for (size_t i = 0; i < app->streams.count && app->mode == MODE_VIEW; i++) {
+        struct stream *stream = app->streams.items[i];
+        if (stream->file_error == 0 || stream->file_error_is_told) continue;
+        stream->file_error_is_told = true;
+        app_message(app, MODEL_ALERT, "stream %zu is no longer saved: %s", i + 1,
+                    strerror(stream->file_error));
+    }
+}
+
 void app_save_stream(struct app *app, struct stream *stream)
 {
     if (stream->file != NULL) {

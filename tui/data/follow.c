@@ -55,8 +55,9 @@ static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
     }
 }
 
+/* `value` may be only the beginning of a value of `value_size` bytes. */
 static void write_event(FILE *file, bool is_put, int64_t revision, int64_t wall, struct bytes key,
-                        struct bytes value)
+                        struct bytes value, size_t value_size)
 {
     struct buf line = {0};
     buf_printf(&line, "{\"revision\":%" PRId64 ",\"type\":\"%s\"", revision, is_put ? "PUT" : "DELETE");
@@ -66,10 +67,37 @@ static void write_event(FILE *file, bool is_put, int64_t revision, int64_t wall,
         buf_append_byte(&line, '"');
     }
     write_bytes(&line, "key", key);
-    if (is_put) write_bytes(&line, "value", value);
+    bool is_cut = value.size < value_size;
+    if (is_put) write_bytes(&line, is_cut ? "value_start" : "value", value);
+    if (is_cut) buf_printf(&line, ",\"value_size\":%zu", value_size);
     buf_append_string(&line, "}\n");
     fwrite(line.data, 1, line.size, file);
     buf_deinit(&line);
+}
+
+static void write_gap(FILE *file, int64_t revision)
+{
+    fprintf(file, "{\"revision\":%" PRId64 ",\"type\":\"GAP\"}\n", revision);
+}
+
+/* Returns an errno, or 0. */
+static int close_file(struct followed *followed)
+{
+    int reason = followed->file != NULL && fclose(followed->file) != 0 ? errno : 0;
+    followed->file = NULL;
+    if (followed->stream == NULL) return reason;
+    free(followed->stream->file);
+    followed->stream->file = NULL;
+    return reason;
+}
+
+/* Saving stops at the first error, so that the file has no hole. */
+static void flush_file(struct followed *followed)
+{
+    if (fflush(followed->file) == 0 && !ferror(followed->file)) return;
+    followed->stream->file_error = errno != 0 ? errno : EIO;
+    followed->stream->file_error_is_told = false;
+    close_file(followed);
 }
 
 static void save_response(struct followed *followed, const Etcdserverpb__WatchResponse *response,
@@ -81,18 +109,9 @@ static void save_response(struct followed *followed, const Etcdserverpb__WatchRe
         if (event->kv == NULL) continue;
         bool is_put = event->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
         write_event(followed->file, is_put, event->kv->mod_revision, wall, message_bytes(event->kv->key),
-                    message_bytes(event->kv->value));
+                    message_bytes(event->kv->value), event->kv->value.len);
     }
-    fflush(followed->file);
-}
-
-static void close_file(struct followed *followed)
-{
-    if (followed->file != NULL) fclose(followed->file);
-    followed->file = NULL;
-    if (followed->stream == NULL) return;
-    free(followed->stream->file);
-    followed->stream->file = NULL;
+    flush_file(followed);
 }
 
 struct error *follower_save(struct follower *follower, struct stream *stream, const char *path)
@@ -100,22 +119,26 @@ struct error *follower_save(struct follower *follower, struct stream *stream, co
     struct followed *followed = stream->follower;
     (void)follower;
     if (followed == NULL) return error_new(ERROR_INVALID, "this stream has never begun");
-    close_file(followed);
+    int reason = close_file(followed);
+    if (reason != 0) return error_system(reason, "the file is incomplete");
     if (path == NULL) return NULL;
     FILE *file = fopen(path, "ae");
     if (file == NULL) return error_new(ERROR_IO, "%s cannot be written: %s", path, strerror(errno));
     for (uint64_t number = stream->first; number < stream->next; number++) {
         const struct stream_event *event = stream_at(stream, number);
         bool is_put = event->kind == STREAM_CREATED || event->kind == STREAM_CHANGED;
-        if (event->kind != STREAM_GAP)
+        if (event->kind == STREAM_GAP)
+            write_gap(file, event->revision);
+        else
             write_event(file, is_put, event->revision, event->wall, buf_bytes(&event->key),
-                        buf_bytes(&event->value));
+                        buf_bytes(&event->value), event->value_size);
     }
-    if (fflush(file) != 0) {
+    if (fflush(file) != 0 || ferror(file)) {
         fclose(file);
         return error_new(ERROR_IO, "%s cannot be written: %s", path, strerror(errno));
     }
     followed->file = file;
+    stream->file_error = 0;
     stream->file = mem_strdup(path);
     return NULL;
 }
@@ -171,6 +194,10 @@ static void take_end(struct followed *followed, const struct client_error *error
         followed_free(followed);
     } else if (client_error_is(error, API_ERROR_COMPACTED) && followed->compacted > stream->revision) {
         stream_gap(stream, followed->compacted);
+        if (followed->file != NULL) {
+            write_gap(followed->file, followed->compacted);
+            flush_file(followed);
+        }
         stream->revision = followed->compacted - 1;
         start(followed);
     } else if (error != NULL && error->known != API_ERROR_NO_LEADER) {

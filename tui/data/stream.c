@@ -82,7 +82,7 @@ static void take_event(struct stream *stream, const Mvccpb__Event *from, int64_t
     event->doubt = !is_put && event->lease != 0 ? STREAM_DOUBTED : STREAM_SURE;
     if (event->doubt == STREAM_DOUBTED) stream->doubts++;
     event->value_size = kv->value.len;
-    keep(&event->key, kv->key);
+    buf_append(&event->key, kv->key.data, kv->key.len);
     keep(&event->value, kv->value);
     event->has_before = before != NULL;
     if (before != NULL) {

@@ -64,6 +64,8 @@ struct stream {
     struct ring rates;    /* events per second */
     struct stream_window window;
     char *file;     /* path of the file that it is saved to, or NULL */
+    int file_error; /* the errno with which saving has stopped, or 0 */
+    bool file_error_is_told;
     void *follower; /* the watch that fills it; see follow.h */
 };
 

@@ -254,6 +254,7 @@ static void draw_pane_header(const struct stream_view *own, const struct pane *p
     else
         buf_printf(&state, "%s/s", units_count(ring_at(&stream->rates, 0)).text);
     if (stream->file != NULL) buf_printf(&state, ", saved to %s", stream->file);
+    if (stream->file_error != 0) buf_append_string(&state, ", SAVING FAILED");
     if (own->filter[0] != 0) buf_printf(&state, "  /%s", own->filter);
     int x = pane->x + 1;
     if (has_focus && own->pane_count > 1)
