@@ -725,6 +725,19 @@ class Interactive(Case):
         top.send("2", ENTER)
         top.wait("keys were added meanwhile", "4 keys")
 
+    def test_a_long_question_leaves_room_for_the_answer(self):
+        self.server.put_many(["a" * 90 + "end/1", "a" * 90 + "end/2", "b"])
+        top = self.top()
+        top.wait("HEALTHY")
+        top.send("K")
+        top.wait("2 keys with this prefix")
+        top.send("x")
+        top.wait("delete ALL 2 keys", "end/?")
+        top.send("2")
+        top.wait("Type 2 to go on: 2")
+        top.send(ENTER)
+        top.wait(": done")
+
     def test_the_password_given_at_the_start_holds_for_all(self):
         for words in (("user", "add", "root:pw"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
             self.assertIsNotNone(self.server.control(*words))

@@ -176,10 +176,15 @@ void app_answer(struct app *app, const struct key_answer *answer)
 
 void app_change_done(struct app *app, const char *what, const char *error)
 {
+    /* A long key must leave room for the outcome. */
+    enum { WHAT_LEAST = 20, OTHER_COLUMNS = 15 };
+    int room = app->width - OTHER_COLUMNS - (error == NULL ? 0 : (int)strlen(error));
+    if (room < WHAT_LEAST) room = WHAT_LEAST;
+    const char *cut = strlen(what) > (size_t)room ? "..." : "";
     if (error != NULL)
-        app_message(app, MODEL_ALERT, "%s failed: %s", what, error);
+        app_message(app, MODEL_ALERT, "%.*s%s failed: %s", room, what, cut, error);
     else
-        app_message(app, MODEL_NOTE, "%s: done", what);
+        app_message(app, MODEL_NOTE, "%.*s%s: done", room, what, cut);
     struct view *keys = app->views[APP_KEYS];
     keys->enter(keys, app);
 }

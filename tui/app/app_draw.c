@@ -84,7 +84,7 @@ static void draw_bottom_line(struct app *app, struct canvas *canvas)
     if (app->mode == MODE_PROMPT) {
         prompt_draw(&app->prompt, canvas, y);
     } else if (app->mode == MODE_QUESTION) {
-        int x = canvas_put(canvas, 0, y, canvas->width - 6, STYLE_WARNING, bytes_from_string(app->question));
+        int x = prompt_draw_label(canvas, y, STYLE_WARNING, app->question, 6);
         canvas_text(canvas, x + 1, y, STYLE_KEY, "[y/N]");
         canvas->cursor_x = x + 6 < canvas->width ? x + 6 : canvas->width - 1;
         canvas->cursor_y = y;

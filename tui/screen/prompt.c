@@ -184,6 +184,42 @@ enum prompt_outcome prompt_key(struct prompt *prompt, uint32_t key)
     return PROMPT_CHANGED;
 }
 
+/* The number of bytes that fill one row; at least those of one character. */
+static size_t row_size(const struct canvas *canvas, struct bytes text)
+{
+    size_t fits = 0;
+    for (size_t size = 1; size <= text.size; size++) {
+        if (size < text.size && (text.data[size] & 0xc0) == 0x80) continue;
+        if (fits > 0 && canvas_text_width(canvas, bytes_of(text.data, size)) > canvas->width) break;
+        fits = size;
+    }
+    return fits;
+}
+
+static void draw_above(struct canvas *canvas, int y, enum style style, struct bytes text)
+{
+    for (size_t at = 0; at < text.size; y--) at += row_size(canvas, bytes_of(text.data + at, text.size - at));
+    for (; text.size > 0; y++) {
+        size_t size = row_size(canvas, text);
+        if (y >= 0) {
+            canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
+            canvas_put(canvas, 0, y, canvas->width, style, bytes_of(text.data, size));
+        }
+        text = bytes_of(text.data + size, text.size - size);
+    }
+}
+
+int prompt_draw_label(struct canvas *canvas, int y, enum style style, const char *label, int room)
+{
+    if (canvas_text_width(canvas, bytes_from_string(label)) + room > canvas->width) {
+        const char *mark = strrchr(label, '?');
+        size_t size = mark == NULL ? strlen(label) : (size_t)(mark + 1 - label);
+        draw_above(canvas, y, style, bytes_of(label, size));
+        label += size + strspn(label + size, " ");
+    }
+    return canvas_put(canvas, 0, y, canvas->width - room, style, bytes_from_string(label));
+}
+
 void prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y)
 {
     canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
@@ -191,7 +227,8 @@ void prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y)
         canvas_fill(canvas, 0, y - 1, canvas->width, STYLE_NORMAL, " ");
         canvas_put(canvas, 1, y - 1, canvas->width - 1, STYLE_DIM, buf_bytes(&prompt->choices));
     }
-    int x = canvas_text(canvas, 0, y, STYLE_KEY, prompt->label);
+    enum { INPUT_ROOM = 10 };
+    int x = prompt_draw_label(canvas, y, STYLE_KEY, prompt->label, INPUT_ROOM);
     canvas->cursor_x = x < canvas->width ? x : canvas->width - 1;
     canvas->cursor_y = y;
     if (prompt->is_hidden) return;
