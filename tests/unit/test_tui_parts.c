@@ -236,6 +236,13 @@ static void a_stream_shows_why_a_key_was_deleted(void **state)
     stream_lease_told(stream, 78, true);
     assert_int_equal(stream_at(stream, 4)->kind, STREAM_DELETED);
     assert_int_equal(stream_at(stream, 5)->kind, STREAM_LEASE_ENDED);
+    /* Of past deletions, only the last one may have been the end of the lease. */
+    stream->born_revision = 12;
+    happen(stream, &(struct happening){false, "/a/5", "", "z", 11, 0, 79}, 1);
+    happen(stream, &(struct happening){false, "/a/6", "", "z", 12, 0, 79}, 1);
+    stream_lease_told(stream, stream_next_lease(stream), true);
+    assert_int_equal(stream_at(stream, 6)->kind, STREAM_DELETED);
+    assert_int_equal(stream_at(stream, 7)->kind, STREAM_GONE);
     stream_free(stream);
 }
 

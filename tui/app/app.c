@@ -158,12 +158,19 @@ void app_set_place(struct app *app, const char *place, bool is_paused)
 
 /* Request ids are unique across all views, so that an answer reaches its view even if another one is shown by
  * then. */
+static bool next_request_of(struct app *app, enum app_view which, struct key_request *request)
+{
+    struct view *view = app->views[which];
+    if (view->next_request == NULL || !view->next_request(view, request)) return false;
+    request->id = request->id * APP_VIEW_COUNT + which;
+    return true;
+}
+
+/* Streams ask even while they are hidden: only a prompt answer tells a deletion from the end of a lease. */
 bool app_next_request(struct app *app, struct key_request *request)
 {
-    struct view *view = app_current(app);
-    if (view->next_request == NULL || !view->next_request(view, request)) return false;
-    request->id = request->id * APP_VIEW_COUNT + app->stack[app->depth - 1];
-    return true;
+    return next_request_of(app, app->stack[app->depth - 1], request) ||
+           next_request_of(app, APP_STREAM, request);
 }
 
 void app_answer(struct app *app, const struct key_answer *answer)

@@ -139,11 +139,9 @@ const struct stream_event *stream_at(const struct stream *stream, uint64_t numbe
 
 const char *stream_kind_name(enum stream_kind kind)
 {
-    static const char *const names[] = {[STREAM_CREATED] = "NEW",
-                                        [STREAM_CHANGED] = "PUT",
-                                        [STREAM_DELETED] = "DELETE",
-                                        [STREAM_LEASE_ENDED] = "EXPIRED",
-                                        [STREAM_GAP] = "GAP"};
+    static const char *const names[] = {
+        [STREAM_CREATED] = "NEW",         [STREAM_CHANGED] = "PUT", [STREAM_DELETED] = "DELETE",
+        [STREAM_LEASE_ENDED] = "EXPIRED", [STREAM_GONE] = "GONE",   [STREAM_GAP] = "GAP"};
     return names[kind];
 }
 
@@ -165,10 +163,14 @@ int64_t stream_next_lease(struct stream *stream)
 
 void stream_lease_told(struct stream *stream, int64_t lease, bool has_ended)
 {
-    for (uint64_t number = stream->first; number < stream->next; number++) {
-        struct stream_event *event = &stream->events[number % STREAM_EVENTS_MAX];
-        if (event->doubt != STREAM_ASKED || event->lease != lease) continue;
+    int64_t last = 0; /* A lease takes all its keys in one revision, which is the last one that names it. */
+    for (uint64_t number = stream->next; number > stream->first; number--) {
+        struct stream_event *event = &stream->events[(number - 1) % STREAM_EVENTS_MAX];
+        if (event->lease != lease) continue;
+        if (last == 0) last = event->revision;
+        if (event->doubt != STREAM_ASKED) continue;
         event->doubt = STREAM_SURE;
-        if (has_ended) event->kind = STREAM_LEASE_ENDED;
+        if (has_ended && event->revision == last)
+            event->kind = event->wall == 0 ? STREAM_GONE : STREAM_LEASE_ENDED;
     }
 }

@@ -22,6 +22,7 @@ enum stream_kind {
     STREAM_CHANGED,     /* put of an existing key */
     STREAM_DELETED,     /* deleted by a request, as far as is known */
     STREAM_LEASE_ENDED, /* deleted because its lease expired or was revoked */
+    STREAM_GONE,        /* either of the two: it happened before the stream began, and the lease has ended */
     STREAM_GAP,         /* not an event: history before this revision was compacted before it was read */
 };
 

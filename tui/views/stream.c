@@ -129,11 +129,9 @@ static void layout(struct view *view, const struct model *model, int width, int 
 
 static enum style style_of(enum stream_kind kind)
 {
-    static const enum style styles[] = {[STREAM_CREATED] = STYLE_GOOD,
-                                        [STREAM_CHANGED] = STYLE_ACCENT,
-                                        [STREAM_DELETED] = STYLE_BAD,
-                                        [STREAM_LEASE_ENDED] = STYLE_WARNING,
-                                        [STREAM_GAP] = STYLE_WARNING};
+    static const enum style styles[] = {
+        [STREAM_CREATED] = STYLE_GOOD,        [STREAM_CHANGED] = STYLE_ACCENT, [STREAM_DELETED] = STYLE_BAD,
+        [STREAM_LEASE_ENDED] = STYLE_WARNING, [STREAM_GONE] = STYLE_WARNING,   [STREAM_GAP] = STYLE_WARNING};
     return styles[kind];
 }
 
@@ -299,6 +297,8 @@ static void draw_detail(const struct stream_view *own, const struct pane *pane, 
             snprintf(text + size, sizeof(text) - (size_t)size, "  lease %" PRIx64, (uint64_t)event->lease);
     if (event->kind == STREAM_LEASE_ENDED)
         size += snprintf(text + size, sizeof(text) - (size_t)size, ", which has ended");
+    if (event->kind == STREAM_GONE)
+        size += snprintf(text + size, sizeof(text) - (size_t)size, "  deleted or expired");
     if (event->value_size > STREAM_VALUE_MAX || event->before_size > STREAM_VALUE_MAX)
         snprintf(text + size, sizeof(text) - (size_t)size, "  (the beginning of the value)");
     canvas_put(canvas, x, y++, width, STYLE_DIM, bytes_from_string(text));
