@@ -194,8 +194,7 @@ void rule_quorum_lost(struct triage *triage)
     const struct model *model = triage->model;
     uint64_t missing = missing_voters(triage);
     struct triage_names names = {.count = 0};
-    if (model->verdict.writes != MODEL_NO || model->leader != 0 || model->voters_up > model->voters / 2)
-        return;
+    if (model->verdict.reads != MODEL_NO || model->voters_up > model->voters / 2) return;
     name_all(triage, missing, &names);
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "quorum lost: %zu of %zu voters answer, %zu are needed",

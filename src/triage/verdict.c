@@ -107,9 +107,24 @@ static void judge_without_answers(struct model *model, size_t refused)
     }
 }
 
+/* Whether the member refuses us and the others have lost it, too. They notice that before a leader steps down. */
+static bool is_dead(const struct model *model, const struct model_member *member)
+{
+    bool is_lost = false;
+    if (member->trouble != MODEL_REFUSED || !member->has_id) return false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *witness = model->members[i];
+        if (!witness->is_up || !witness->has_metrics) continue;
+        const struct scrape_peer *peer = scrape_peer(model_scrape(witness, 0), member->id);
+        if (peer != NULL && peer->active > 0) return false;
+        is_lost |= peer != NULL && peer->active == 0;
+    }
+    return is_lost;
+}
+
 void verdict_derive(struct model *model)
 {
-    size_t refused = 0, alive = 0, hung = 0;
+    size_t refused = 0, alive = 0, hung = 0, dead = 0;
     struct model_verdict *verdict = &model->verdict;
     derive_connections(model);
     *verdict = (struct model_verdict){.health = MODEL_UNKNOWN, .spare = -1, .why = ""};
@@ -124,6 +139,7 @@ void verdict_derive(struct model *model)
         hung += member->disk_hangs;
         alive += !member->is_isolated && !member->disk_hangs &&
                  (member->is_up || (member->is_connected && member->trouble != MODEL_HANGS));
+        dead += is_dead(model, member);
         refused += member->trouble == MODEL_REFUSED;
     }
     size_t quorum = model->voters / 2 + 1;
@@ -131,8 +147,9 @@ void verdict_derive(struct model *model)
         judge_without_answers(model, refused);
         return;
     }
-    verdict->writes = verdict->reads = model->leader == 0 ? MODEL_NO : MODEL_YES;
-    if (model->alarm_count > 0 || model->voters - hung < quorum) verdict->writes = MODEL_NO;
+    verdict->writes = verdict->reads =
+        model->leader == 0 || model->voters - dead < quorum ? MODEL_NO : MODEL_YES;
+    if (model->alarm_count > 0 || model->voters - dead - hung < quorum) verdict->writes = MODEL_NO;
     if (model->member_list.answered != 0) verdict->spare = alive > quorum ? (int)(alive - quorum) : 0;
     verdict->health = verdict->writes == MODEL_NO ? MODEL_CRITICAL : MODEL_HEALTHY;
 }

@@ -228,6 +228,21 @@ static void a_lost_quorum_is_a_single_finding(void **state)
     finds(model, "quorum-lost", "1 of 3 voters answer, 2 are needed");
 }
 
+static void the_quorum_is_lost_before_the_leader_steps_down(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[1].failure = told[2].failure = MODEL_REFUSED;
+    refresh(model);
+    assert_int_equal(model->verdict.writes, MODEL_YES); /* the leader still reaches them */
+    told[0].active[1] = told[0].active[2] = 0;
+    refresh(model);
+    assert_int_equal(model->verdict.writes, MODEL_NO);
+    assert_int_equal(model->verdict.reads, MODEL_NO);
+    finds(model, "quorum-lost", "1 of 3 voters answer");
+}
+
 static void an_election_is_not_a_lost_quorum(void **state)
 {
     (void)state;
@@ -466,6 +481,7 @@ int main(void)
         cmocka_unit_test(a_healthy_cluster_has_no_findings),
         cmocka_unit_test(reasons_for_a_silent_member_are_distinguished),
         cmocka_unit_test(a_lost_quorum_is_a_single_finding),
+        cmocka_unit_test(the_quorum_is_lost_before_the_leader_steps_down),
         cmocka_unit_test(an_election_is_not_a_lost_quorum),
         cmocka_unit_test(without_answers_the_health_is_unknown),
         cmocka_unit_test(a_member_that_is_cut_off_is_named),
