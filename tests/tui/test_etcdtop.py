@@ -504,6 +504,11 @@ class Habits(Case):
     def test_tables_are_sorted_and_keep_their_columns(self):
         top = self.top()
         top.wait("● HEALTHY")
+        for view, first, other in (("m", "ID", "ROLE"), ("d", "MEMBER", "IN-USE")):
+            top.send(view, "s")
+            top.wait(first + "▴", other)
+            top.send("C", "\x15", first, ENTER)
+            top.wait(first + "▴", absent=other)
         top.send("r", "s", "s", "s")
         top.wait("sorted by TERM down")
         top.send("S")

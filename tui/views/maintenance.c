@@ -39,6 +39,24 @@ static double quota_of(const struct model_member *member)
     return model_scrape(member, 0)->quota;
 }
 
+static struct sheet_value sort_value(const void *context, size_t item, size_t column)
+{
+    const struct model *model = context;
+    const struct model_member *member = model->members[item];
+    int64_t left = findings_quota_full_in(model, member);
+    const double numbers[COLUMNS] = {0,
+                                     bytes_of_member(member, member->db_size),
+                                     bytes_of_member(member, member->db_in_use),
+                                     free_part(member),
+                                     quota_of(member),
+                                     member->quota_used,
+                                     member->quota_used,
+                                     left > 0 ? (double)left : NAN};
+    struct sheet_value value = {.number = numbers[column]};
+    if (column == 0) snprintf(value.text, sizeof(value.text), "%s", model_member_label(member).text);
+    return value;
+}
+
 static void write_row(struct page *page, const struct table_layout *layout, const struct model *model,
                       const struct model_member *member)
 {
@@ -108,10 +126,12 @@ static void write_backups(struct page *page, const struct model *model)
 
 static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
 {
-    (void)sheet;
+    size_t order[MODEL_MEMBERS_MAX];
+    sheet_order_members(sheet, order, model, sort_value, model);
     struct table_layout layout;
-    page_table(page, &layout, columns, COLUMNS);
-    for (size_t i = 0; i < model->member_count; i++) write_row(page, &layout, model, model->members[i]);
+    page_own_table(page, sheet, &layout);
+    for (size_t i = 0; i < model->member_count; i++)
+        write_row(page, &layout, model, model->members[order[i]]);
     write_alarms(page, model);
     write_backups(page, model);
     page_heading(page, "history");
@@ -178,6 +198,7 @@ static const struct binding bindings[] = {
     {{'H'}, "H", "hash", "compare the members' hashes of the keys", BINDING_BOTTOM, run_hash},
     {{'c'}, "c", "compact", "forget old revisions", BINDING_BOTTOM | BINDING_CHANGES, run_compact},
     {{'x'}, "x", "disarm", "disarm all alarms", BINDING_BOTTOM | BINDING_CHANGES, run_disarm},
+    SHEET_TABLE,
     SHEET_SIBLINGS,
     SHEET_BINDINGS,
 };
@@ -186,6 +207,7 @@ struct view *view_maintenance_new(void)
 {
     struct sheet *sheet = mem_zalloc(1, sizeof(*sheet));
     sheet_init(sheet, "database", bindings, sizeof(bindings) / sizeof(bindings[0]));
+    sheet_init_table(sheet, columns, COLUMNS);
     sheet->write = write_page;
     sheet->view.hint = hint;
     return &sheet->view;

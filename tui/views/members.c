@@ -12,7 +12,7 @@ static const struct table_column columns[] = {
     {"PEER", 22, 32, TABLE_LEFT, 4}, {"CLIENT", 20, 32, TABLE_LEFT, 3}, {"VERSION", 8, 0, TABLE_LEFT, 5},
 };
 
-enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
+enum { ID_SIZE = 17, COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
 static const char *role_of(const struct model *model, const struct model_member *member)
 {
@@ -23,38 +23,56 @@ static const char *role_of(const struct model *model, const struct model_member 
     return member->is_learner ? "learner" : "follower";
 }
 
-static void write_row(struct page *page, const struct table_layout *layout, const struct model *model,
-                      const struct model_member *member)
+/* `id` receives the text of the first column. */
+static const char *cell_text(const struct model *model, const struct model_member *member, size_t column,
+                             char id[ID_SIZE])
 {
-    char id[24] = "?";
-    int y = page_row(page, NULL);
-    if (y < 0) return;
-    if (member->has_id) snprintf(id, sizeof(id), "%" PRIx64, member->id);
+    snprintf(id, ID_SIZE, "%" PRIx64, member->id);
     const char *const cells[COLUMNS] = {
-        id,
+        member->has_id ? id : "?",
         member->name[0] == 0 ? "?" : member->name,
         role_of(model, member),
         member->peer_url[0] == 0 ? "?" : member->peer_url,
         member->client_url[0] == 0 ? "none" : member->client_url,
         member->is_fresh ? member->version : "?",
     };
+    return cells[column];
+}
+
+static struct sheet_value sort_value(const void *context, size_t item, size_t column)
+{
+    const struct model *model = context;
+    struct sheet_value value = {.number = 0};
+    char id[ID_SIZE];
+    snprintf(value.text, sizeof(value.text), "%.*s", (int)sizeof(value.text) - 1,
+             cell_text(model, model->members[item], column, id));
+    return value;
+}
+
+static void write_row(struct page *page, const struct table_layout *layout, const struct model *model,
+                      const struct model_member *member)
+{
+    char id[ID_SIZE];
+    int y = page_row(page, NULL);
+    if (y < 0) return;
     for (size_t place = 0; place < layout->count; place++) {
         size_t column = layout->shown[place].column;
         enum style style = column == 0                     ? STYLE_ACCENT
                            : column == 2 && !member->is_up ? STYLE_BAD
                                                            : STYLE_NORMAL;
-        table_draw_cell(page->canvas, layout, columns, place, y, style, cells[column]);
+        table_draw_cell(page->canvas, layout, columns, place, y, style, cell_text(model, member, column, id));
     }
 }
 
 static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
 {
-    (void)sheet;
+    size_t order[MODEL_MEMBERS_MAX];
+    sheet_order_members(sheet, order, model, sort_value, model);
     struct table_layout layout;
     size_t learners = 0;
-    page_table(page, &layout, columns, COLUMNS);
+    page_own_table(page, sheet, &layout);
     for (size_t i = 0; i < model->member_count; i++) {
-        write_row(page, &layout, model, model->members[i]);
+        write_row(page, &layout, model, model->members[order[i]]);
         learners += model->members[i]->is_learner;
     }
     char text[96];
@@ -149,6 +167,7 @@ static const struct binding bindings[] = {
      "remove it from the cluster",
      BINDING_BOTTOM | BINDING_CHANGES,
      run_remove},
+    SHEET_TABLE,
     SHEET_SIBLINGS,
     SHEET_BINDINGS,
 };
@@ -157,6 +176,7 @@ struct view *view_members_new(void)
 {
     struct sheet *sheet = mem_zalloc(1, sizeof(*sheet));
     sheet_init(sheet, "members", bindings, sizeof(bindings) / sizeof(bindings[0]));
+    sheet_init_table(sheet, columns, COLUMNS);
     sheet->write = write_page;
     sheet->choose = sheet_open_member;
     sheet->view.hint = hint;
