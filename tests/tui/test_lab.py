@@ -370,6 +370,14 @@ class FirstSteps(Case):
         self.assertTrue(all(byte < 0x80 for byte in lab.raw))
         self.assertIsNone(re.search(rb"\x1b\[[0-9;]*3[0-7]m", lab.raw))
 
+    def test_attach_looks_in_the_folder_of_quickstart(self):
+        with tempfile.TemporaryDirectory() as empty:
+            for more in ([], ["--ascii"]):
+                lab = Terminal("-C", empty, ETCDTOP, "lab", "--attach", *more, program="env")
+                self.addCleanup(lab.close)
+                self.assertEqual(lab.ended(), 2)
+                self.assertIn(b".run/cluster", lab.raw)
+
     def test_mistakes_have_a_reason(self):
         for arguments, reason in ((["--members", "9"], "there can be 1 to 7 members"), (["nowhere"], "open nowhere"),
                                   (["--lesson", "99"], 'there is no lesson "99"'), (["--language", "fr"], "en or zh")):

@@ -19,7 +19,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FRAME_TIME (33 * MILLISECOND)
+#define FRAME_TIME        (33 * MILLISECOND)
+#define QUICKSTART_FOLDER ".run/cluster"
 
 enum { EXIT_USAGE = 2, FILE_SIZE_MAX = 1 << 20 };
 
@@ -29,7 +30,8 @@ static const struct flag flags[] = {
     {"seed", 0, FLAG_UINT, "1", "what chance brings; the same seed gives the same run (default 1)", NULL},
     {"language", 0, FLAG_STRING, "", "en or zh; by default that of LANG", "en zh"},
     {"attach", 0, FLAG_STRING, "",
-     "show the running members with their data in this folder; quickstart's is .run/cluster", NULL},
+     "show the running members with their data in this folder; without one, quickstart's " QUICKSTART_FOLDER,
+     NULL},
     {"export", 0, FLAG_STRING, "",
      "write NAME.cast (a film for asciinema), NAME.txt (the story) and NAME.svg; no terminal", NULL},
     {"check", 0, FLAG_BOOL, "false", "test the lesson: play it to its end without a terminal", NULL},
@@ -64,7 +66,7 @@ static const struct {
     {"members", "成员数，1 到 7（默认 3）"},
     {"seed", "随机数的种子；相同的种子得到相同的运行（默认 1）"},
     {"language", "en 或 zh；默认取自 LANG"},
-    {"attach", "显示数据在此文件夹里的真实成员；quickstart 的是 .run/cluster"},
+    {"attach", "显示数据在此文件夹里的真实成员；省略时用 quickstart 的 " QUICKSTART_FOLDER},
     {"export", "写出 NAME.cast（asciinema 影片）、NAME.txt（经过）和 NAME.svg；不需要终端"},
     {"check", "测试课程：不用终端，把它演到结束"},
     {"theme", "外观：dark、light、mono、colour-blind"},
@@ -121,6 +123,16 @@ static void print_help(enum lab_language language)
     buf_deinit(&out);
 }
 
+/* Gives its default to an --attach that no folder follows. */
+static void complete_attach(struct words *words)
+{
+    for (size_t i = 0; i < words->count; i++) {
+        bool has_value = i + 1 < words->count && word_string(words, i + 1)[0] != '-';
+        if (!has_value && strcmp(word_string(words, i), "--attach") == 0)
+            words->items[i] = BYTES_LITERAL("--attach=" QUICKSTART_FOLDER);
+    }
+}
+
 /* Returns -1 to continue. */
 static int read_options(struct lab_options *options, struct arena *arena, int count, char **arguments)
 {
@@ -128,6 +140,7 @@ static int read_options(struct lab_options *options, struct arena *arena, int co
     struct words rest, words = words_from(arena, count, arguments);
     struct buf reason = {0};
     int status = -1;
+    complete_attach(&words);
     flag_set_init(&set, arena, flags, "lab", NULL);
     enum flag_outcome outcome = flag_set_parse(&set, &words, &rest, &reason);
     options->language = language_of_locale();
