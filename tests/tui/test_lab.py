@@ -366,7 +366,9 @@ class FirstSteps(Case):
     def test_ascii_and_one_colour_are_enough(self):
         lab = Terminal("lab", "--ascii", "--lesson", "3", term="vt100")
         self.addCleanup(lab.close)
-        lab.wait("*S", "LEADER", "q quit")
+        lab.wait("*S", "LEADER", "q quit", "-> step", "<- back")
+        lab.send(":message", ENTER, DOWN)
+        lab.wait("sec.5")
         self.assertTrue(all(byte < 0x80 for byte in lab.raw))
         self.assertIsNone(re.search(rb"\x1b\[[0-9;]*3[0-7]m", lab.raw))
 
@@ -380,7 +382,8 @@ class FirstSteps(Case):
 
     def test_mistakes_have_a_reason(self):
         for arguments, reason in ((["--members", "9"], "there can be 1 to 7 members"), (["nowhere"], "open nowhere"),
-                                  (["--lesson", "99"], 'there is no lesson "99"'), (["--language", "fr"], "en or zh")):
+                                  (["--lesson", "99"], 'there is no lesson "99"'), (["--language", "fr"], "en or zh"),
+                                  (["--language", "zh", "--ascii"], "needs a UTF-8 locale")):
             lab = Terminal("lab", *arguments)
             self.addCleanup(lab.close)
             self.assertEqual(lab.ended(), 2)

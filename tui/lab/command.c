@@ -526,10 +526,10 @@ void lab_command_complete(struct bytes before, struct buf *addition, struct buf 
 }
 
 /* Pads the text to that width. Arrows have more bytes than columns. */
-static void append_column(struct buf *out, const char *text, size_t width)
+static void append_column(struct buf *out, const char *text, size_t width, bool ascii)
 {
-    size_t columns = 0;
-    for (const char *at = text; *at != 0; at++) columns += ((unsigned char)*at & 0xc0) != 0x80;
+    const struct canvas canvas = {.glyphs = glyphs_get(ascii)};
+    size_t columns = (size_t)canvas_text_width(&canvas, bytes_from_string(text));
     buf_append_string(out, text);
     for (; columns < width; columns++) buf_append_byte(out, ' ');
 }
@@ -545,14 +545,14 @@ static void append_help(struct buf *out, const char *text)
     }
 }
 
-void lab_command_help(enum lab_language language, struct buf *out)
+void lab_command_help(enum lab_language language, bool ascii, struct buf *out)
 {
     for (size_t i = 0; i < COMMANDS; i++) {
         char line[64];
         snprintf(line, sizeof(line), "%s %s", commands[i].name, commands[i].arguments);
         buf_append_string(out, "  ");
-        append_column(out, commands[i].shown == NULL ? "" : commands[i].shown, HELP_KEYS);
-        append_column(out, line, HELP_INDENT - HELP_KEYS - 2);
+        append_column(out, commands[i].shown == NULL ? "" : commands[i].shown, HELP_KEYS, ascii);
+        append_column(out, line, HELP_INDENT - HELP_KEYS - 2, ascii);
         /* After a long command, the text begins on the next line. */
         if (strlen(line) >= HELP_INDENT - HELP_KEYS - 2) buf_printf(out, "\n%*s", HELP_INDENT, "");
         append_help(out, commands[i].help.text[language]);

@@ -48,6 +48,6 @@ struct error *lab_command_act(struct player *player, const char *line) __attribu
 void lab_command_complete(struct bytes before, struct buf *addition, struct buf *choices);
 
 /* Writes the whole table as text: keys, commands, conditions. */
-void lab_command_help(enum lab_language language, struct buf *out);
+void lab_command_help(enum lab_language language, bool ascii, struct buf *out);
 
 #endif

@@ -199,7 +199,7 @@ static struct error *run_help(struct desk *desk, const struct lab_words *words)
 {
     struct buf text = {0};
     (void)words;
-    lab_command_help(desk->language, &text);
+    lab_command_help(desk->language, desk->glyphs->ascii, &text);
     buf_append_string(&text,
                       desk_say(desk,
                                "\nConditions, for until and in lessons; `not` before, `and` between them\n\n",

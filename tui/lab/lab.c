@@ -118,7 +118,7 @@ static void print_help(enum lab_language language)
     buf_append_string(&out, lessons.text[language]);
     lesson_list(language, &out);
     buf_append_string(&out, keys.text[language]);
-    lab_command_help(language, &out);
+    lab_command_help(language, false, &out);
     fwrite(out.data, 1, out.size, stdout);
     buf_deinit(&out);
 }
@@ -172,6 +172,13 @@ static int read_options(struct lab_options *options, struct arena *arena, int co
         return mistake("--attach shows a running cluster and nothing else");
     options->check = flag_bool(&set, "check");
     if (options->check && options->lesson[0] == 0) return mistake("--check goes with --lesson");
+    /* Chinese cannot be drawn in ASCII. */
+    if (options->ascii && !options->check && options->export[0] == 0) {
+        if (options->language != LAB_ENGLISH && flag_changed(&set, "language"))
+            return mistake("--language zh needs a UTF-8 locale, such as LC_ALL=C.UTF-8, and no --ascii");
+        options->language = LAB_ENGLISH;
+        lab_speak(options->language);
+    }
     const char *no_colour = getenv("NO_COLOR");
     options->colour = no_colour == NULL || no_colour[0] == 0;
     return -1;

@@ -53,11 +53,24 @@ struct character {
     uint32_t code;
     int width; /* 0: a combining character */
     size_t size;
+    const char *spelling; /* ASCII characters that stand for it, or NULL */
 };
 
 static bool is_glyph_of(const struct canvas *canvas, uint32_t code)
 {
     return !canvas->glyphs->ascii || code < 0x7f;
+}
+
+/* How the signs in the program's own texts are written in ASCII; NULL for other characters. */
+static const char *spelling_of(uint32_t code)
+{
+    static const struct {
+        uint32_t code;
+        const char *text;
+    } spellings[] = {{U'§', "sec."}, {U'←', "<-"}, {U'→', "->"}, {U'↑', "Up"}, {U'↓', "Down"}};
+    for (size_t i = 0; i < sizeof(spellings) / sizeof(spellings[0]); i++)
+        if (spellings[i].code == code) return spellings[i].text;
+    return NULL;
 }
 
 /* The first character of a text that is not empty. */
@@ -77,6 +90,9 @@ static struct character character_at(const struct canvas *canvas, struct bytes t
         if (width < 0) return character;
         character.code = code;
         character.width = width;
+    } else {
+        character.spelling = spelling_of(code);
+        if (character.spelling != NULL) character.width = (int)strlen(character.spelling);
     }
     return character;
 }
@@ -139,6 +155,10 @@ static int put_fitting(struct canvas *canvas, int x, int y, int columns, enum st
         if (at + character.width > columns) break;
         if (character.width == 0)
             join(canvas, x + at - 1, y, character.code);
+        else if (character.spelling != NULL)
+            for (int i = 0; i < character.width; i++)
+                set_cell(canvas, x + at + i, y,
+                         (struct character){.code = (uint8_t)character.spelling[i], .width = 1}, style);
         else
             set_cell(canvas, x + at, y, character, style);
         at += character.width;
