@@ -1182,10 +1182,10 @@ class Routes(Case):
             member.spawn(f"n{i}", ",".join(f"n{k}=http://{m.peer}" for k, m in enumerate(members)))
         for member in members:
             member.await_health()
-        # A follower is killed, so that no write meets an election.
+        # A follower is stopped, so that no write meets an election.
         given, other, _ = sorted(members, key=lambda member: b"true, false" in member.control("endpoint", "status"))
         self.server.put("alien", "x")
-        top = Terminal("-d", "300ms", ETCDCTL_ENDPOINTS=f"{given.client},{self.server.client}", ETCDCTL_COMMAND_TIMEOUT="20s")
+        top = Terminal("-d", "300ms", ETCDCTL_ENDPOINTS=f"{given.client},{self.server.client}", ETCDCTL_KEEPALIVE_TIME="1h")
         self.addCleanup(top.close)
         top.wait("foreign", "1 may fail")
         top.send("m")
@@ -1195,7 +1195,7 @@ class Routes(Case):
         top.send(":watch --prefix key --rev=1", ENTER)
         for key in ("key1", "key2", "key3"):
             if key == "key3":
-                given.stop()
+                given.process.send_signal(signal.SIGSTOP)
                 top.wait("0 may fail")
             top.send(f":put {key} v", ENTER)
             top.wait("OK")

@@ -38,6 +38,7 @@ struct follower {
     size_t events, bytes;       /* read in this window */
     struct followed *paused_by; /* the watch that paused all of them */
     bool closing;
+    bool moving; /* the client is being replaced */
 };
 
 /* ---- Files ---- */
@@ -199,8 +200,8 @@ static void take_end(struct followed *followed, const struct client_error *error
             flush_file(followed);
         }
         stream->revision = followed->compacted - 1;
-        start(followed);
-    } else if (error != NULL && error->known != API_ERROR_NO_LEADER) {
+        loop_timer_set(follower->loop, &followed->again, clock_monotonic());
+    } else if (error != NULL && !follower->moving && error->known != API_ERROR_NO_LEADER) {
         struct buf why = {0};
         client_error_format(&why, error);
         stream_end(stream, buf_string(&why));
@@ -250,9 +251,30 @@ static void on_again(struct loop *loop, struct loop_timer *timer)
     start((struct followed *)(void *)((char *)timer - offsetof(struct followed, again)));
 }
 
+static struct error *open_client(const struct follower *follower, const struct route *route,
+                                 struct client **client)
+{
+    struct client_options options = *follower->options;
+    options.endpoints = route->endpoints;
+    options.endpoint_count = route->serving;
+    return client_new(follower->loop, &options, client);
+}
+
+/* A watch stays on its connection even if the member hangs or is cut off, so the whole client is replaced. */
 void follower_set_route(struct follower *follower, const struct route *route)
 {
-    if (follower->client != NULL) client_set_endpoints(follower->client, route->endpoints, route->serving);
+    struct client *client;
+    if (follower->client == NULL || route->refusal != NULL) return;
+    struct error *error = open_client(follower, route, &client);
+    if (error != NULL) { /* The files of the certificates are gone, but the old client has read them. */
+        error_free(error);
+        client_set_endpoints(follower->client, route->endpoints, route->serving);
+        return;
+    }
+    follower->moving = true;
+    client_free(follower->client);
+    follower->moving = false;
+    follower->client = client;
 }
 
 void follower_add(struct follower *follower, struct stream *stream, const struct route *route)
@@ -262,10 +284,7 @@ void follower_add(struct follower *follower, struct stream *stream, const struct
         return;
     }
     if (follower->client == NULL) {
-        struct client_options options = *follower->options;
-        options.endpoints = route->endpoints;
-        options.endpoint_count = route->serving;
-        struct error *error = client_new(follower->loop, &options, &follower->client);
+        struct error *error = open_client(follower, route, &follower->client);
         if (error != NULL) {
             stream_end(stream, error->text);
             error_free(error);

@@ -22,7 +22,7 @@ void follower_free(struct follower *follower);
 
 /* Fills the stream, which is borrowed until it is dropped. */
 void follower_add(struct follower *follower, struct stream *stream, const struct route *route);
-/* Watches continue on this route when their connection breaks. */
+/* Watches continue on this route, after the last revision seen. */
 void follower_set_route(struct follower *follower, const struct route *route);
 void follower_drop(struct follower *follower, struct stream *stream);
 /* Appends the stream's present and future events to a file, one JSON object per line. NULL stops saving. */
