@@ -743,6 +743,16 @@ class Interactive(Case):
         top.send(ENTER)
         top.wait(": done")
 
+    def test_a_search_of_keys_goes_on_at_the_other_end(self):
+        self.server.put_many(["a/needle", "b/needle"])
+        top = self.top()
+        top.wait("HEALTHY")
+        top.send("K", "/needle", ENTER)
+        top.wait("│ a/needle", "b/needle")
+        for key, found in (("N", "b"), ("n", "a")):
+            top.send(key)
+            top.wait(f"│ {found}/needle")
+
     def test_the_password_given_at_the_start_holds_for_all(self):
         for words in (("user", "add", "root:pw"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
             self.assertIsNotNone(self.server.control(*words))

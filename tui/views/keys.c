@@ -761,10 +761,11 @@ static bool keys_find(struct view *view, const struct model *model, const char *
         keys_filter(view, text);
         return true;
     }
-    size_t before = keys->rows.selected;
-    selection_move(&keys->rows, forward ? 1 : -1);
+    size_t count = keyspace_row_count(keys->keyspace);
+    if (count == 0) return false;
+    keys->rows.selected = (keys->rows.selected + (forward ? 1 : count - 1)) % count;
     keys->has_moved = true;
-    return keys->rows.selected != before;
+    return true;
 }
 
 static const char *keys_filter_text(const struct view *view)
