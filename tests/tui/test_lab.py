@@ -380,6 +380,12 @@ class FirstSteps(Case):
                 self.assertEqual(lab.ended(), 2)
                 self.assertIn(b".run/cluster", lab.raw)
 
+    def test_long_keys_do_not_hide_a_cut(self):
+        lab = self.lab()
+        for line in ("until leader", "put a-long-key=a-long-value", "put other-key=other-value", "run 1s", "cut S2"):
+            lab.send(":" + line, ENTER)
+        lab.wait(re.compile("a-long-key.*✗"))
+
     def test_mistakes_have_a_reason(self):
         for arguments, reason in ((["--members", "9"], "there can be 1 to 7 members"), (["nowhere"], "open nowhere"),
                                   (["--lesson", "99"], 'there is no lesson "99"'), (["--language", "fr"], "en or zh"),

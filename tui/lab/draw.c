@@ -186,7 +186,8 @@ static void draw_last_row(const struct lab_frame *frame, size_t number, struct c
             buf_printf(&cut, "%sS%zu", cut.size == 0 ? signs_of(canvas)->no : " ", i + 1);
     int width = canvas_text_width(canvas, buf_bytes(&keys)) + canvas_text_width(canvas, buf_bytes(&cut));
     int start = x + (width < columns ? (columns - width) / 2 : 0), end = x + columns - 1;
-    start += canvas_put(canvas, start, y, end - start, STYLE_ACCENT, buf_bytes(&keys));
+    int room = end - start - canvas_text_width(canvas, buf_bytes(&cut));
+    if (room > 0) start += canvas_put(canvas, start, y, room, STYLE_ACCENT, buf_bytes(&keys));
     canvas_put(canvas, start, y, end - start, STYLE_BAD, buf_bytes(&cut));
     buf_deinit(&keys);
     buf_deinit(&cut);
