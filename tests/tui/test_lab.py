@@ -91,21 +91,25 @@ class Lessons(Case):
                     expected = file.read()
                 self.assertEqual(between.join(self.play(path, expected[:-1].split(between))) + "\n", expected)
 
+    def press(self, lab, *keys):
+        """Returns when the screen shows the effect of the keys: a prompt that is opened after them has come and gone."""
+        lab.child.send("".join(keys) + ":@")
+        lab.wait(":@")
+        lab.child.send("\x07")
+        lab.wait("q quit", absent=":@")
+
     def do_task(self, lab, keys, again):
         """Presses the keys that the text names, and repeats the last one until the task is done."""
         for _ in range(20):
             if "w show me" in lab.text():
                 break
-            lab.send(ENTER)
-            lab.pump(0.2)
-        lab.send(*keys)
+            self.press(lab, ENTER)
+        self.press(lab, *keys)
         for _ in range(60):
-            lab.pump(0.05)
             if "\n ✓ " in lab.text():
-                lab.send(ENTER)
-                lab.wait("q quit", absent="\n ✓ ")
+                self.press(lab, ENTER)
                 return
-            lab.send(again)
+            self.press(lab, again)
         self.fail(f"{keys} and {again} do not do the task:\n{lab.text()}")
 
     def test_tasks_are_done_as_their_text_says(self):
