@@ -524,6 +524,15 @@ class Habits(Case):
         top.send("r")
         top.wait("▴TERM", absent=("APPLIED", "LAG"))
 
+    def test_settings_may_be_in_utf16(self):
+        os.makedirs(os.path.join(self.settings, "etcdtop"), exist_ok=True)
+        with open(os.path.join(self.settings, "etcdtop", "settings"), "w", encoding="utf-16") as file:
+            file.write("members.sort = NAME \r\n")
+        top = self.top()
+        top.wait("q quit")
+        top.send("m")
+        top.wait("NAME▴")
+
     def test_pause_interval_and_theme(self):
         top = self.top()
         top.wait("● HEALTHY")

@@ -319,6 +319,18 @@ class FirstSteps(Case):
         for line in ("1.101  S3 leads term 2", "you: crash leader", "client of S3: put x=1: OK, revision 2"):
             self.assertIn(line, story)
 
+    def test_files_of_any_editor_are_read(self):
+        session = "seed 4\n\nuntil leader\nput x=1\nuntil committed x=1\nthe-end\n"
+        page = "\ntitle: 选举\n\n\npage:\ndo: until leader\nthe-end\n"
+        with tempfile.TemporaryDirectory() as folder:
+            path = pathlib.Path(folder, "file")
+            for encoding, end in (("utf-8-sig", " \t\r"), ("utf-16", " \r\n")):
+                for text, options, line in ((session, ["--export", path], 6), (page, ["--check", "--lesson"], 7)):
+                    path.write_bytes(text.replace("\n", end).encode(encoding))
+                    done = subprocess.run([ETCDTOP, "lab", *options, path], capture_output=True, timeout=60)
+                    # The first mistake is the intended one in the last line.
+                    self.assertRegex(done.stderr.decode(), f'line {line}. "the-end"')
+
     def test_an_export_overwrites_no_session(self):
         with tempfile.TemporaryDirectory() as folder:
             session = pathlib.Path(folder, "demo.txt")

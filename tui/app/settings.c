@@ -2,14 +2,13 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
+#include "tui/app/typed.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-enum { FILE_MAX = 64 * 1024 };
 
 static size_t find(const struct settings *settings, const char *name)
 {
@@ -90,13 +89,11 @@ static char *find_place(void)
 void settings_load(struct settings *settings)
 {
     settings->path = find_place();
-    FILE *file = settings->path == NULL ? NULL : fopen(settings->path, "re");
-    if (file == NULL) return;
-    char *text = mem_alloc(FILE_MAX);
-    size_t size = fread(text, 1, FILE_MAX, file);
-    settings_read(settings, bytes_of(text, size));
-    free(text);
-    fclose(file);
+    if (settings->path == NULL) return;
+    struct buf text = {0};
+    error_free(typed_read(settings->path, &text)); /* What cannot be read keeps its default. */
+    settings_read(settings, buf_bytes(&text));
+    buf_deinit(&text);
 }
 
 /* Creates the missing folders of the path. */

@@ -16,7 +16,9 @@ void lab_words_split(const char *line, struct lab_words *words)
     line += strspn(line, " ");
     line += strcspn(line, " ");
     line += strspn(line, " ");
-    snprintf(words->rest, sizeof(words->rest), "%s", line);
+    size_t size = strlen(line);
+    while (size > 0 && line[size - 1] == ' ') size--;
+    snprintf(words->rest, sizeof(words->rest), "%.*s", (int)size, line);
     snprintf(words->memory, sizeof(words->memory), "%s", line);
     char *rest = words->memory;
     while (words->count < LAB_WORDS_MAX && *(rest += strspn(rest, " ")) != 0) {

@@ -1,4 +1,5 @@
 #include "base/memory.h"
+#include "tui/app/typed.h"
 #include "tui/app/view.h"
 #include "tui/lab/condition.h"
 #include "tui/lab/desk_internal.h"
@@ -168,13 +169,14 @@ static struct error *run_show(struct desk *desk, const struct lab_words *words)
 /* Only an existing session file may be overwritten. */
 static bool may_write(const char *path)
 {
-    static const char first[] = "members ";
-    char found[sizeof(first)] = "";
-    FILE *file = fopen(path, "re");
-    if (file == NULL) return true;
-    size_t size = fread(found, 1, sizeof(first) - 1, file);
-    fclose(file);
-    return size == 0 || memcmp(found, first, sizeof(first) - 1) == 0;
+    struct buf text = {0};
+    struct error *error = typed_read(path, &text);
+    bool may = error != NULL
+                   ? error_is(error, ERROR_NOT_FOUND)
+                   : text.size == 0 || bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("members "));
+    error_free(error);
+    buf_deinit(&text);
+    return may;
 }
 
 static struct error *run_save(struct desk *desk, const struct lab_words *words)

@@ -3,8 +3,8 @@
 #include "base/duration.h"
 #include "base/flag.h"
 #include "base/memory.h"
-#include "fs/fs.h"
 #include "net/loop.h"
+#include "tui/app/typed.h"
 #include "tui/lab/command.h"
 #include "tui/lab/desk.h"
 #include "tui/lab/export.h"
@@ -22,7 +22,7 @@
 #define FRAME_TIME        (33 * MILLISECOND)
 #define QUICKSTART_FOLDER ".run/cluster"
 
-enum { EXIT_USAGE = 2, FILE_SIZE_MAX = 1 << 20 };
+enum { EXIT_USAGE = 2 };
 
 static const struct flag flags[] = {
     {"lesson", 0, FLAG_STRING, "", "open this lesson: its name or number (see below), or a file", NULL},
@@ -196,7 +196,7 @@ static struct error *do_with_number(struct session *session, const char *command
 static struct error *open_file(struct session *session, const char *path)
 {
     struct buf text = {0};
-    struct error *error = fs_read_file(fs_real(), path, FILE_SIZE_MAX, &text);
+    struct error *error = typed_read(path, &text);
     if (error == NULL) {
         error = session_read(session, buf_string(&text));
         if (error != NULL) error = error_wrap(error, "%s", path);

@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
-#include "fs/fs.h"
+#include "tui/app/typed.h"
 #include "tui/lab/command.h"
 #include "tui/lab/condition.h"
 #include "tui/lab/words.h"
@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { LESSON_SIZE_MAX = 1 << 20, LESSONS_MAX = 100 };
+enum { LESSONS_MAX = 100 };
 
 /* ---- reading one ---- */
 
@@ -245,7 +245,7 @@ static bool is_called(const char *file, const char *name)
 static struct error *open_file(const char *path, struct lesson **lesson)
 {
     struct buf text = {0};
-    struct error *error = fs_read_file(fs_real(), path, LESSON_SIZE_MAX, &text);
+    struct error *error = typed_read(path, &text);
     if (error == NULL) error = lesson_parse(buf_string(&text), lesson);
     if (error != NULL) error = error_wrap(error, "lesson %s", path);
     buf_deinit(&text);
