@@ -73,7 +73,7 @@ static void answer_request(struct app *app, const struct key_request *request)
 {
     static const char page[] = "etcd_mvcc_put_total 7\netcd_server_has_leader 1\n";
     Mvccpb__KeyValue kvs[KEYS], *list[KEYS];
-    char keys[KEYS][16];
+    char keys[KEYS][32];
     char *names[2] = {(char *)(uintptr_t) "ann", (char *)(uintptr_t) "bob"};
     Etcdserverpb__AuthStatusResponse status = ETCDSERVERPB__AUTH_STATUS_RESPONSE__INIT;
     Etcdserverpb__AuthUserListResponse users = ETCDSERVERPB__AUTH_USER_LIST_RESPONSE__INIT;
