@@ -105,7 +105,7 @@ static char *backup_path(const struct log_rotation *rotation, int64_t wall)
         gmtime_r(&seconds, &parts);
     strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H-%M-%S", &parts);
     return mem_printf("%s/%s%s.%03d%s", rotation->directory, rotation->prefix, stamp,
-                      (int)(wall % SECOND / 1000000), rotation->suffix);
+                      (int)(wall % SECOND / MILLISECOND), rotation->suffix);
 }
 
 /* Parses the time in the name of a rotated file, into nanoseconds since 1970. */
@@ -128,7 +128,7 @@ static bool parse_backup(const struct log_rotation *rotation, const char *name, 
     *compressed = strcmp(rest + suffix, COMPRESSED) == 0;
     if (rest[suffix] != '\0' && !*compressed) return false;
     time_t seconds = rotation->options.local_time ? mktime(&parts) : timegm(&parts);
-    *wall = (int64_t)seconds * SECOND + (int64_t)milliseconds * 1000000;
+    *wall = (int64_t)seconds * SECOND + (int64_t)milliseconds * MILLISECOND;
     return true;
 }
 

@@ -1,12 +1,13 @@
 #include "server/login/token_provider.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define DEFAULT_TTL (300 * INT64_C(1000000000))
+#define DEFAULT_TTL (300 * SECOND)
 
 enum { KEYS = 4 };
 

@@ -1,5 +1,6 @@
 #include "shell/base/shell.h"
 
+#include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/advice.h"
 #include "shell/base/help.h"
@@ -400,7 +401,7 @@ bool shell_sleep(struct shell *shell, int64_t nanoseconds)
     int64_t end = client_now() + nanoseconds;
     for (int64_t now = client_now(); now < end && !shell->interrupted; now = client_now()) {
         /* Sleeps in short intervals, because an interrupt from another thread does not end a sleep. */
-        int64_t nap = end - now < 50 * 1000000 ? end - now : 50 * 1000000;
+        int64_t nap = end - now < 50 * MILLISECOND ? end - now : 50 * MILLISECOND;
         nanosleep(&(struct timespec){.tv_sec = 0, .tv_nsec = (long)nap}, NULL);
     }
     return !shell->interrupted;

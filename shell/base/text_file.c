@@ -1,5 +1,6 @@
 #include "shell/base/text_file.h"
 
+#include "base/text.h"
 #include "shell/base/line.h"
 
 #include <errno.h>
@@ -45,14 +46,6 @@ static void detect_encoding(struct text_file *file)
         file->encoding = TEXT_FILE_UTF16_BE;
 }
 
-static void append_utf8(struct buf *out, uint32_t code_point)
-{
-    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = (code_point >= 0x80) + (code_point >= 0x800) + (code_point >= 0x10000);
-    buf_append_byte(out, (uint8_t)(leads[more] | code_point >> (6 * more)));
-    while (more-- > 0) buf_append_byte(out, (uint8_t)(0x80 | ((code_point >> (6 * more)) & 0x3f)));
-}
-
 static uint32_t unit_at(const struct text_file *file, size_t at)
 {
     uint32_t first = file->raw.data[at], second = file->raw.data[at + 1];
@@ -73,7 +66,7 @@ static bool decode_utf16(struct text_file *file)
             if ((low & SURROGATE_MASK) != SURROGATE_LOW) return false;
             code_point = 0x10000 + ((code_point - SURROGATE_HIGH) << 10) + (low - SURROGATE_LOW);
         }
-        append_utf8(&file->text, code_point);
+        text_utf8_encode(&file->text, code_point);
     }
     buf_consume(&file->raw, at);
     return !file->ended || file->raw.size == 0;

@@ -1,6 +1,7 @@
 /* put, get, del and compaction. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
@@ -11,7 +12,7 @@
 #include <unistd.h>
 
 /* How long `del A B` waits before it deletes the range. */
-#define SECOND_THOUGHTS (INT64_C(2) * 1000000000)
+#define SECOND_THOUGHTS (2 * SECOND)
 
 static int refuse(struct shell *shell, int status, struct buf *reason)
 {

@@ -1,12 +1,13 @@
 /* make-mirror: copies a prefix to another cluster, then follows its changes. */
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/duration.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 
 enum { PAGE_SIZE = 1000 };
-#define REPORT_INTERVAL (INT64_C(30) * 1000000000)
+#define REPORT_INTERVAL (30 * SECOND)
 
 static const struct flag mirror_flags[] = {
     PROGRESS_FLAG,

@@ -115,7 +115,7 @@ static void finish(struct load *load)
 static void work(struct load *load, struct loop *loop, bool (*stop)(void *context),
                  void (*progress)(void *context, double share), void *context)
 {
-    enum { NAP = 1000000 };
+    enum { NAP = MILLISECOND };
     load->start = load->last = client_now();
     int64_t told = load->start;
     for (int64_t now = load->start; !is_over(load, now) && !stop(context); now = client_now()) {

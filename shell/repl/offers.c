@@ -2,9 +2,10 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/duration.h"
 
 /* The longest time that Tab may take. */
-#define PATIENCE (INT64_C(500) * 1000000)
+#define PATIENCE (500 * MILLISECOND)
 
 static size_t shared_size(struct bytes a, struct bytes b)
 {

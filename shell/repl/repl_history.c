@@ -2,6 +2,7 @@
 #include "shell/repl/offers.h"
 
 #include "api/message.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "shell/present/difference.h"
@@ -65,7 +66,7 @@ static void keep_event(struct history *history, const Mvccpb__Event *event)
 static struct client_error *collect_from(struct repl *repl, struct bytes key, int64_t from, int64_t now,
                                          int64_t last_change, struct history *history)
 {
-    const int64_t asks_every = INT64_C(50) * 1000000;
+    const int64_t asks_every = 50 * MILLISECOND;
     struct blocking_inbox *inbox = blocking_inbox_new(repl->shell->session);
     const struct client_watch_options options = {.key = key, .start_revision = from};
     blocking_watch(inbox, &options, NULL);

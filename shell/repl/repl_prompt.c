@@ -1,14 +1,15 @@
 /* The banner and the prompt: the leader or endpoint, the user, and active alarms. */
 #include "shell/repl/repl_internal.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
 
 #include <stdlib.h>
 
 /* The prompt waits at most this long for an answer, and an answer is reused for this long. */
-#define PATIENCE    (INT64_C(300) * 1000000)
-#define STILL_HOLDS (INT64_C(1000) * 1000000)
+#define PATIENCE    (300 * MILLISECOND)
+#define STILL_HOLDS SECOND
 
 /* The members' names, read again when an unknown member leads. */
 struct repl_names {

@@ -2,6 +2,7 @@
  * context argument, so a static pointer refers to the one running shell. */
 #include "shell/repl/repl_internal.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -74,7 +75,7 @@ bool repl_pause(int64_t nanoseconds)
     struct pollfd ready = {.fd = interrupt_pipe[0], .events = POLLIN};
     int64_t end = client_now() + nanoseconds;
     for (int64_t left = nanoseconds; left > 0 && !interrupted; left = end - client_now())
-        poll(&ready, 1, (int)(left / 1000000) + 1);
+        poll(&ready, 1, (int)(left / MILLISECOND) + 1);
     return !interrupted;
 }
 

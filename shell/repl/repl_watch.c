@@ -6,6 +6,7 @@
 #include "shell/repl/repl_internal.h"
 
 #include "api/message.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -138,7 +139,7 @@ static void *run_commands(void *context)
         struct blocking_event event;
         if (blocking_next(watch->inbox, 0, &event) != BLOCKING_EVENT) {
             /* Ctrl-C belongs to the command in the foreground. */
-            nanosleep(&(struct timespec){.tv_nsec = 20 * 1000000}, NULL);
+            nanosleep(&(struct timespec){.tv_nsec = 20 * MILLISECOND}, NULL);
             continue;
         }
         goes_on = event.kind != CLIENT_EVENT_END;

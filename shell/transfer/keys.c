@@ -223,7 +223,7 @@ static struct error *read_compacted(struct keys *keys, int64_t *compacted)
     struct mvcc_revision revision;
     bool found;
     TRY(bolt_bucket(keys->tx, bytes_from_string(backend_bucket_name(BUCKET_META)), &bucket, &found));
-    if (found) TRY(bolt_get(&bucket, BYTES_LITERAL("scheduledCompactRev"), &value, &found));
+    if (found) TRY(bolt_get(&bucket, MVCC_META_SCHEDULED, &value, &found));
     if (!found) return NULL;
     if (!mvcc_row_key_parse(value, &revision, NULL))
         return error_new(ERROR_CORRUPT, "the revision of the last compaction is malformed");

@@ -165,26 +165,6 @@ static void skip_value(struct parse *parse)
 
 /* ---- strings ---- */
 
-static void append_utf8(struct buf *out, uint32_t c)
-{
-    if (c < 0x80) {
-        buf_append_byte(out, (uint8_t)c);
-        return;
-    }
-    if (c < 0x800) {
-        buf_append_byte(out, (uint8_t)(0xc0 | c >> 6));
-    } else {
-        if (c < 0x10000) {
-            buf_append_byte(out, (uint8_t)(0xe0 | c >> 12));
-        } else {
-            buf_append_byte(out, (uint8_t)(0xf0 | c >> 18));
-            buf_append_byte(out, (uint8_t)(0x80 | (c >> 12 & 0x3f)));
-        }
-        buf_append_byte(out, (uint8_t)(0x80 | (c >> 6 & 0x3f)));
-    }
-    buf_append_byte(out, (uint8_t)(0x80 | (c & 0x3f)));
-}
-
 static bool is_hex4(const uint8_t *digits)
 {
     for (int i = 0; i < 4; i++)
@@ -249,7 +229,7 @@ static bool decode_escape(struct parse *parse, const struct token *token, struct
         if (c == 0) return bad_escape(parse, token, bytes_of(rest.data, 6));
         *size = 12;
     }
-    append_utf8(out, c);
+    text_utf8_encode(out, c);
     return true;
 }
 

@@ -2,6 +2,7 @@
 
 #include "backend/backend_internal.h"
 #include "base/crc32c.h"
+#include "base/duration.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -465,7 +466,7 @@ struct error *backend_open(struct fs *fs, const char *path, const struct backend
     opened->now = options->now;
     opened->now_context = options->now_context;
     opened->active = batch_new();
-    opened->metrics.commit = (struct metric_histogram)METRIC_HISTOGRAM(1000000, 14);
+    opened->metrics.commit = (struct metric_histogram)METRIC_HISTOGRAM(MILLISECOND, 14);
     opened->metrics.rebalance = opened->metrics.spill = opened->metrics.write = opened->metrics.commit;
     opened->metrics.defragment = (struct metric_histogram)METRIC_HISTOGRAM(100000000, 13);
     opened->metrics.snapshot = (struct metric_histogram)METRIC_HISTOGRAM(10000000, 17);

@@ -56,6 +56,14 @@ size_t text_utf8_decode(struct bytes text, uint32_t *code_point)
     return length;
 }
 
+void text_utf8_encode(struct buf *out, uint32_t code_point)
+{
+    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
+    int more = (code_point >= 0x80) + (code_point >= 0x800) + (code_point >= 0x10000);
+    buf_append_byte(out, (uint8_t)(leads[more] | code_point >> (6 * more)));
+    while (more-- > 0) buf_append_byte(out, (uint8_t)(0x80 | ((code_point >> (6 * more)) & 0x3f)));
+}
+
 bool text_is_utf8(struct bytes text)
 {
     uint32_t code_point;

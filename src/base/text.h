@@ -47,6 +47,7 @@ bool text_parse_bool(const char *text, bool *value, struct buf *reason);
 
 /* Decodes the UTF-8 character at the start of `text` and returns its length; 0 if it is invalid. */
 size_t text_utf8_decode(struct bytes text, uint32_t *code_point);
+void text_utf8_encode(struct buf *out, uint32_t code_point);
 bool text_is_utf8(struct bytes text);
 
 #endif

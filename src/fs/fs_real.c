@@ -2,6 +2,7 @@
  * POSIX is used. */
 #include "fs/fs.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -27,7 +28,7 @@ enum {
     DISCARD_BYTES = 8 << 20,      /* freed at a time */
 };
 
-#define DISCARD_PAUSE 1000000 /* nanoseconds between two steps, so that others can use the journal */
+#define DISCARD_PAUSE MILLISECOND /* between two steps, so that others can use the journal */
 
 struct real_file {
     struct fs_file base;

@@ -136,7 +136,7 @@ static struct error *bump_revision(const struct restore *restore, struct backend
         mvcc_row_key_of((struct mvcc_revision){.main = (int64_t)(newest + amount)}, false);
     backend_put(backend, BUCKET_KEY, mvcc_row_key_bytes(&row), BYTES_EMPTY);
     log_info(restore->options->logger, "marking revision compacted", LOG_UINT("revision", newest + amount));
-    backend_put(backend, BUCKET_META, BYTES_LITERAL("scheduledCompactRev"), mvcc_row_key_bytes(&row));
+    backend_put(backend, BUCKET_META, MVCC_META_SCHEDULED, mvcc_row_key_bytes(&row));
     return NULL;
 }
 

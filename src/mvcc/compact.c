@@ -13,8 +13,7 @@
  *     scheduledCompactRev    written when the compaction is accepted
  *     finishedCompactRev     written with the last removal
  */
-#define META_SCHEDULED BYTES_LITERAL("scheduledCompactRev")
-#define META_FINISHED  BYTES_LITERAL("finishedCompactRev")
+#define META_FINISHED BYTES_LITERAL("finishedCompactRev")
 
 static void put_meta(struct mvcc_store *store, struct bytes name, int64_t revision)
 {
@@ -52,7 +51,7 @@ static void enqueue(struct mvcc_store *store, int64_t revision, bool store_hash)
 struct error *mvcc_compact_recover(struct mvcc_store *store)
 {
     int64_t scheduled;
-    TRY(get_meta(store, META_SCHEDULED, &scheduled));
+    TRY(get_meta(store, MVCC_META_SCHEDULED, &scheduled));
     TRY(get_meta(store, META_FINISHED, &store->finished));
     store->compact_revision = store->finished;
     /* The newest rows may have been removed by the compaction, but the revision must never go back. */
@@ -87,7 +86,7 @@ enum mvcc_status mvcc_compact_start(struct mvcc_store *store, int64_t revision)
     /* If the previous compaction is unfinished, rows that it removes would be missing from this one's
      * hash. */
     bool store_hash = store->finished == store->compact_revision;
-    put_meta(store, META_SCHEDULED, revision);
+    put_meta(store, MVCC_META_SCHEDULED, revision);
     log_info(store->logger, "compact tree index", LOG_INT("revision", revision));
     enqueue(store, revision, store_hash);
     return MVCC_OK;

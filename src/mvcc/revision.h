@@ -32,6 +32,9 @@ struct mvcc_row_key {
     uint8_t size;
 };
 
+/* The row in the bucket meta that holds the revision of the last accepted compaction (see compact.c). */
+#define MVCC_META_SCHEDULED BYTES_LITERAL("scheduledCompactRev")
+
 static inline struct bytes mvcc_row_key_bytes(const struct mvcc_row_key *key)
 {
     return bytes_of(key->data, key->size);

@@ -1,5 +1,6 @@
 #include "net/grpc.h"
 
+#include "base/duration.h"
 #include "base/text.h"
 
 #include <stdio.h>
@@ -47,12 +48,7 @@ static const struct {
     char unit;
     int64_t nanoseconds;
 } timeout_units[] = {
-    {'n', 1},
-    {'u', 1000},
-    {'m', 1000000},
-    {'S', 1000000000},
-    {'M', 60 * INT64_C(1000000000)},
-    {'H', 3600 * INT64_C(1000000000)},
+    {'n', 1}, {'u', 1000}, {'m', MILLISECOND}, {'S', SECOND}, {'M', MINUTE}, {'H', HOUR},
 };
 enum { TIMEOUT_UNITS = sizeof(timeout_units) / sizeof(timeout_units[0]), TIMEOUT_DIGITS = 8 };
 

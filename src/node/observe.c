@@ -103,7 +103,7 @@ void node_init_histograms(struct node_metrics *metrics)
         for (size_t success = 0; success < 2; success++)
             metrics->answers[kind][success] = (struct metric_histogram)METRIC_HISTOGRAM(MILLISECOND, 14);
     metrics->hash = metrics->hash_revision = coarse;
-    metrics->lease_ttl = (struct metric_histogram)METRIC_HISTOGRAM(1000000000, 24);
-    metrics->compaction_pause = (struct metric_histogram)METRIC_HISTOGRAM(1000000, 13);
+    metrics->lease_ttl = (struct metric_histogram)METRIC_HISTOGRAM(SECOND, 24);
+    metrics->compaction_pause = (struct metric_histogram)METRIC_HISTOGRAM(MILLISECOND, 13);
     metrics->compaction_total = (struct metric_histogram)METRIC_HISTOGRAM(100000000, 14);
 }

@@ -1,6 +1,7 @@
 #include "sim/sim_cluster.h"
 
 #include "base/buf.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "member/member.h"
 #include "raft/codec.h"
@@ -12,7 +13,7 @@
 #define FNV_BASIS UINT64_C(14695981039346656037)
 #define FNV_PRIME UINT64_C(1099511628211)
 
-#define TRANSFER_MAX (2 * INT64_C(1000000000)) /* maximum time for sending a database */
+#define TRANSFER_MAX (2 * SECOND) /* maximum time for sending a database */
 
 enum { NAME_SIZE = 24, URL_SIZE = 48, FIRST_PORT = 2380, INBOX_MAX = 4096 };
 

@@ -1,5 +1,6 @@
 #include "triage/report.h"
 
+#include "base/duration.h"
 #include "triage/findings.h"
 #include "triage/units.h"
 
@@ -28,7 +29,7 @@ void report_say_time(struct buf *out, int64_t wall)
 {
     char text[40];
     struct tm time;
-    time_t seconds = (time_t)(wall / 1000000000);
+    time_t seconds = (time_t)(wall / SECOND);
     if (gmtime_r(&seconds, &time) == NULL || strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &time) == 0)
         return;
     buf_append_string(out, text);

@@ -1,5 +1,7 @@
 #include "triage/units.h"
 
+#include "base/duration.h"
+
 #include <inttypes.h>
 #include <math.h>
 #include <stdbool.h>
@@ -78,7 +80,7 @@ struct unit_text units_age(int64_t nanoseconds)
         int64_t seconds, below;
         char suffix;
     } steps[] = {{1, 100, 's'}, {60, 100 * 60, 'm'}, {3600, 48 * 3600, 'h'}, {86400, INT64_MAX, 'd'}};
-    int64_t seconds = nanoseconds < 0 ? 0 : nanoseconds / 1000000000;
+    int64_t seconds = nanoseconds < 0 ? 0 : nanoseconds / SECOND;
     size_t i = 0;
     while (seconds >= steps[i].below) i++;
     struct unit_text out;
@@ -103,7 +105,7 @@ struct unit_text units_grouped(int64_t value)
 
 struct unit_text units_clock(int64_t wall)
 {
-    time_t seconds = (time_t)(wall / 1000000000);
+    time_t seconds = (time_t)(wall / SECOND);
     struct tm tm;
     struct unit_text out;
     if (localtime_r(&seconds, &tm) == NULL || strftime(out.text, sizeof(out.text), "%H:%M:%S", &tm) == 0)

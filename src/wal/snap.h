@@ -14,6 +14,7 @@
 #ifndef WAL_SNAP_H
 #define WAL_SNAP_H
 
+#include "base/duration.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -32,9 +33,10 @@ struct snap_metrics {
 };
 #define SNAP_METRICS_INIT                                                                                    \
     {                                                                                                        \
-        .fsync_duration = METRIC_HISTOGRAM(1000000, 14), .save_duration = METRIC_HISTOGRAM(1000000, 14),     \
-        .marshalling_duration = METRIC_HISTOGRAM(1000000, 14),                                               \
-        .db_fsync_duration = METRIC_HISTOGRAM(1000000, 14),                                                  \
+        .fsync_duration = METRIC_HISTOGRAM(MILLISECOND, 14),                                                 \
+        .save_duration = METRIC_HISTOGRAM(MILLISECOND, 14),                                                  \
+        .marshalling_duration = METRIC_HISTOGRAM(MILLISECOND, 14),                                           \
+        .db_fsync_duration = METRIC_HISTOGRAM(MILLISECOND, 14),                                              \
         .db_save_duration = METRIC_HISTOGRAM(100000000, 10),                                                 \
     }
 

@@ -1,6 +1,7 @@
 /* Creates the log and appends to it. wal_files.c reads it. */
 #include "wal/wal.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 #include "raft/codec.h"
 #include "wal/names.h"
@@ -18,7 +19,7 @@ enum {
 };
 
 /* Warn if an fdatasync takes longer. */
-static const uint64_t SLOW_SYNC_NANOSECONDS = 1000000000;
+static const uint64_t SLOW_SYNC_NANOSECONDS = SECOND;
 
 struct wal {
     struct wal_options options;

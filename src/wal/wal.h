@@ -27,6 +27,7 @@
 #define WAL_WAL_H
 
 #include "base/buf.h"
+#include "base/duration.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -49,7 +50,8 @@ struct wal_metrics {
 };
 #define WAL_METRICS_INIT                                                                                     \
     {                                                                                                        \
-        .fsync_duration = METRIC_HISTOGRAM(1000000, 14), .write_duration = METRIC_HISTOGRAM(1000000, 14)     \
+        .fsync_duration = METRIC_HISTOGRAM(MILLISECOND, 14),                                                 \
+        .write_duration = METRIC_HISTOGRAM(MILLISECOND, 14)                                                  \
     }
 
 /* Borrowed until the log is closed. */

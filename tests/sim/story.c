@@ -141,7 +141,7 @@ struct story *story_of(const struct sim_cluster_options *given)
 {
     struct story *story = mem_zalloc(1, sizeof(*story));
     struct sim_cluster_options options = *given;
-    options.link = (struct sim_link){.delay = STORY_MILLISECOND / 2, .jitter = STORY_MILLISECOND / 2};
+    options.link = (struct sim_link){.delay = MILLISECOND / 2, .jitter = MILLISECOND / 2};
     options.wal_segment_size = 1 << 16;
     options.logger = &log_discard;
     options.on_reply = on_reply;

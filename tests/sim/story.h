@@ -5,13 +5,12 @@
 #ifndef TESTS_SIM_STORY_H
 #define TESTS_SIM_STORY_H
 
+#include "base/duration.h"
 #include "sim/sim_cluster.h"
 
 #include "rpc.pb-c.h"
 
-#define STORY_MILLISECOND INT64_C(1000000)
-#define STORY_SECOND      INT64_C(1000000000)
-#define STORY_PATIENCE    (60 * STORY_SECOND)
+#define STORY_PATIENCE (60 * SECOND)
 
 enum { STORY_EVENTS_MAX = 4096 };
 

@@ -21,12 +21,12 @@ static void a_leader_can_stop_while_a_lease_expires(void **state)
     grant.id = 1;
     grant.ttl = TTL;
     assert_non_null(story_ask(story, leader, NODE_LEASE_GRANT, &grant.base));
-    story_run(story, TTL * STORY_SECOND - 300 * STORY_MILLISECOND);
-    sim_member_set_write_time(sim_cluster_member(story->cluster, leader), STORY_SECOND);
+    story_run(story, TTL * SECOND - 300 * MILLISECOND);
+    sim_member_set_write_time(sim_cluster_member(story->cluster, leader), SECOND);
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     put.key = message_binary(BYTES_LITERAL("key"));
     story_submit(story, leader, NODE_PUT, &put.base);
-    story_run(story, STORY_MILLISECOND);
+    story_run(story, MILLISECOND);
     alarm(PATIENCE_SECONDS);
     assert_null(sim_cluster_stop(story->cluster, leader));
     alarm(0);

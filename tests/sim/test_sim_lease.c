@@ -65,7 +65,7 @@ static void without_checkpoints_a_new_leader_gives_the_full_ttl(void **state)
     (void)state;
     struct story *story = new_story(1, 0);
     int64_t lease = grant(story);
-    story_run(story, 60 * STORY_SECOND);
+    story_run(story, 60 * SECOND);
     assert_in_range(seconds_left(story, lease), TTL - 62, TTL - 58);
     change_leader(story);
     assert_in_range(seconds_left(story, lease), TTL - 5, TTL + 2);
@@ -75,9 +75,9 @@ static void without_checkpoints_a_new_leader_gives_the_full_ttl(void **state)
 static void a_new_leader_continues_from_the_checkpoint(void **state)
 {
     (void)state;
-    struct story *story = new_story(2, 10 * STORY_SECOND);
+    struct story *story = new_story(2, 10 * SECOND);
     int64_t lease = grant(story);
-    story_run(story, 65 * STORY_SECOND);
+    story_run(story, 65 * SECOND);
     change_leader(story);
     assert_in_range(seconds_left(story, lease), 35, 42);
     story_free(story);
@@ -86,11 +86,11 @@ static void a_new_leader_continues_from_the_checkpoint(void **state)
 static void a_checkpoint_survives_a_restart_of_all(void **state)
 {
     (void)state;
-    struct story *story = new_story(3, 10 * STORY_SECOND);
+    struct story *story = new_story(3, 10 * SECOND);
     /* Rows only have the field from cluster version 3.6 on, so wait for the version. */
-    story_run(story, 10 * STORY_SECOND);
+    story_run(story, 10 * SECOND);
     int64_t lease = grant(story);
-    story_run(story, 65 * STORY_SECOND);
+    story_run(story, 65 * SECOND);
     for (size_t i = 0; i < 3; i++) sim_cluster_crash(story->cluster, i, FS_SIM_LOSE_ALL);
     for (size_t i = 0; i < 3; i++) story_start(story, i);
     assert_in_range(seconds_left(story, lease), 35, 42);
@@ -101,9 +101,9 @@ static void a_checkpoint_survives_a_restart_of_all(void **state)
 static void a_renewal_cancels_an_earlier_checkpoint(void **state)
 {
     (void)state;
-    struct story *story = new_story(4, 10 * STORY_SECOND);
+    struct story *story = new_story(4, 10 * SECOND);
     int64_t lease = grant(story);
-    story_run(story, 65 * STORY_SECOND);
+    story_run(story, 65 * SECOND);
     renew(story, lease);
     change_leader(story);
     assert_in_range(seconds_left(story, lease), TTL - 12, TTL + 2);
@@ -119,17 +119,17 @@ static bool is_gone(struct story *story, void *context)
 static void a_lease_expires_in_time_however_often_leaders_change(void **state)
 {
     (void)state;
-    struct story *story = new_story(5, 5 * STORY_SECOND);
+    struct story *story = new_story(5, 5 * SECOND);
     int64_t begun = sim_cluster_now(story->cluster);
     grant(story);
-    while (sim_cluster_now(story->cluster) < begun + 90 * STORY_SECOND) {
-        story_run(story, 20 * STORY_SECOND);
+    while (sim_cluster_now(story->cluster) < begun + 90 * SECOND) {
+        story_run(story, 20 * SECOND);
         change_leader(story);
     }
     assert_int_equal(story_status(story, story_leader(story)).leases, 1);
     story_until(story, is_gone, NULL);
     /* Each change of the leader may cost the time since the last checkpoint and an election timeout. */
-    assert_true(sim_cluster_now(story->cluster) < begun + (TTL + 5 * 10) * STORY_SECOND);
+    assert_true(sim_cluster_now(story->cluster) < begun + (TTL + 5 * 10) * SECOND);
     story_free(story);
 }
 
@@ -153,20 +153,20 @@ static void a_leader_that_hands_over_revokes_no_lease(void **state)
     request.ttl = SHORT_TTL;
     int64_t granted_at = sim_cluster_now(story->cluster);
     assert_non_null(story_ask(story, former, NODE_LEASE_GRANT, &request.base));
-    story_run(story, STORY_SECOND);
+    story_run(story, SECOND);
     /* The next leader lacks an entry, so it cannot take over at once. */
     story_isolate(story, next, true);
     story_put(story, former, "key", "value", 0);
-    story_run(story, granted_at + 19 * STORY_SECOND / 10 - sim_cluster_now(story->cluster));
+    story_run(story, granted_at + 19 * SECOND / 10 - sim_cluster_now(story->cluster));
     move.targetid = sim_member_id(sim_cluster_member(story->cluster, next));
     story_submit(story, former, NODE_MOVE_LEADER, &move.base);
-    story_run(story, granted_at + 26 * STORY_SECOND / 10 - sim_cluster_now(story->cluster));
+    story_run(story, granted_at + 26 * SECOND / 10 - sim_cluster_now(story->cluster));
     assert_false(story->answered);
     assert_int_equal(story_status(story, former).leases, 1);
     story_isolate(story, next, false);
     story_until(story, leads_now, &next);
     story_answer(story);
-    story_run(story, STORY_SECOND);
+    story_run(story, SECOND);
     assert_int_equal(story_leader(story), next);
     assert_int_equal(story_status(story, next).leases, 1);
     story_until(story, is_gone, NULL); /* after the new leader's full TTL */

@@ -40,7 +40,7 @@ static void fall_asleep(struct sleep *asleep, const struct awakening *awakening)
 {
     sim_cluster_pause(asleep->story->cluster, asleep->sleeper, awakening->clock_stops);
     if (awakening->nobody_called_it) story_isolate(asleep->story, asleep->sleeper, true);
-    story_run(asleep->story, 5 * STORY_SECOND);
+    story_run(asleep->story, 5 * SECOND);
     asleep->successor = story_leader(asleep->story);
     assert_int_not_equal(asleep->successor, asleep->sleeper);
 }
@@ -147,13 +147,13 @@ static void a_leader_whose_disk_hangs_hands_over(void **state)
     (void)state;
     struct story *story = story_new(30, 3, SNAPSHOT_NEVER, KEEP_ALL);
     size_t hung = story_leader(story), other = (hung + 1) % 3;
-    sim_member_set_write_time(sim_cluster_member(story->cluster, hung), 20 * STORY_SECOND);
+    sim_member_set_write_time(sim_cluster_member(story->cluster, hung), 20 * SECOND);
     story_put(story, other, "key", "one", 0);
     assert_int_equal(story_leader(story), hung);
-    story_run(story, 5 * STORY_SECOND);
+    story_run(story, 5 * SECOND);
     assert_int_not_equal(story_leader(story), hung);
     story_put(story, other, "key", "two", 0);
-    sim_member_set_write_time(sim_cluster_member(story->cluster, hung), STORY_SECOND / 1000);
+    sim_member_set_write_time(sim_cluster_member(story->cluster, hung), SECOND / 1000);
     story_wait_equal(story, hung, other);
     assert_string_equal(story_get(story, hung, "key", true), "two");
     story_free(story);
@@ -168,7 +168,7 @@ static void keep_busy(struct story *story, size_t member)
     for (int i = 0; i < 50; i++) {
         story_submit_aside(story, member, NODE_PUT, &put.base);
         story_submit_aside(story, member, NODE_RANGE, &range.base);
-        story_run(story, 20 * STORY_MILLISECOND);
+        story_run(story, 20 * MILLISECOND);
     }
 }
 
@@ -183,14 +183,14 @@ static void a_busy_leader_with_a_slow_disk_renews_leases(void **state)
     grant.ttl = 3;
     assert_non_null(story_ask(story, slow, NODE_LEASE_GRANT, &grant.base));
     story_put(story, slow, "key", "leased", grant.id);
-    sim_member_set_write_time(sim_cluster_member(story->cluster, slow), 150 * STORY_MILLISECOND);
+    sim_member_set_write_time(sim_cluster_member(story->cluster, slow), 150 * MILLISECOND);
     for (int64_t second = 0; second < 2 * grant.ttl; second++) {
         story_submit(story, slow, NODE_LEASE_KEEP_ALIVE, &renewal.base);
         keep_busy(story, slow);
         assert_true(story->answered);
         assert_non_null(story_answer(story));
     }
-    story_run(story, STORY_SECOND);
+    story_run(story, SECOND);
     assert_non_null(story_get(story, slow, "key", false));
     story_free(story);
 }

@@ -223,9 +223,9 @@ static void a_watcher_created_during_the_install_gets_all_later_events(void **st
     struct absence absence = begin_with_image(6);
     struct story_watch watch = {0};
     struct sim_member *away = member_away(&absence);
-    sim_member_set_write_time(away, 50 * STORY_MILLISECOND);
+    sim_member_set_write_time(away, 50 * MILLISECOND);
     must(sim_member_receive(away, &absence.message, absence.image));
-    story_run(absence.story, 20 * STORY_MILLISECOND);
+    story_run(absence.story, 20 * MILLISECOND);
     assert_int_equal(installs(&absence), 0);
     story_watch(absence.story, &watch, absence.away, 0);
     assert_true(watch.created_at < MANY);
@@ -332,9 +332,9 @@ static void reads_wait_for_the_install(void **state)
     (void)state;
     struct absence absence = begin_with_image(9);
     struct sim_member *away = member_away(&absence);
-    sim_member_set_write_time(away, 100 * STORY_MILLISECOND);
+    sim_member_set_write_time(away, 100 * MILLISECOND);
     must(sim_member_receive(away, &absence.message, absence.image));
-    story_run(absence.story, 10 * STORY_MILLISECOND);
+    story_run(absence.story, 10 * MILLISECOND);
     assert_int_equal(installs(&absence), 0);
     assert_non_null(story_get(absence.story, absence.away, "k00299", true));
     assert_int_equal(installs(&absence), 1);
@@ -360,7 +360,7 @@ static void the_log_is_kept_while_a_snapshot_is_being_sent(void **state)
     assert_int_equal(installs(&absence), 1);
     story_fill(absence.story, absence.leader, 0, MANY);
     assert_int_equal(first_index(&absence), first);
-    story_run(absence.story, 31 * STORY_SECOND);
+    story_run(absence.story, 31 * SECOND);
     story_fill(absence.story, absence.leader, 0, MANY);
     assert_true(first_index(&absence) > first + MANY);
     wait_equal(&absence);
@@ -392,7 +392,7 @@ static void the_receiver_may_be_removed_during_the_transfer(void **state)
     Etcdserverpb__MemberRemoveRequest remove = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
     remove.id = sim_member_id(member_away(&absence));
     assert_non_null(story_ask(story, absence.leader, NODE_MEMBER_REMOVE, &remove.base));
-    story_run(story, 10 * STORY_SECOND);
+    story_run(story, 10 * SECOND);
     story_fill(story, absence.leader, 0, 10);
     absence_deinit(&absence);
 }
@@ -418,7 +418,7 @@ static size_t join(struct absence *absence, bool as_learner)
     assert_true(sim_member_id(member_away(absence)) == id);
     wait_equal(absence);
     assert_int_equal(installs(absence), 1);
-    story_run(absence->story, 31 * STORY_SECOND); /* until the leader no longer keeps the log for it */
+    story_run(absence->story, 31 * SECOND); /* until the leader no longer keeps the log for it */
     return absence->away;
 }
 
@@ -473,7 +473,7 @@ static void a_member_added_just_before_a_power_cut_can_join(void **state)
     add.n_peerurls = 1;
     write_much(&absence);
     assert_non_null(story_ask(story, 0, NODE_MEMBER_ADD, &add.base));
-    story_run(story, STORY_SECOND); /* until the backend has committed */
+    story_run(story, SECOND); /* until the backend has committed */
     sim_cluster_crash(story->cluster, 0, FS_SIM_LOSE_ALL);
     story_start(story, 0);
     absence.away = sim_cluster_add(story->cluster);
@@ -569,7 +569,7 @@ static void alarms_match_the_clusters(void **state)
     alarm.memberid = 1;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
     assert_non_null(story_ask(absence.story, absence.leader, NODE_ALARM, &alarm.base));
-    story_run(absence.story, STORY_SECOND);
+    story_run(absence.story, SECOND);
     assert_false(story_status(absence.story, absence.away).alarm_nospace);
     come_back(&absence);
     assert_true(story_status(absence.story, absence.away).alarm_nospace);
@@ -594,14 +594,14 @@ static void a_second_snapshot_waits_for_the_first(void **state)
     story_catch_image(story, absence.away, &second, &second_image);
     assert_true(second.snapshot->index > absence.message.snapshot->index);
     struct sim_member *away = member_away(&absence);
-    sim_member_set_write_time(away, 20 * STORY_MILLISECOND);
+    sim_member_set_write_time(away, 20 * MILLISECOND);
     must(sim_member_receive(away, &absence.message, absence.image));
-    story_run(story, 60 * STORY_MILLISECOND);
+    story_run(story, 60 * MILLISECOND);
     must(sim_member_receive(away, &second, second_image));
     assert_int_equal(installs(&absence), 0);
     for (unsigned i = 0; i < 30; i++) {
         must(sim_member_purge(away));
-        story_run(story, 20 * STORY_MILLISECOND);
+        story_run(story, 20 * MILLISECOND);
     }
     wait_equal(&absence);
     assert_int_equal(installs(&absence), 2);
@@ -630,7 +630,7 @@ static void a_late_snapshot_is_ignored_and_its_file_removed(void **state)
     struct sim_member *away = member_away(&absence);
     must(sim_member_receive(away, &absence.message, absence.image));
     assert_true(file_exists(&absence, absence.message.snapshot->index));
-    story_run(absence.story, STORY_SECOND);
+    story_run(absence.story, SECOND);
     assert_int_equal(installs(&absence), 1);
     must(sim_member_purge(away));
     assert_false(file_exists(&absence, absence.message.snapshot->index));

@@ -61,11 +61,11 @@ static void grow(struct story *story)
     assert_non_null(story_ask(story, leader, NODE_MEMBER_ADD, &add.base));
     assert_int_equal(sim_cluster_add(story->cluster), joins);
     story_start(story, joins);
-    story_run(story, STORY_SECOND);
+    story_run(story, SECOND);
     story_wait_equal(story, leader, joins);
     promote.id = sim_member_id(sim_cluster_member(story->cluster, joins));
     assert_non_null(story_ask(story, leader, NODE_MEMBER_PROMOTE, &promote.base));
-    story_run(story, STORY_SECOND);
+    story_run(story, SECOND);
     story_wait_equal(story, leader, joins);
 }
 
@@ -103,7 +103,7 @@ static void take_over_again_and_again(uint64_t seed, uint64_t snapshot_count)
         put.key.len = 5;
         assert_null(story_ask(story, leader, NODE_PUT, &put.base));
         for (size_t i = 0; i < members; i++) story_isolate(story, i, false);
-        story_run(story, 5 * STORY_SECOND);
+        story_run(story, 5 * SECOND);
     }
     buf_deinit(&before);
     buf_deinit(&after);

@@ -1,6 +1,7 @@
 #include "tui/screen/prompt.h"
 
 #include "base/memory.h"
+#include "base/text.h"
 
 #include <stdlib.h>
 
@@ -73,24 +74,10 @@ void prompt_insert(struct prompt *prompt, struct bytes text)
 
 static void insert_character(struct prompt *prompt, uint32_t code)
 {
-    uint8_t bytes[4];
-    size_t size = 0;
-    if (code < 0x80) {
-        bytes[size++] = (uint8_t)code;
-    } else if (code < 0x800) {
-        bytes[size++] = (uint8_t)(0xc0 | code >> 6);
-        bytes[size++] = (uint8_t)(0x80 | (code & 0x3f));
-    } else if (code < 0x10000) {
-        bytes[size++] = (uint8_t)(0xe0 | code >> 12);
-        bytes[size++] = (uint8_t)(0x80 | (code >> 6 & 0x3f));
-        bytes[size++] = (uint8_t)(0x80 | (code & 0x3f));
-    } else {
-        bytes[size++] = (uint8_t)(0xf0 | code >> 18);
-        bytes[size++] = (uint8_t)(0x80 | (code >> 12 & 0x3f));
-        bytes[size++] = (uint8_t)(0x80 | (code >> 6 & 0x3f));
-        bytes[size++] = (uint8_t)(0x80 | (code & 0x3f));
-    }
-    prompt_insert(prompt, bytes_of(bytes, size));
+    struct buf bytes = {0};
+    text_utf8_encode(&bytes, code);
+    prompt_insert(prompt, buf_bytes(&bytes));
+    buf_deinit(&bytes);
 }
 
 static void show_history(struct prompt *prompt, size_t at)

@@ -107,7 +107,7 @@ static void tick(struct view *view, struct app *app)
 
 static int64_t left_now(const struct lease *lease, const struct model *model)
 {
-    int64_t passed = (model->now - lease->at) / 1000000000;
+    int64_t passed = (model->now - lease->at) / SECOND;
     return lease->left - (passed > 0 ? passed : 0);
 }
 
