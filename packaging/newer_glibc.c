@@ -1,4 +1,5 @@
-/* Functions that Debian 13's static libraries expect of glibc, and that glibc 2.31 does not have: release.sh links them in. */
+/* Functions that Debian 13's static libraries expect of glibc, and that glibc 2.31 does not have: release.sh
+ * links them in. */
 #define _GNU_SOURCE
 #include <stddef.h>
 #include <stdlib.h>

@@ -18,8 +18,9 @@ struct error *startup_lock_memory(const struct options *options) __attribute__((
 struct error *startup_defragment(const struct options *options, struct backend *backend,
                                  const struct logger *logger) __attribute__((warn_unused_result));
 
-/* The etcd release as which the server presents itself, in the texts of other members and clients. It is a later one if the cluster
- * is already at that version: according to the database, to the cluster that it has just joined (`joined`; zero: none), or to
+/* The etcd release as which the server presents itself, in the texts of other members and clients. It is a
+ * later one if the cluster is already at that version: according to the database, to the cluster that it has
+ * just joined (`joined`; zero: none), or to
  * --max-cluster-version. */
 struct error *startup_choose_version(const struct options *options, struct backend *backend,
                                      struct version joined, const char **version)

@@ -1,5 +1,5 @@
-/* upkeep: regularly removes old files, releases the memory of pages that were read, and watches what the member could run out of:
- * disk space and file descriptors. */
+/* upkeep: regularly removes old files, releases the memory of pages that were read, and watches what the
+ * member could run out of: disk space and file descriptors. */
 #include "server/server_internal.h"
 
 #include "base/container.h"

@@ -154,7 +154,8 @@ static enum options_outcome take_values(struct options *options, const struct fl
     return OPTIONS_RUN;
 }
 
-/* etcdctl refuses an option whose variable is set, too. Here the option counts, for this program and the commands that it runs. */
+/* etcdctl fails if both an option and its variable are set. In etcdtop the option wins, so the variable is
+ * removed. */
 static void drop_shadowed_variables(const struct flag_set *flags, struct arena *arena)
 {
     for (size_t i = 0; i < flags->count; i++)

@@ -14,8 +14,8 @@ struct options {
     const struct theme *theme;
     struct settings settings;
     struct client_options client; /* its memory belongs to the shell below */
-    /* For commands: the given global options as words, without the endpoints. The login is in the environment, where process lists
-     * do not show it. */
+    /* For commands: the given global options as words, without the endpoints. The login is in the
+     * environment, where process lists do not show it. */
     const char **connection;
     size_t connection_count;
     char **environment;

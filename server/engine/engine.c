@@ -376,8 +376,8 @@ static void offer_turn(struct engine *engine, bool here)
 
 /* ---- the log ---- */
 
-/* Uses the disk for a third of the time at most. Otherwise the zeros would delay the log of this member, and of others that share
- * the disk, until the segment is full. */
+/* Uses the disk for a third of the time at most. Otherwise the zeros would delay the log of this member, and
+ * of others that share the disk, until the segment is full. */
 static void leave_disk_to_others(void *context)
 {
     struct next_segment *next = context;

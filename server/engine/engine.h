@@ -4,16 +4,16 @@
  *                                     │ node │ ──batches─────▶ backend thread (bolt commits)
  *     I/O loops ◀─────loop_post────── └──────┘ ◀────────────── both post their completions back
  *
- * One thread at a time runs the node: it takes all tasks from the node's mailbox, runs the node once, and distributes the
- * results. It never waits for a disk or a socket. Tasks are the only way to use the node. "Node thread" in a header means
- * the thread that runs the node at this moment.
+ * One thread at a time runs the node: it takes all tasks from the node's mailbox, runs the node once, and
+ * distributes the results. It never waits for a disk or a socket. Tasks are the only way to use the node.
+ * "Node thread" in a header means the thread that runs the node at this moment.
  *
- * The node has a thread of its own, which keeps its time and works beside the others when there is much to do. If nobody
- * runs the node, a thread of the crew (net/crew.h) that brings only a few tasks runs it itself, instead of waking that
- * thread and being woken by it again.
+ * The node has a thread of its own, which keeps its time and works beside the others when there is much to
+ * do. If nobody runs the node, a thread of the crew (net/crew.h) that brings only a few tasks runs it itself,
+ * instead of waking that thread and being woken by it again.
  *
- * All waiting log entries are written together, with a single fdatasync. The segment thread prepares the next file for
- * this.
+ * All waiting log entries are written together, with a single fdatasync. The segment thread prepares the next
+ * file for this.
  *
  * The backend thread also installs a database that was received from another member (node_ready.install) and
  * builds the node's new state from it. No commits happen in the meantime.
@@ -79,8 +79,8 @@ struct error *engine_start(const struct engine_config *config, struct engine **e
     __attribute__((warn_unused_result));
 /* Runs a task on the node thread. Any thread. */
 void engine_post(struct engine *engine, struct engine_task *task);
-/* Like engine_post, for the thread that runs this loop. The node runs once for all tasks of a turn of the loop, or for
- * every few dozen. */
+/* Like engine_post, for the thread that runs this loop. The node runs once for all tasks of a turn of the
+ * loop, or for every few dozen. */
 void engine_post_from(struct engine *engine, struct loop *loop, struct engine_task *task);
 /* The number of tasks waiting for the node thread, to limit the load. Any thread. */
 size_t engine_waiting(struct engine *engine);

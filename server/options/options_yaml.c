@@ -214,7 +214,8 @@ static bool asks_for_security(const struct document_entry *entry)
            (value->text == NULL || !option_is_default(option, value->plain));
 }
 
-/* Whether the entry exists only to hold common settings that others refer to. A misspelled security block does not. */
+/* Whether the entry exists only to hold common settings that others refer to. A misspelled security block
+ * does not. */
 static bool is_template(const struct document_entry *entry)
 {
     return entry->value->is_shared && !entry->is_alias &&

@@ -16,7 +16,8 @@ static const int64_t lease_seconds = 10;
 
 static const int64_t call_timeout = 5 * SECOND, drop_timeout = 1 * SECOND, retry_pause = 1 * SECOND,
                      renewal_retry_pause = 500 * MILLISECOND;
-/* After a key was given back, others can write to it for so long before it is acquired again, as with etcd. */
+/* After a key was given back, others can write to it for so long before it is acquired again, as with
+ * etcd. */
 static const int64_t rest_pause = 2 * SECOND;
 static const int64_t users_pause = 60 * SECOND; /* with authentication */
 
@@ -507,7 +508,8 @@ static void on_renewal(void *context, struct client_reply *reply)
     }
 }
 
-/* etcd 3.5 renews leases for everybody, so only a read shows that authentication was enabled past this proxy. */
+/* etcd 3.5 renews leases for everybody, so only a read shows that authentication was enabled past this
+ * proxy. */
 static void on_read(void *context, struct client_reply *reply)
 {
     if (reply->error != NULL && proxy_is_about_user(reply->error)) leasing_end_all(context);

@@ -15,24 +15,24 @@
  *     revoke     One watch on the prefix tells the proxy that one of its keys is to be given back. It stops to
  *                answer reads of KEY at once, and then deletes PREFIX + KEY.
  *
- * Why no read is stale: while PREFIX + KEY exists, only its owner writes to KEY, and it exists until the owner
- * deletes it or the lease ends. The lease ends no earlier than its TTL after the proxy has *sent* the last
- * successful renewal. The proxy stops to answer after two thirds of this time, by a clock that also runs while
- * the machine sleeps. A write without an answer may take effect at any time, so its keys are given back: the
- * write cannot succeed in a later tenure.
+ * Why no read is stale: while PREFIX + KEY exists, only its owner writes to KEY, and it exists until the
+ * owner deletes it or the lease ends. The lease ends no earlier than its TTL after the proxy has *sent* the
+ * last successful renewal. The proxy stops to answer after two thirds of this time, by a clock that also runs
+ * while the machine sleeps. A write without an answer may take effect at any time, so its keys are given
+ * back: the write cannot succeed in a later tenure.
  *
- * Writes that reach the members in another way are not noticed: those of other clients, of the Lock and Election
- * services, and the deletion of keys with their lease. Keys with a lease are therefore never owned.
+ * Writes that reach the members in another way are not noticed: those of other clients, of the Lock and
+ * Election services, and the deletion of keys with their lease. Keys with a lease are therefore never owned.
  *
- * With authentication a member decides what each user may read. All tenures end with the first call that has a
- * token, or when a member refuses to answer the proxy itself, which asks with each renewal. Calls with a token
- * acquire no keys. For their writes, users need permission to read and write PREFIX + KEY, too.
+ * With authentication a member decides what each user may read. All tenures end with the first call that has
+ * a token, or when a member refuses to answer the proxy itself, which asks with each renewal. Calls with a
+ * token acquire no keys. For their writes, users need permission to read and write PREFIX + KEY, too.
  *
  * A key PREFIX + KEY without a lease has no owner. It stands in the way of writes, which delete it.
  *
- * Unlike etcd's proxy this one does not delay the first read until the key is acquired, makes no write to the log
- * for each read of a key that another proxy owns, limits its memory, and ends its lease when it is stopped. It
- * leaves transactions that only read to the members.
+ * Unlike etcd's proxy this one does not delay the first read until the key is acquired, makes no write to the
+ * log for each read of a key that another proxy owns, limits its memory, and ends its lease when it is
+ * stopped. It leaves transactions that only read to the members.
  */
 #ifndef SERVER_PROXY_LEASING_H
 #define SERVER_PROXY_LEASING_H
@@ -52,7 +52,8 @@ struct leasing *leasing_new(struct proxy *proxy, struct bytes prefix)
     __attribute__((returns_nonnull, warn_unused_result));
 struct ownership_metrics *leasing_metrics(struct leasing *leasing);
 
-/* Returns the answer to a read of an owned key, whose reference the caller owns; NULL: a member has to answer. */
+/* Returns the answer to a read of an owned key, whose reference the caller owns; NULL: a member has to
+ * answer. */
 struct blob *leasing_find(struct leasing *leasing, const Etcdserverpb__RangeRequest *request);
 /* Gives all keys back. */
 void leasing_end_all(struct leasing *leasing);
@@ -76,7 +77,8 @@ const Etcdserverpb__RangeResponse *leasing_found(const Etcdserverpb__TxnResponse
 
 /* Gives the key back if its tenure began before `revision`. */
 void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revision);
-/* Gives back the key of `row`, which is PREFIX + KEY at a revision below this one, or asks its owner to. */
+/* `row` is PREFIX + KEY and names the owner of KEY. Calls leasing_give_back if that is this proxy, and
+ * otherwise asks the owner to give the key back. */
 void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_t revision,
                     const struct client_call_options *options);
 

@@ -10,7 +10,8 @@
  * event or answer that belongs to an earlier tenure is recognised.
  *
  * The value of an owned key answers reads, except while this proxy itself writes to the key: it does not know
- * then whether the write has already taken effect. The answer to the last of these writes brings the new value.
+ * then whether the write has already taken effect. The answer to the last of these writes brings the new
+ * value.
  */
 #ifndef SERVER_PROXY_OWNERSHIP_H
 #define SERVER_PROXY_OWNERSHIP_H
@@ -48,8 +49,9 @@ struct ownership_metrics *ownership_metrics(struct ownership *ownership);
 enum ownership_answer ownership_read(struct ownership *ownership, struct bytes key, int64_t now,
                                      const Mvccpb__KeyValue **kv);
 
-/* The answers to an acquisition. acquired: the members have made this proxy the owner at `revision`, when `kv`
- * was the value (NULL: none). Returns false when this has ended meanwhile; the caller gives the key back. */
+/* The answers to an acquisition. acquired: the members have made this proxy the owner at `revision`, when
+ * `kv` was the value (NULL: none). Returns false when this has ended meanwhile; the caller gives the key
+ * back. */
 bool ownership_acquired(struct ownership *ownership, struct bytes key, int64_t revision,
                         const Mvccpb__KeyValue *kv, int64_t rests_until) __attribute__((warn_unused_result));
 void ownership_refused(struct ownership *ownership, struct bytes key, int64_t rests_until);

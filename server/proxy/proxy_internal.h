@@ -48,8 +48,8 @@ ProtobufCMessage *proxy_decode(struct grpc_call *call, enum api_method_id id, st
                                struct arena *arena);
 enum api_method_id proxy_method(const struct grpc_call *call);
 
-/* Whether authentication is on, or may be turned on by this call. A member then decides what each user may read,
- * so nothing in this proxy may answer in its place; what it knows is forgotten. */
+/* Whether authentication is on, or may be turned on by this call. A member then decides what each user may
+ * read, so nothing in this proxy may answer in its place; what it knows is forgotten. */
 bool proxy_has_users(struct grpc_call *call);
 static inline void proxy_saw_revision(struct proxy *proxy, int64_t revision)
 {

@@ -1,9 +1,9 @@
 /* read_cache: responses of earlier reads, which answer serializable reads, as in etcd's proxy.
  *
  * An entry is removed when this proxy forwards a write to its range, or as the least recently used one when
- * the cache is full. The cache does not notice what reaches the members in another way, such as a write or the
- * enabling of authentication, so an entry answers only for READ_CACHE_LIFETIME. Linearizable reads always go to
- * a member; their responses are cached for serializable reads.
+ * the cache is full. The cache does not notice what reaches the members in another way, such as a write or
+ * the enabling of authentication, so an entry answers only for READ_CACHE_LIFETIME. Linearizable reads always
+ * go to a member; their responses are cached for serializable reads.
  *
  * A response can be older than a write that was answered before it arrived. Responses with a lower revision
  * than the last write are therefore not cached.
@@ -47,8 +47,8 @@ void read_cache_keep(struct read_cache *cache, const Etcdserverpb__RangeRequest 
 /* Returns the revision in the header of an encoded response, 0 without a header. */
 int64_t read_cache_revision(struct bytes response);
 
-/* Removes the entries that a request of the KV, Lock or Election service, or a LeaseRevokeRequest, may change.
- * Call it when the request arrives, and again when it has been answered. */
+/* Removes the entries that a request of the KV, Lock or Election service, or a LeaseRevokeRequest, may
+ * change. Call it when the request arrives, and again when it has been answered. */
 void read_cache_on_write(struct read_cache *cache, const ProtobufCMessage *request);
 void read_cache_on_written(struct read_cache *cache, struct bytes response);
 /* A member has compacted the revisions below this one. */

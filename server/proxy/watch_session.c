@@ -186,7 +186,8 @@ static void on_progress(struct feed_reader *reader, const Etcdserverpb__WatchRes
 }
 
 /* A member checks the token only when it creates a watch, but the proxy creates it again to catch up or to
- * change the member. Clients give up a canceled watch, whereas they resume a broken stream with a new token. */
+ * change the member. Clients give up a canceled watch, whereas they resume a broken stream with a new
+ * token. */
 static bool needs_new_token(const struct feed_reader *reader, const struct client_error *error)
 {
     return reader->is_created && error != NULL && proxy_is_about_user(error) &&

@@ -1,8 +1,9 @@
 /* portions: keeps the turns of a loop short while many streams have much to do.
  *
- * Thousands of watchers may be created at the same moment, or receive the same event. In a single turn of the loop, their
- * messages would delay all other requests by many milliseconds. So each turn handles a limited number of messages. The streams
- * that have more wait in a queue, and continue in the next turns, while new requests are served in between.
+ * Thousands of watchers may be created at the same moment, or receive the same event. In a single turn of the
+ * loop, their messages would delay all other requests by many milliseconds. So each turn handles a limited
+ * number of messages. The streams that have more wait in a queue, and continue in the next turns, while new
+ * requests are served in between.
  */
 #ifndef SERVER_SERVICES_PORTIONS_H
 #define SERVER_SERVICES_PORTIONS_H
@@ -21,8 +22,8 @@ struct portion {
 
 enum { PORTION_MESSAGES = 256 };
 
-/* Counts a message that the loop handles in this turn. Returns false if the turn has handled enough: the caller leaves this
- * message, or the following ones, to a later turn with portion_wait. */
+/* Counts a message that the loop handles in this turn. Returns false if the turn has handled enough: the
+ * caller leaves this message, or the following ones, to a later turn with portion_wait. */
 bool portion_count(struct loop *loop);
 /* Calls run in one of the next turns. Does nothing if the portion already waits. */
 void portion_wait(struct loop *loop, struct portion *portion);

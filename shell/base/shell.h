@@ -63,8 +63,8 @@ enum shell_manner {
 struct shell_streams {
     struct shell_sink out;
     struct shell_sink err;
-    struct shell_sink
-        progress; /* a line of the terminal that is drawn repeatedly; write is NULL if there is none */
+    /* A line of the terminal that is drawn repeatedly; write is NULL if there is none. */
+    struct shell_sink progress;
     struct shell_source in;
     /* Like out.write and with its context, but returns 0 or an errno. NULL: writing cannot fail. */
     int (*write_checked)(void *context, struct bytes bytes);
@@ -171,7 +171,8 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
 int shell_show_help(struct shell *shell, const struct command_path *path);
 void shell_print(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void shell_print_bytes(struct shell *shell, struct bytes bytes);
-/* For output whose loss must make the command fail. Commands that etcd has ignore such a loss, as they do there. */
+/* For output whose loss must make the command fail. Commands that etcd has ignore such a loss, as they do
+ * there. */
 struct error *shell_print_checked(struct shell *shell, struct bytes bytes)
     __attribute__((warn_unused_result));
 void shell_print_error(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -189,7 +190,8 @@ bool shell_read_line(struct shell *shell, struct buf *line);
 /* Prints the prompt, reads one line without echo and removes blanks around it. */
 void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secret);
 
-/* Asks whether to continue. Returns true if there is nobody to ask. A command that was declined fails, so that what follows && does not run. */
+/* Asks whether to continue. Returns true if there is nobody to ask. A command that was declined fails, so
+ * that what follows && does not run. */
 bool shell_confirm(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Returns false if interrupted. */
 bool shell_sleep(struct shell *shell, int64_t nanoseconds);

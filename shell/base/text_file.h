@@ -1,6 +1,7 @@
 /* text_file: reads the lines of a file or pipe as editors save them.
  *
- * A byte order mark is dropped, and UTF-16, which PowerShell writes, becomes UTF-8. Other bytes stay as they are. A file belongs to one thread. */
+ * A byte order mark is dropped, and UTF-16, which PowerShell writes, becomes UTF-8. Other bytes stay as they
+ * are. A file belongs to one thread. */
 #ifndef SHELL_BASE_TEXT_FILE_H
 #define SHELL_BASE_TEXT_FILE_H
 
@@ -18,11 +19,13 @@ struct text_file {
     bool ended;
 };
 
-/* The path is borrowed. "-" is standard input, from which `start` was already read. After an error, there is nothing to close. */
+/* The path is borrowed. "-" is standard input, from which `start` was already read. After an error, there is
+ * nothing to close. */
 struct error *text_file_open(struct text_file *file, const char *path, struct bytes start)
     __attribute__((warn_unused_result));
 void text_file_close(struct text_file *file);
-/* Reads a line including its line break. It is valid until the next call, and empty at the end. Fails on malformed UTF-16, a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. */
+/* Reads a line including its line break. It is valid until the next call, and empty at the end. Fails on
+ * malformed UTF-16, a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. */
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     __attribute__((warn_unused_result));
 /* Fails if `line`, which was just read, is a whole file whose lines end in a carriage return alone. */

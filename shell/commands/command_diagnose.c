@@ -107,7 +107,8 @@ static void hide_in_words(json_t *words)
     }
 }
 
-/* Copies a page without the passwords in its command line. The copy ends at a command line that cannot be parsed. */
+/* Copies a page without the passwords in its command line. The copy ends at a command line that cannot be
+ * parsed. */
 static void hide_passwords(struct buf *out, struct bytes page)
 {
     const struct bytes label = BYTES_LITERAL("\"cmdline\":");

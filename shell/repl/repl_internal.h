@@ -106,7 +106,8 @@ int repl_source(struct repl *repl, const char *path, bool keep_going, struct byt
  * after the error was printed. */
 bool repl_output_open(struct repl *repl, const struct line_statement *statement, bool endless,
                       struct repl_output *outer);
-/* Takes the exit code of the command and returns that of the statement, which also fails if its output could not be written or its program failed. */
+/* Takes the exit code of the command and returns that of the statement, which also fails if its output could
+ * not be written or its program failed. */
 int repl_output_close(struct repl *repl, const struct repl_output *outer, int status);
 /* See shell_streams.write_checked. */
 int repl_write_checked(void *context, struct bytes bytes);

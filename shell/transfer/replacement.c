@@ -24,7 +24,8 @@ static struct error *prepare_part(const struct replacement *file, const struct s
     if (flock(file->descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return error_new(ERROR_LOCKED, "another process is writing %s", file->part);
     if (ftruncate(file->descriptor, 0) != 0) return error_system(errno, "truncate %s", file->part);
-    /* The earlier permissions were meant for the earlier owner and group. Without those, the file stays private. */
+    /* The earlier permissions were meant for the earlier owner and group. Without those, the file stays
+     * private. */
     if (earlier != NULL && fchown(file->descriptor, earlier->st_uid, earlier->st_gid) == 0)
         (void)fchmod(file->descriptor, earlier->st_mode & ACCESSPERMS);
     return NULL;

@@ -42,10 +42,10 @@ void json_write(struct buf *out, const ProtobufCMessage *message, enum json_dial
  * whether anything was written. */
 bool json_write_members(struct buf *out, const ProtobufCMessage *message, enum json_dialect dialect);
 
-/* Parses a JSON object into a message in `arena`; `dialect` is JSON_GATEWAY or JSON_READABLE. *used (may be NULL) is its size;
- * anything after it is ignored, so a stream of objects can be read one by one. Empty or blank input is an
- * empty message. Returns NULL and sets *error (may be NULL) if the input is invalid; the text is what the
- * gateway returns with code InvalidArgument.
+/* Parses a JSON object into a message in `arena`; `dialect` is JSON_GATEWAY or JSON_READABLE. *used (may be
+ * NULL) is its size; anything after it is ignored, so a stream of objects can be read one by one. Empty or
+ * blank input is an empty message. Returns NULL and sets *error (may be NULL) if the input is invalid; the
+ * text is what the gateway returns with code InvalidArgument.
  *
  * Numbers may be strings or numbers, even 1e0. Bytes may be standard or URL-safe base64, with or without
  * padding. Enums may be names or numbers. Unknown names, unknown fields and null are ignored. It is an error

@@ -10,8 +10,8 @@
 
 /* etcd reserves this much address space if no quota is set. */
 static const uint64_t MAP_SIZE_DEFAULT = UINT64_C(10) << 30;
-/* A commit reads pages that earlier ones have written, and the system maps their neighbours with them. After so many bytes of new
- * rows, they are released. */
+/* A commit reads pages that earlier ones have written, and the system maps their neighbours with them. After
+ * so many bytes of new rows, they are released. */
 static const size_t FORGET_AFTER = (size_t)32 << 20;
 
 static const char *const bucket_names[BUCKET_COUNT] = {

@@ -104,8 +104,8 @@ typedef bool backend_visit(void *context, struct bytes key, struct bytes value);
 struct error *backend_scan(struct backend *backend, enum backend_bucket bucket, struct bytes from,
                            struct bytes to, backend_visit *visit, void *context)
     __attribute__((warn_unused_result));
-/* Visits all rows of a bucket. Several threads share a large one: part i calls visit(contexts[i], ...) on a thread of its own, and
- * its rows precede those of part i + 1. Small buckets have only part 0. */
+/* Visits all rows of a bucket. Several threads share a large one: part i calls visit(contexts[i], ...) on a
+ * thread of its own, and its rows precede those of part i + 1. Small buckets have only part 0. */
 enum { BACKEND_PARTS_MAX = PARALLEL_MAX };
 struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bucket, backend_visit *visit,
                                  void *const contexts[BACKEND_PARTS_MAX]) __attribute__((warn_unused_result));
@@ -144,8 +144,8 @@ uint64_t backend_size(const struct backend *backend);
 uint64_t backend_size_in_use(const struct backend *backend);
 uint64_t backend_open_read_transactions(const struct backend *backend);
 struct backend_metrics *backend_metrics(struct backend *backend);
-/* Releases the file's pages from this process's memory, after much of the file was read once. They stay in the page cache. May be
- * called on any thread. */
+/* Releases the file's pages from this process's memory, after much of the file was read once. They stay in
+ * the page cache. May be called on any thread. */
 void backend_forget_pages(struct backend *backend);
 
 /* ---- commit side ---- */

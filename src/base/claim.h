@@ -1,9 +1,10 @@
-/* claim: lets the thread that brings work for a job do the job itself, while only one thread at a time does it.
+/* claim: lets the thread that brings work for a job do the job itself, while only one thread at a time does
+ * it.
  *
- * Add the work where the job finds it, then call claim_take. If nobody has the job, the caller gets it. Otherwise
- * it can go away: the thread that has the job does the new work, too. To make sure of that, this thread counts the
- * claims before it looks for work, and returns the job with this number. If there are more claims by then, it
- * keeps the job and looks again. So nobody ever waits for the job.
+ * Add the work where the job finds it, then call claim_take. If nobody has the job, the caller gets it.
+ * Otherwise it can go away: the thread that has the job does the new work, too. To make sure of that, this
+ * thread counts the claims before it looks for work, and returns the job with this number. If there are more
+ * claims by then, it keeps the job and looks again. So nobody ever waits for the job.
  *
  *     add work;
  *     if (claim_take(&claim)) {

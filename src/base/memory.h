@@ -20,7 +20,8 @@ void *mem_dup(const void *data, size_t size) __attribute__((malloc, returns_nonn
 char *mem_printf(const char *format, ...)
     __attribute__((format(printf, 1, 2), malloc, returns_nonnull, warn_unused_result));
 
-/* Of the whole process, in bytes. It goes through every free piece, so it is for a scrape, not for each request. */
+/* Of the whole process, in bytes. It goes through every free piece, so it is for a scrape, not for each
+ * request. */
 struct mem_usage {
     size_t used;
     size_t free;

@@ -1,6 +1,6 @@
-/* metrics_writer: writes metrics in Prometheus' text format, or in its protobuf format: MetricFamily messages,
- * each preceded by its size. It collects families and writes them sorted by name. Only one thread at a time
- * may use a writer. */
+/* metrics_writer: writes metrics in Prometheus' text format, or in its protobuf format: MetricFamily
+ * messages, each preceded by its size. It collects families and writes them sorted by name. Only one thread
+ * at a time may use a writer. */
 #ifndef BASE_METRICS_WRITER_H
 #define BASE_METRICS_WRITER_H
 
@@ -27,8 +27,8 @@ struct metrics_writer {
 /* Begins a family with HELP and TYPE. The following samples belong to it. A family without
  * samples is omitted. */
 void metrics_begin(struct metrics_writer *writer, const char *name, const char *type, const char *help);
-/* Appends a label's value and escapes what Prometheus wants escaped. If the value is not valid UTF-8, its bytes
- * above 127 are replaced by "?". */
+/* Appends a label's value and escapes what Prometheus wants escaped. If the value is not valid UTF-8, its
+ * bytes above 127 are replaced by "?". */
 void metrics_append_label(struct buf *labels, const char *value);
 /* Adds a sample to the current family. `labels` are without braces; NULL: none. */
 void metrics_sample(struct metrics_writer *writer, const char *labels, double value);

@@ -1,4 +1,5 @@
-/* start_command: the command lines of `etcd gateway` and `etcd grpc-proxy`, which both have one command, `start`, with flags. */
+/* start_command: the command lines of `etcd gateway` and `etcd grpc-proxy`, which both have one command,
+ * `start`, with flags. */
 #ifndef BASE_START_COMMAND_H
 #define BASE_START_COMMAND_H
 
@@ -12,7 +13,8 @@ struct start_command {
     int (*run)(struct arena *memory, const struct flag_set *flags);
 };
 
-/* `arguments` are the words after the name. Prints the help or an error if there is nothing to run. Returns the exit status. */
+/* `arguments` are the words after the name. Prints the help or an error if there is nothing to run. Returns
+ * the exit status. */
 int start_command_run(const struct start_command *command, int count, char **arguments);
 
 #endif

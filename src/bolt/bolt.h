@@ -212,8 +212,9 @@ struct bolt_cursor {
 void bolt_cursor_init(struct bolt_cursor *cursor, const struct bolt_bucket *bucket);
 struct error *bolt_cursor_first(struct bolt_cursor *cursor) __attribute__((warn_unused_result));
 struct error *bolt_cursor_last(struct bolt_cursor *cursor) __attribute__((warn_unused_result));
-/* Finds a key that about `part` of `parts` equal parts of the rows precede, so that several threads can share a large bucket. It
- * comes from a branch page, so there may be no such row. It is empty if the bucket has a single page. */
+/* Finds a key that about `part` of `parts` equal parts of the rows precede, so that several threads can share
+ * a large bucket. It comes from a branch page, so there may be no such row. It is empty if the bucket has a
+ * single page. */
 struct error *bolt_divide(const struct bolt_bucket *bucket, uint32_t part, uint32_t parts, struct bytes *key)
     __attribute__((warn_unused_result));
 /* Moves to the first row whose key is >= `key`. */

@@ -93,8 +93,8 @@ void bolt_publish_free_counts(struct bolt *db);
 
 /* ---- scan.c ---- */
 
-/* Reads the whole file and adds the pages that are not in use to the freelist. Returns ERROR_CORRUPT if pages or rows are
- * damaged. */
+/* Reads the whole file and adds the pages that are not in use to the freelist. Returns ERROR_CORRUPT if pages
+ * or rows are damaged. */
 struct error *bolt_find_free_pages(struct bolt *db) __attribute__((warn_unused_result));
 
 /* ---- cursor.c ---- */

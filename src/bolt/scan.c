@@ -1,5 +1,6 @@
-/* Finds the free pages: visits all reachable ones, one level of the tree after the other and each level in file order, so
- * that the disk is read forward. Also computes the checksum of the rows. Several threads share the pages of a large level. */
+/* Finds the free pages: visits all reachable ones, one level of the tree after the other and each level in
+ * file order, so that the disk is read forward. Also computes the checksum of the rows. Several threads share
+ * the pages of a large level. */
 #include "base/memory.h"
 #include "base/parallel.h"
 #include "bolt/db.h"
@@ -45,7 +46,8 @@ static bool set_bit(atomic_ulong *bits, uint64_t id)
     return (atomic_fetch_or_explicit(&bits[id / 64], bit_of(id), memory_order_relaxed) & bit_of(id)) == 0;
 }
 
-/* Another thread may mark the page as seen only after this check. Then scan_page detects it in the next level. */
+/* Another thread may mark the page as seen only after this check. Then scan_page detects it in the next
+ * level. */
 static struct error *scan_want(struct share *share, uint64_t id)
 {
     struct scan *scan = share->scan;

@@ -195,8 +195,8 @@ struct client_watch *client_watch_start(struct client *client, const struct clie
 void client_watch_pause(struct client_watch *watch);
 void client_watch_resume(struct client_watch *watch);
 void client_watch_cancel(struct client_watch *watch);
-/* Requests a progress notification for every watch of the client's own user that is up to date. The server may
- * ignore the request. */
+/* Requests a progress notification for every watch of the client's own user that is up to date. The server
+ * may ignore the request. */
 void client_watch_request_progress(struct client *client);
 /* Like client_watch_request_progress, for the watches that share a stream with this one. */
 void client_watch_ask_progress(struct client_watch *watch);

@@ -1,6 +1,7 @@
 /* Watches share one stream and continue when it breaks.
  *
- * A hub manages the stream of one token and its watches. The first watch creates it, and the last one frees it.
+ * A hub manages the stream of one token and its watches. The first watch creates it, and the last one frees
+ * it.
  *
  * The server answers create requests in order, and refuses one with watch_id -1. Unanswered create requests
  * therefore wait in a queue. Later responses are matched by watch_id.

@@ -144,9 +144,10 @@ struct error *fs_file_map(struct fs_file *file, uint64_t length, const uint8_t *
 void fs_file_unmap(struct fs_file *file, const uint8_t *data, uint64_t length);
 void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length);
 
-/* A long file that is written from its beginning to its end while other files on the disk are in use. The data is synced in
- * portions. With a single sync at the end, a gigabyte in the page cache would delay every other sync on that disk, above
- * all the log's, for most of a second. The caller owns `file` and calls fs_file_sync at the end. */
+/* A long file that is written from its beginning to its end while other files on the disk are in use. The
+ * data is synced in portions. With a single sync at the end, a gigabyte in the page cache would delay every
+ * other sync on that disk, above all the log's, for most of a second. The caller owns `file` and calls
+ * fs_file_sync at the end. */
 enum { FS_PORTION = 1 << 20 };
 struct fs_output {
     struct fs_file *file;

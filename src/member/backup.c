@@ -73,8 +73,9 @@ static void remove_parts(const struct backup_place *place)
     fs_names_free(names, count);
 }
 
-/* Backups with a later time than `newest` are neither counted nor removed: one of the two clocks was wrong, and it is
- * unknown which. The digest goes last, because it does less harm without its backup than the other way round. */
+/* Backups with a later time than `newest` are neither counted nor removed: one of the two clocks was wrong,
+ * and it is unknown which. The digest goes last, because it does less harm without its backup than the other
+ * way round. */
 static void remove_old(const struct backup_place *place, const char *newest)
 {
     char **names;

@@ -31,9 +31,9 @@ struct backup_made {
     uint64_t size;
 };
 
-/* Creates a backup of the state that `tx` reads, and removes old ones. `now` is the time in seconds since 1970.
- * Takes long. `goes_on` is called repeatedly; if it returns false, the backup ends with ERROR_CANCELED. Errors
- * while removing old backups are only logged. Any thread. */
+/* Creates a backup of the state that `tx` reads, and removes old ones. `now` is the time in seconds since
+ * 1970. Takes long. `goes_on` is called repeatedly; if it returns false, the backup ends with ERROR_CANCELED.
+ * Errors while removing old backups are only logged. Any thread. */
 struct error *backup_make(const struct backup_place *place, const struct bolt_tx *tx, int64_t now,
                           bool (*goes_on)(void *context), void *context, struct backup_made *made)
     __attribute__((warn_unused_result));

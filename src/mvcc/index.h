@@ -53,8 +53,8 @@ void mvcc_index_put(struct mvcc_index *index, struct bytes key, struct mvcc_revi
                     struct mvcc_entry *entry);
 /* Adds a tombstone at `revision`. Returns false, and changes nothing, if the key is not alive. */
 bool mvcc_index_tombstone(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision);
-/* Adds a key or, if it is already the last one, a revision of it. `record` has one revision and is copied. Its key must not sort
- * before any other. For index_load.h. */
+/* Adds a key or, if it is already the last one, a revision of it. `record` has one revision and is copied.
+ * Its key must not sort before any other. For index_load.h. */
 void mvcc_index_restore(struct mvcc_index *index, const struct key_record *record);
 
 /* Removes the revisions of `key` that nobody may ask for after a compaction at `at`: all revisions before

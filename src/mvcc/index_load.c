@@ -49,13 +49,14 @@ void index_rows_deinit(struct index_rows *rows)
 
 /* ---- sorting ----
  *
- * A comparison of whole keys would have to follow two pointers. So the rows are sorted by a number that holds the next bytes of
- * their keys, and then each group of rows with equal numbers by the following bytes, and so on. The order of rows with equal keys
- * does not change.
+ * A comparison of whole keys would have to follow two pointers. So the rows are sorted by a number that holds
+ * the next bytes of their keys, and then each group of rows with equal numbers by the following bytes, and so
+ * on. The order of rows with equal keys does not change.
  */
 enum { DIGIT_BYTES = 7, DIGIT_CONTINUES = DIGIT_BYTES + 1 };
 
-/* The next bytes of a key, followed by their number, or by DIGIT_CONTINUES if there are more. Sorts like the keys. */
+/* The next bytes of a key, followed by their number, or by DIGIT_CONTINUES if there are more. Sorts like the
+ * keys. */
 static uint64_t digit_at(struct bytes key, size_t depth)
 {
     uint8_t digit[DIGIT_BYTES + 1] = {0};
@@ -80,8 +81,8 @@ static size_t take_digits(struct index_row *rows, size_t count, size_t depth)
     return shared;
 }
 
-/* A merge sort, because it keeps the order of equal rows, and rows that are already in order cost little. `spare` has room for half
- * of the rows. */
+/* A merge sort, because it keeps the order of equal rows, and rows that are already in order cost little.
+ * `spare` has room for half of the rows. */
 static void sort_by_digit(struct index_row *rows, size_t count, struct index_row *spare)
 {
     if (count < 2) return;
@@ -94,8 +95,8 @@ static void sort_by_digit(struct index_row *rows, size_t count, struct index_row
     while (left < spare + half) *rows++ = right < end && right->digit < left->digit ? *right++ : *left++;
 }
 
-/* Sorts rows whose keys share their first `depth` bytes. A group with more than half of the rows is sorted by the loop, so the
- * recursion is never deep. */
+/* Sorts rows whose keys share their first `depth` bytes. A group with more than half of the rows is sorted by
+ * the loop, so the recursion is never deep. */
 static void sort_rows(struct index_row *rows, size_t count, struct index_row *spare, size_t depth)
 {
     while (count > 1) {

@@ -1,7 +1,8 @@
 /* index_load: builds an index from the rows of a database. Private to src/mvcc.
  *
- * To insert a key into a large index costs several cache misses, unless the keys come in order. So all rows are collected, sorted
- * by key, and then added at the end of the index. Rows can be collected on several threads, each with its own `index_rows`.
+ * To insert a key into a large index costs several cache misses, unless the keys come in order. So all rows
+ * are collected, sorted by key, and then added at the end of the index. Rows can be collected on several
+ * threads, each with its own `index_rows`.
  *
  * Until the index is complete, a row takes about 50 bytes and its key. That memory is returned to the system.
  */
@@ -21,8 +22,8 @@ struct index_rows {
     size_t capacity;
 };
 
-/* `created` and `version` come from the row. They are used only for the first row of a key, whose earlier history may be
- * compacted. The first row may be a tombstone. `lease`: 0 for none. The key is copied. */
+/* `created` and `version` come from the row. They are used only for the first row of a key, whose earlier
+ * history may be compacted. The first row may be a tombstone. `lease`: 0 for none. The key is copied. */
 void index_rows_add(struct index_rows *rows, struct bytes key, struct mvcc_revision revision, bool tombstone,
                     int64_t created, int64_t version, int64_t lease);
 /* Moves all rows of `newer` to the end of `rows`. */

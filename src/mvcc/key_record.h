@@ -93,8 +93,8 @@ static inline bool key_moment_tombstone(const struct key_moment *moment)
 /* Combines `sub` of the revision with the tombstone flag. */
 uint32_t key_moment_pack(struct mvcc_revision revision, bool tombstone);
 
-/* Creates a record with one revision, in `arena` or, if that is NULL, on the heap. `created` and `version` are ignored for a
- * tombstone. */
+/* Creates a record with one revision, in `arena` or, if that is NULL, on the heap. `created` and `version`
+ * are ignored for a tombstone. */
 struct key_record *key_record_new(struct arena *arena, struct bytes key, struct key_moment moment,
                                   int64_t created, int64_t version);
 /* Copies a record that has one revision to the heap. */

@@ -62,7 +62,8 @@ struct error *kv_delete_range(struct kv *kv, const Etcdserverpb__DeleteRangeRequ
 /* Also executes read-only transactions (kv_txn_is_read_only), which leave kv->change_count at 0. */
 struct error *kv_txn(struct kv *kv, const Etcdserverpb__TxnRequest *request, const struct kv_header *header,
                      struct buf *response, enum api_error *status) __attribute__((warn_unused_result));
-/* Executes a read-only transaction, but stops with API_ERROR_RANGE_TOO_LARGE once `response` exceeds the budget. */
+/* Executes a read-only transaction, but stops with API_ERROR_RANGE_TOO_LARGE once `response` exceeds the
+ * budget. */
 struct error *kv_txn_within(struct kv *kv, const Etcdserverpb__TxnRequest *request,
                             const struct kv_header *header, const struct kv_budget *budget,
                             struct buf *response, enum api_error *status) __attribute__((warn_unused_result));
@@ -85,8 +86,8 @@ struct kv_range_job *kv_range_begin(struct kv *kv, const Etcdserverpb__RangeRequ
 /* Omits the total number of keys, so that keys beyond the limit need not be visited. Call it before the first
  * step. */
 void kv_range_leave_count(struct kv_range_job *job);
-/* Lowers the limit of a range in key order to the keys that it has so far. The job must still be stepped until
- * it is done. */
+/* Lowers the limit of a range in key order to the keys that it has so far. The job must still be stepped
+ * until it is done. */
 void kv_range_cut(struct kv_range_job *job);
 /* Visits up to `max_keys` keys, or fewer if they are large. Writes are allowed between steps. */
 struct error *kv_range_step(struct kv_range_job *job, size_t max_keys, bool *done)
@@ -99,8 +100,8 @@ void kv_range_size(const struct kv_range_job *job, uint64_t *keys, uint64_t *byt
  * Otherwise it must be done, and the encoded RangeResponse is stored in the list, which must be empty, in one
  * or more pieces. */
 uint64_t kv_range_finish(struct kv_range_job *job, struct blob_list *response);
-/* Frees a cancelled job, but appends the pieces of its response to the list. Freeing them takes up to a millisecond for each few
- * megabytes, so the caller can do it in portions. */
+/* Frees a cancelled job, but appends the pieces of its response to the list. Freeing them takes up to a
+ * millisecond for each few megabytes, so the caller can do it in portions. */
 void kv_range_cancel(struct kv_range_job *job, struct blob_list *pieces);
 
 #endif

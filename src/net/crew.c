@@ -81,7 +81,8 @@ static void wake_another(struct crew_job *job)
         job->config.wake(job->config.context);
 }
 
-/* Call this after returning the claim. A thread that has seen the descriptor while somebody else had the claim relies on it. */
+/* Call this after returning the claim. A thread that has seen the descriptor while somebody else had the
+ * claim relies on it. */
 static void watch_again(struct crew_job *job)
 {
     if (atomic_exchange(&job->is_seen, false)) watch(job, EPOLL_CTL_MOD);

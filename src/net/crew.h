@@ -1,8 +1,8 @@
 /* crew: a few threads that share several jobs, such as running event loops and writing the log.
  *
- * One thread at a time does a job, but every thread of the crew can. If a thread adds work to a job that nobody does,
- * it does this job next. So a request that is alone is served by one thread from its first byte to the last byte of
- * the response, and no other thread has to wake up for it. This is how threads wait here:
+ * One thread at a time does a job, but every thread of the crew can. If a thread adds work to a job that
+ * nobody does, it does this job next. So a request that is alone is served by one thread from its first byte
+ * to the last byte of the response, and no other thread has to wake up for it. This is how threads wait here:
  *
  *   - All threads without a job sleep in the same epoll_wait. The kernel wakes one of them for each job that has
  *     work. Nobody polls or spins, so an idle process uses no processor time, and one processor is enough.
@@ -37,8 +37,8 @@ struct crew_job_config {
     void (*run)(void *context);
     void *context;
     bool blocks; /* it may wait for a disk; only one job of a crew may do so */
-    /* For work that nobody offers, such as input on sockets: a descriptor that is readable while there is some, and
-     * a function that makes it readable, on any thread. Without them, the descriptor is -1. */
+    /* For work that nobody offers, such as input on sockets: a descriptor that is readable while there is
+     * some, and a function that makes it readable, on any thread. Without them, the descriptor is -1. */
     int descriptor;
     void (*wake)(void *context);
 };
@@ -46,13 +46,13 @@ struct crew_job_config {
 /* The crew owns the job. Call it before crew_start. */
 struct crew_job *crew_add(struct crew *crew, const struct crew_job_config *config)
     __attribute__((returns_nonnull));
-/* Call this after adding work for the job. The calling thread does it next if it belongs to the crew and nobody else
- * does it. Any thread. */
+/* Call this after adding work for the job. The calling thread does it next if it belongs to the crew and
+ * nobody else does it. Any thread. */
 void crew_offer(struct crew_job *job);
 /* Whether the calling thread has another job to do, so that it should not continue this one for long. */
 bool crew_is_needed(void);
-/* Waits until nobody does the job. It does not run afterwards; work that is left is the caller's. Not on a thread of
- * the crew. */
+/* Waits until nobody does the job. It does not run afterwards; work that is left is the caller's. Not on a
+ * thread of the crew. */
 void crew_remove(struct crew_job *job);
 
 #endif

@@ -300,7 +300,8 @@ void client_call_start(struct grpc_client_call *call, struct client_connection *
     if (call->deadline != INT64_MAX) {
         size_t size = grpc_timeout_format(timeout, call->deadline - clock_monotonic());
         headers[count] = name_value(BYTES_LITERAL("grpc-timeout"), bytes_of(timeout, size));
-        /* It differs each time: in the table of headers that both sides keep, it would replace those that repeat. */
+        /* It differs each time: in the table of headers that both sides keep, it would replace those that
+         * repeat. */
         headers[count++].flags |= NGHTTP2_NV_FLAG_NO_INDEX;
     }
     for (size_t i = 0; i < call->metadata_count; i++) {

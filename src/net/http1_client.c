@@ -393,8 +393,8 @@ static struct transport *secure_to_proxy(const struct http1_client *client, stru
     return transport;
 }
 
-/* An HTTP proxy forwards plain requests, which contain the whole URL (build_head). For all others the proxy has
- * to open a tunnel. */
+/* An HTTP proxy forwards plain requests, which contain the whole URL (build_head). For all others the proxy
+ * has to open a tunnel. */
 static bool is_forwarded(const struct http1_client *client)
 {
     return client->security == NULL &&

@@ -501,8 +501,9 @@ static size_t execute(struct http1_connection *connection, struct bytes input, e
     return size;
 }
 
-/* Parses the start of the input and removes it. Go accepts a bare line feed in a request's head, which is what
- * `echo | nc` sends, and llhttp does not. So a head is passed line by line, with the missing carriage returns. */
+/* Parses the start of the input and removes it. Go accepts a bare line feed in a request's head, which is
+ * what `echo | nc` sends, and llhttp does not. So a head is passed line by line, with the missing carriage
+ * returns. */
 static enum llhttp_errno parse(struct http1_connection *connection, struct bytes *input)
 {
     enum llhttp_errno code;

@@ -26,8 +26,8 @@ enum { ROUNDS_PER_TURN = 4 };
 enum { BULKY_PER_TURN = 4 };
 
 /* The comments give the most that any client library was seen to use per second. etcd's Go client, grpc-java,
- * tonic, grpc-js and gRPC's C core each did 100,000 puts on one connection, and 20,000 calls with deadlines of
- * about a millisecond; the Go client also read 20 MB at a time. */
+ * tonic, grpc-js and gRPC's C core each did 100,000 puts on one connection, and 20,000 calls with deadlines
+ * of about a millisecond; the Go client also read 20 MB at a time. */
 static const struct {
     uint32_t burst, rate;
     const char *what;

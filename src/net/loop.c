@@ -110,8 +110,8 @@ static void heap_down(struct loop *loop, size_t position)
     heap_place(loop, position, timer);
 }
 
-/* A cleared timer leaves the timerfd armed. If that fires too early, it only looks again, so clearing costs no
- * system call. */
+/* A cleared timer leaves the timerfd armed. If that fires too early, it only looks again, so clearing costs
+ * no system call. */
 static void timer_arm(struct loop *loop)
 {
     if (loop->heap_count == 0) return;
@@ -294,8 +294,8 @@ static void take_own_mail(struct loop *loop, struct loop_deferred *deferred)
     take_mail(loop);
 }
 
-/* In a crew, the thread that runs the loop often brings the mail itself. Then the loop takes it at the end of the same
- * turn, but only once, so that other events are handled in between. */
+/* In a crew, the thread that runs the loop often brings the mail itself. Then the loop takes it at the end of
+ * the same turn, but only once, so that other events are handled in between. */
 static void wake(struct loop *loop)
 {
     if (loop->job == NULL)

@@ -5,11 +5,11 @@
  * with loop_post. The loop runs them in batches with one wake-up per batch, and each connection flushes its
  * output once after the batch; thousands of replies posted in a burst cost one system call.
  *
- * Create a loop with loop_new. Then there are three ways to run it. loop_start runs it on its own thread, to be
- * ended with loop_stop and loop_join. loop_run runs it on the calling thread until loop_stop. With loop_join_crew,
- * several threads take turns; net/crew.h explains how they wait. "The loop's thread" is the one that runs the loop at
- * this moment. Close every object on the loop (listeners, connections, channels) before loop_free, which runs the loop
- * until the last close is done.
+ * Create a loop with loop_new. Then there are three ways to run it. loop_start runs it on its own thread, to
+ * be ended with loop_stop and loop_join. loop_run runs it on the calling thread until loop_stop. With
+ * loop_join_crew, several threads take turns; net/crew.h explains how they wait. "The loop's thread" is the
+ * one that runs the loop at this moment. Close every object on the loop (listeners, connections, channels)
+ * before loop_free, which runs the loop until the last close is done.
  */
 #ifndef NET_LOOP_H
 #define NET_LOOP_H
@@ -104,9 +104,9 @@ uint8_t *loop_scratch(struct loop *loop);
 /* A second one of the same size, for transports that transform the data they read. */
 uint8_t *loop_second_scratch(struct loop *loop);
 
-/* Memory of a module for each loop: `size` bytes, at first zero, that the first call for this key allocates and loop_free
- * frees. The key is the address of something static. Thread-local variables cannot replace this, because the threads of a
- * crew change at every turn. */
+/* Memory of a module for each loop: `size` bytes, at first zero, that the first call for this key allocates
+ * and loop_free frees. The key is the address of something static. Thread-local variables cannot replace
+ * this, because the threads of a crew change at every turn. */
 void *loop_local(struct loop *loop, const void *key, size_t size) __attribute__((returns_nonnull));
 
 /* The time of the loop's last clock reading: cheap, and at most one turn old. */

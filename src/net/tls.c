@@ -278,8 +278,8 @@ static bool is_given(const char *text)
     return text != NULL && *text != '\0';
 }
 
-/* OpenSSL looks where the distribution that compiled it keeps them, which need not be this system's: a release has OpenSSL
- * linked in. Then the first of these files serves, as it does for etcd. */
+/* OpenSSL looks where the distribution that compiled it keeps them, which need not be this system's: a
+ * release has OpenSSL linked in. Then the first of these files serves, as it does for etcd. */
 static void trust_system(SSL_CTX *context)
 {
     static const char *const files[] = {
@@ -298,8 +298,8 @@ static void trust_system(SSL_CTX *context)
     ERR_clear_error();
 }
 
-/* To decode the system's authorities takes as long as the rest of a small member's start, and most members never need them. So they
- * are loaded for the first connection. */
+/* To decode the system's authorities takes as long as the rest of a small member's start, and most members
+ * never need them. So they are loaded for the first connection. */
 static void trust_system_once(struct tls *tls)
 {
     pthread_mutex_lock(&tls->system_lock);

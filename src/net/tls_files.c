@@ -179,7 +179,8 @@ struct tls_identity_file {
     EVP_PKEY *key;
 };
 
-/* Returns the first usable key, or NULL. An encrypted one is not, because nobody could type the passphrase. */
+/* Returns the first usable key, or NULL. An encrypted one is not, because nobody could type the
+ * passphrase. */
 static EVP_PKEY *parse_key(struct bytes text)
 {
     struct bytes type;

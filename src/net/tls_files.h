@@ -18,8 +18,8 @@
 struct tls_identity_file;
 
 /* Loads a PEM certificate and its key. Errors have Go's texts, such as "open F: no such file or directory" or
- * "tls: private key does not match public key". `connections` describes the connections that use the pair, for
- * log lines; it is borrowed, here and below. */
+ * "tls: private key does not match public key". `connections` describes the connections that use the pair,
+ * for log lines; it is borrowed, here and below. */
 struct error *tls_identity_open(const char *certificate_file, const char *key_file, bool forbid_common_name,
                                 const char *connections, const struct logger *logger,
                                 struct tls_identity_file **identity) __attribute__((warn_unused_result));

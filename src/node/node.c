@@ -328,8 +328,8 @@ static bool leads(const struct node *node)
            status.lead_transferee == RAFT_NONE;
 }
 
-/* If many leases expire at once, they are revoked in portions, each after the previous one was applied. Requests of clients
- * then wait for one portion only. */
+/* If many leases expire at once, they are revoked in portions, each after the previous one was applied.
+ * Requests of clients then wait for one portion only. */
 static bool has_revoked_portion(const struct node *node)
 {
     return node->revoked_until > 0 && node->applied >= node->revoked_until;

@@ -89,8 +89,8 @@ struct node_identity {
     struct bytes token; /* the token itself, for forwarding the request to the leader */
 };
 
-/* A large range can be read in parts, with a request for each part. The limits of a range's size do not apply to
- * parts, and only the first part contains the total number of keys. */
+/* A large range can be read in parts, with a request for each part. The limits of a range's size do not apply
+ * to parts, and only the first part contains the total number of keys. */
 enum node_part { NODE_WHOLE, NODE_FIRST_PART, NODE_LATER_PART };
 
 /* One request. The caller allocates it and lends it to the node from node_submit until it comes back in
@@ -418,8 +418,8 @@ struct node_metrics {
     metric_counter learner_promotes, learner_promote_failures[API_ERROR_COUNT];
     metric_counter heartbeat_send_failures;
     metric_gauge applying_snapshot;
-    metric_gauge
-        log_waits; /* nanoseconds since the log's disk last finished a write, while others wait; 0: none waits */
+    /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
+    metric_gauge log_waits;
     metric_gauge auth_enabled, auth_revision;
     metric_gauge cluster_version, storage_version; /* 1000 * major + minor; 0: undecided or unknown */
     metric_counter compacted_keys;

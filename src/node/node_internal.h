@@ -233,8 +233,8 @@ struct node {
 
     /* The disk of the log */
     size_t log_writes_pending; /* handed out and not yet durable */
-    int64_t
-        log_progress_at; /* when the first of them was handed out, or the last one before them became durable */
+    /* When the first of them was handed out, or the last one before them became durable. */
+    int64_t log_progress_at;
     int64_t leave_again_at; /* when to hand over the leadership again if nobody took it */
 
     /* Backend */
@@ -248,8 +248,8 @@ struct node {
     uint64_t compaction_began; /* by node_clock; 0: no compaction is running */
     int64_t compaction_next;
     int64_t expiry_next;
-    uint64_t
-        revoked_until; /* index of the last entry of a portion of expired leases; 0: no more have expired */
+    /* Index of the last entry of a portion of expired leases; 0: no more have expired. */
+    uint64_t revoked_until;
 
     struct node_outbox replies, watch_messages, log_writes, peer_messages, snapshots;
     bool more;
@@ -389,8 +389,8 @@ void node_compact_log(struct node *node);
 void node_write_log(struct node *node, struct node_log_write *write);
 /* How long the disk of the log has finished no write, in nanoseconds; 0: none is waiting. */
 int64_t node_log_waits(const struct node *node);
-/* Hands over the leadership if the disk of the log hangs while other members go on. A leader would have to keep all entries in
- * memory; a follower is sent only as many as it confirms. */
+/* Hands over the leadership if the disk of the log hangs while other members go on. A leader would have to
+ * keep all entries in memory; a follower is sent only as many as it confirms. */
 void node_leave_hung_disk(struct node *node);
 
 /* ---- snapshot.c ---- */

@@ -55,8 +55,8 @@ const char *node_answer_name(size_t kind)
                                               : node_apply_name((enum node_apply_kind)kind);
 }
 
-/* Records how long a request took. A proposal counts as successful if it was applied, even if it returned an error:
- * that is how etcd counts. */
+/* Records how long a request took. A proposal counts as successful if it was applied, even if it returned an
+ * error: that is how etcd counts. */
 void node_observe_answer(struct node *node, const struct node_request *request)
 {
     bool is_proposed = request->node.id != 0;

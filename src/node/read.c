@@ -429,8 +429,8 @@ static void put_job(struct node *node, struct node_request *request, bool first)
     TAILQ_INSERT_HEAD(&node->jobs, request, node.link);
 }
 
-/* A part ends with the slice that reaches this size. With one more value of the default maximum size, it stays
- * below the 4 MiB that gRPC clients accept by default. */
+/* A part ends with the slice that reaches this size. With one more value of the default maximum size, it
+ * stays below the 4 MiB that gRPC clients accept by default. */
 enum { PART_BYTES = 2 * 1024 * 1024 };
 
 /* Ends a part that is full. Returns false for a whole range that has to be refused. */
@@ -554,8 +554,9 @@ static struct error *serve(struct node *node, struct node_request *request)
     }
 }
 
-/* Responses, log writes and messages leave at the end of a run. If there are any, or if the run has already read enough, it leaves
- * the jobs to the next one, but not twice in a row: new requests must not hold up the old ones forever. */
+/* Responses, log writes and messages leave at the end of a run. If there are any, or if the run has already
+ * read enough, it leaves the jobs to the next one, but not twice in a row: new requests must not hold up the
+ * old ones forever. */
 static bool leaves_jobs(struct node *node)
 {
     bool has_output =
@@ -577,8 +578,8 @@ static struct error *step_jobs(struct node *node)
     return NULL;
 }
 
-/* A request waits for the index of its own round only. On a member whose disk is slower than the others', the index of
- * the latest round is never applied while writes and reads keep coming. */
+/* A request waits for the index of its own round only. On a member whose disk is slower than the others', the
+ * index of the latest round is never applied while writes and reads keep coming. */
 static bool is_due(const struct node *node, const struct node_request *request)
 {
     return request != NULL && request->node.read_index <= node->applied;

@@ -273,7 +273,8 @@ static bool all_run(struct node *node, struct version version)
     return true;
 }
 
-/* The members came from a later release. Until the downgrade has ended, the cluster cannot be upgraded again. */
+/* The members came from a later release. Until the downgrade has ended, the cluster cannot be upgraded
+ * again. */
 static void end_downgrade(struct node *node)
 {
     struct cluster_downgrade downgrade = cluster_downgrade(node->cluster);

@@ -1,5 +1,5 @@
-/* sim_upkeep: lets the members of a simulated cluster defragment and make backups automatically. Decisions and
- * backups are those of production (cluster/upkeep.h, member/backup.h).
+/* sim_upkeep: lets the members of a simulated cluster defragment and make backups automatically. Decisions
+ * and backups are those of production (cluster/upkeep.h, member/backup.h).
  *
  * Call sim_upkeep_run as soon as the cluster has reached the time sim_upkeep_next.
  *

@@ -24,11 +24,11 @@ enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 #define HASH_BYTES_MAX    (64 * 1024 * 1024)
 #define TRAFFIC_PERIOD    (15 * SECOND)
 #define TRAFFIC_BYTES_MAX (16 * 1024 * 1024)
-/* Members need a moment to write their metrics, and we to read them. That must not count as the round trip of a
- * status, so metrics are requested when every status has arrived, or after this time. */
+/* Members need a moment to write their metrics, and we to read them. That must not count as the round trip of
+ * a status, so metrics are requested when every status has arrived, or after this time. */
 #define METRICS_PATIENCE (50 * MILLISECOND)
-/* A connection keeps the certificate that it began with. While that one is about to expire, new connections show
- * whether it was renewed. */
+/* A connection keeps the certificate that it began with. While that one is about to expire, new connections
+ * show whether it was renewed. */
 #define RENEWAL_DAYS   30
 #define RENEWAL_PERIOD (10 * SECOND)
 

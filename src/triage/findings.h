@@ -16,7 +16,8 @@
 
 /* Evaluates all rules and replaces model->findings; findings that still hold keep their start time. */
 void findings_evaluate(struct model *model);
-/* Nanoseconds until the member's quota is full at the observed growth; 0: never, or too far off to predict. */
+/* Nanoseconds until the member's quota is full at the observed growth; 0: never, or too far off to
+ * predict. */
 int64_t findings_quota_full_in(const struct model *model, const struct model_member *member);
 /* "note", "warning", "critical". */
 const char *findings_severity_name(enum model_severity severity);

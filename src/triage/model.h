@@ -31,8 +31,8 @@ enum {
     MODEL_EVIDENCE_MAX = 6,
 };
 
-/* Why a question was not answered. Recordings store these numbers (tui/data/recording.h): add new kinds at the
- * end. */
+/* Why a question was not answered. Recordings store these numbers (tui/data/recording.h): add new kinds at
+ * the end. */
 enum model_trouble {
     MODEL_ANSWERS,
     MODEL_REFUSED,     /* the host refuses the connection: nothing listens there */
@@ -112,8 +112,8 @@ struct model_member {
     bool is_up, is_fresh, has_metrics;
     bool is_isolated;  /* runs but knows no leader, while others have one */
     bool is_connected; /* the leader reports a connection to it */
-    bool
-        disk_hangs; /* its log has waited long for a write to finish; etcd does not report this, and hangs itself */
+    /* Its log has waited long for a write to finish; etcd does not report this, and hangs itself. */
+    bool disk_hangs;
     double lag; /* entries behind the leader's index */
     double put_rate, range_rate, delete_rate, txn_rate, failure_rate, proposal_rate, cpu; /* per second */
     double event_rate;            /* to watchers, per second */

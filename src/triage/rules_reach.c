@@ -421,9 +421,9 @@ static bool hears(const struct model_member *member, uint64_t other)
     return false;
 }
 
-/* The members that `member` has lost contact with. Some releases take minutes to give up a dead connection, so
- * a member that knows no leader counts as cut off from all that it does not hear. If it hears the leader, the
- * connection is slow, but not cut. */
+/* The members that `member` has lost contact with. Some releases take minutes to give up a dead connection,
+ * so a member that knows no leader counts as cut off from all that it does not hear. If it hears the leader,
+ * the connection is slow, but not cut. */
 static uint64_t lost_by(const struct model *model, const struct model_member *member)
 {
     uint64_t lost = 0;

@@ -107,7 +107,8 @@ static void judge_without_answers(struct model *model, size_t refused)
     }
 }
 
-/* Whether the member refuses us and the others have lost it, too. They notice that before a leader steps down. */
+/* Whether the member refuses us and the others have lost it, too. They notice that before a leader steps
+ * down. */
 static bool is_dead(const struct model *model, const struct model_member *member)
 {
     bool is_lost = false;

@@ -221,8 +221,8 @@ struct error *wal_prepare(struct wal *wal)
     return error == NULL ? NULL : error_wrap(error, "wal: prepare a segment");
 }
 
-/* Makes the next segment when wal_save needs it at once. It is not filled: that would take too long. If the disk has no room for
- * a whole segment, it grows with each write instead. */
+/* Makes the next segment when wal_save needs it at once. It is not filled: that would take too long. If the
+ * disk has no room for a whole segment, it grows with each write instead. */
 static struct error *make_next(struct wal *wal)
 {
     struct wal_spare *spare = new_spare(wal);
@@ -249,7 +249,8 @@ static struct error *publish_segment(struct wal *wal, const char *path)
     return fs_sync_directory(wal->options.fs, folder_of(wal));
 }
 
-/* The truncation of the old segment needs no sync of its own: a reader accepts zeros behind the last record. */
+/* The truncation of the old segment needs no sync of its own: a reader accepts zeros behind the last
+ * record. */
 static struct error *cut(struct wal *wal)
 {
     TRY(write_and_sync(wal));
@@ -278,7 +279,8 @@ static struct error *cut(struct wal *wal)
 
 static struct error *write_if_large(struct wal *wal)
 {
-    /* Syncs are slower in a segment that was not filled, so switch to a filled one as soon as there is one. */
+    /* Syncs are slower in a segment that was not filled, so switch to a filled one as soon as there is
+     * one. */
     bool is_better = !wal->is_filled && wal->next != NULL;
     if (is_better || wal_offset(wal) >= segment_size(wal)) return cut(wal);
     return wal->pending.size >= WAL_PENDING_MAX ? write_pending(wal) : NULL;
@@ -534,8 +536,8 @@ static struct error *sync_names(const struct wal *wal)
     return error;
 }
 
-/* Removes segments that an earlier process prepared and did not use. Without their space, a member whose disk is full
- * could not start again. */
+/* Removes segments that an earlier process prepared and did not use. Without their space, a member whose disk
+ * is full could not start again. */
 static struct error *remove_spares(const struct wal *wal)
 {
     for (unsigned i = 0; i < 2; i++) {

@@ -1,8 +1,10 @@
-/* wal_spare: prepares the next segment of a log before it is needed, on a thread that nobody waits for (see wal.h).
+/* wal_spare: prepares the next segment of a log before it is needed, on a thread that nobody waits for (see
+ * wal.h).
  *
- * The segment is filled with zeros instead of only being allocated. File systems track which allocated blocks have been
- * written. The first write to a block changes this information, so the following fdatasync must also commit the file system's
- * journal, and wait for everything else in it. Overwriting a block changes only data.
+ * The segment is filled with zeros instead of only being allocated. File systems track which allocated blocks
+ * have been written. The first write to a block changes this information, so the following fdatasync must
+ * also commit the file system's journal, and wait for everything else in it. Overwriting a block changes only
+ * data.
  */
 #ifndef WAL_WAL_SPARE_H
 #define WAL_WAL_SPARE_H
@@ -17,7 +19,8 @@ struct wal_spare {
     uint64_t size;
     struct fs_file *file; /* NULL: not made yet, or failed */
     struct error *error;  /* why it failed */
-    /* Optional; called while the segment is being filled, after every 256 KiB. It may wait, to leave the disk to others. */
+    /* Optional; called while the segment is being filled, after every 256 KiB. It may wait, to leave the disk
+     * to others. */
     void (*rest)(void *context);
     void *context;
 };
@@ -25,8 +28,8 @@ struct wal_spare {
 /* Creates, locks and allocates a segment. The file is removed after a failure. */
 struct error *wal_make_segment(struct fs *fs, const char *path, uint64_t size, struct fs_file **file)
     __attribute__((warn_unused_result));
-/* Makes and fills the segment. May be called on any thread. Stops soon after *give_up becomes true (NULL: never). Sets `file` or
- * `error`, which is ERROR_NO_SPACE if the disk is nearly full. */
+/* Makes and fills the segment. May be called on any thread. Stops soon after *give_up becomes true (NULL:
+ * never). Sets `file` or `error`, which is ERROR_NO_SPACE if the disk is nearly full. */
 void wal_spare_make(struct wal_spare *spare, const atomic_bool *give_up);
 /* Closes and removes the file. Accepts NULL. */
 void wal_spare_free(struct wal_spare *spare);

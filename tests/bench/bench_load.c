@@ -1,6 +1,6 @@
-/* bench_load ADDRESS COUNT [SIZE [SECONDS]]: puts COUNT different keys of 16 bytes with values of SIZE (default 256)
- * bytes, with many requests in flight. With SECONDS, each key gets its own lease of that time. For bench.py, tail.py and
- * defragment.py. */
+/* bench_load ADDRESS COUNT [SIZE [SECONDS]]: puts COUNT different keys of 16 bytes with values of SIZE
+ * (default 256) bytes, with many requests in flight. With SECONDS, each key gets its own lease of that time.
+ * For bench.py, tail.py and defragment.py. */
 #include "base/wire.h"
 #include "net/grpc_client.h"
 

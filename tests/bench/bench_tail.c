@@ -2,9 +2,9 @@
  * requests per second, puts and ranges in turn, each for one of KEYS keys, and watches all of these keys.
  *
  * A request is sent when it is due, even if earlier ones have no response yet, and its time counts from that
- * moment. If a member is blocked for a second, that affects all requests of this second, not just one. Requests
- * that an overloaded server refuses are repeated until they succeed. Each put is followed by one event, because
- * the first request is sent once the watch is created.
+ * moment. If a member is blocked for a second, that affects all requests of this second, not just one.
+ * Requests that an overloaded server refuses are repeated until they succeed. Each put is followed by one
+ * event, because the first request is sent once the watch is created.
  *
  * tail.py writes a line to standard input at the end of each phase, and then reads:
  *
@@ -52,8 +52,8 @@ static struct {
     uint64_t begun, sent;
     uint64_t under_way; /* requests without a response, and puts without an event */
     struct samples samples[KINDS];
-    /* When a phase ends, its open requests and missing events are still counted in it. Otherwise a stall at the
-     * end would be lost, or counted in the next phase. */
+    /* When a phase ends, its open requests and missing events are still counted in it. Otherwise a stall at
+     * the end would be lost, or counted in the next phase. */
     struct samples ending[KINDS];
     uint64_t ending_under_way;
     int64_t ends_at;

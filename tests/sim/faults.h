@@ -61,11 +61,11 @@ struct faults {
 void faults_init(struct world *world, struct rng *rng);
 /* Takes an event of the cluster. */
 void faults_event(struct world *world, const struct sim_event *event);
-/* The others rely on this member: it has asked them, was told to begin a chore, or is at work. Once in `one_in` times
- * it hangs or is cut off at this moment. */
+/* The others rely on this member: it has asked them, was told to begin a chore, or is at work. Once in
+ * `one_in` times it hangs or is cut off at this moment. */
 void faults_turn(struct world *world, size_t member, uint64_t one_in);
-/* An operation of a member, such as a defragmentation, has failed. This ends the run, unless the member's disk
- * has a fault. */
+/* An operation of a member, such as a defragmentation, has failed. This ends the run, unless the member's
+ * disk has a fault. */
 void faults_disk_error(struct world *world, size_t member, const struct error *error);
 /* When the next fault or repair is due. */
 int64_t faults_next(const struct world *world);

@@ -209,7 +209,8 @@ static void on_end(void *context, size_t member, enum sim_chore chore, const str
 
 /* ---- everybody gets a turn ---- */
 
-/* The leader, if it has been connected to a quorum since the cluster is calm; otherwise the number of members. */
+/* The leader, if it has been connected to a quorum since the cluster is calm; otherwise the number of
+ * members. */
 static size_t find_leader(struct world *world)
 {
     size_t members = sim_cluster_members(world->cluster);

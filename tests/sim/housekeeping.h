@@ -1,4 +1,5 @@
-/* housekeeping: in some seeds the members defragment and make backups automatically (sim/sim_upkeep.h). Checks that
+/* housekeeping: in some seeds the members defragment and make backups automatically (sim/sim_upkeep.h).
+ * Checks that
  *
  * - two members never defragment at once, nor make backups at once;
  * - no defragmentation begins while a member is known to be missing, and none makes a member fail;

@@ -64,7 +64,8 @@ void story_start(struct story *story, size_t member);
 /* Submits a request without running the cluster. `message` must stay valid until the answer. */
 void story_submit(struct story *story, size_t member, enum node_operation operation,
                   const ProtobufCMessage *message);
-/* The same for the request of another client, beside the current one. It must succeed before the story ends. */
+/* The same for the request of another client, beside the current one. It must succeed before the story
+ * ends. */
 void story_submit_aside(struct story *story, size_t member, enum node_operation operation,
                         const ProtobufCMessage *message);
 /* Waits for the response, which stays valid until the next request. NULL: the request failed; story->request

@@ -1,7 +1,8 @@
 /* Leaders that cannot work for a while.
  *
- * A leader that was paused (SIGSTOP, a suspended machine, a long page fault) does not know that the others have elected a new one.
- * When it resumes, it must not answer requests from its old state. A leader whose disk hangs knows it, and hands over. */
+ * A leader that was paused (SIGSTOP, a suspended machine, a long page fault) does not know that the others
+ * have elected a new one. When it resumes, it must not answer requests from its old state. A leader whose
+ * disk hangs knows it, and hands over. */
 #include "api/message.h"
 #include "story.h"
 

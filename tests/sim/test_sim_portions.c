@@ -1,5 +1,5 @@
-/* Small requests do not wait for large ones: the node works in portions, and answers between them. The tests count the work of
- * single runs, so they do not depend on the speed of the machine. */
+/* Small requests do not wait for large ones: the node works in portions, and answers between them. The tests
+ * count the work of single runs, so they do not depend on the speed of the machine. */
 #include "api/message.h"
 #include "node/node_internal.h"
 #include "sim/sim_member.h"

@@ -20,7 +20,8 @@ enum { THREADS = 3, OFFERS = 20000, JOBS = 3 };
 
 /* ---- jobs ---- */
 
-/* `left` counts the work that waits. `done` is no atomic variable: only one thread at a time may change it. */
+/* `left` counts the work that waits. `done` is no atomic variable: only one thread at a time may change
+ * it. */
 struct counter {
     struct crew_job *job;
     atomic_size_t left;

@@ -1,7 +1,7 @@
-/* What a proxy knows of the keys that it owns. Three proxies, simulated from their seeds, share a few keys by the
- * protocol of server/proxy/leasing.h. Messages arrive late and in any order, answers get lost, and a proxy is cut
- * off until its lease ends. No read may return an older value than one that was written or read before it
- * began. */
+/* What a proxy knows of the keys that it owns. Three proxies, simulated from their seeds, share a few keys by
+ * the protocol of server/proxy/leasing.h. Messages arrive late and in any order, answers get lost, and a
+ * proxy is cut off until its lease ends. No read may return an older value than one that was written or read
+ * before it began. */
 #include "base/list.h"
 #include "base/rng.h"
 #include "server/proxy/ownership.h"

@@ -1,4 +1,5 @@
-/* A loop whose streams have thousands of messages handles them in many short turns, and serves other requests in between. */
+/* A loop whose streams have thousands of messages handles them in many short turns, and serves other requests
+ * in between. */
 #include "base/container.h"
 #include "base/memory.h"
 #include "expect.h"

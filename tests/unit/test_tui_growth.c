@@ -1,5 +1,5 @@
-/* A dashboard that runs for a long time needs no more memory: after many rounds through all views, as many bytes
- * are allocated as after half of them. */
+/* A dashboard that runs for a long time needs no more memory: after many rounds through all views, as many
+ * bytes are allocated as after half of them. */
 #include "base/duration.h"
 #include "tui/app/app.h"
 #include "tui/app/settings.h"

@@ -1,5 +1,5 @@
-/* Members take turns at work that only one may do at a time. Tests each rule, and many rounds of a cluster that
- * loses messages, members and leaders. Whole members do the same in tests/sim/housekeeping.h. */
+/* Members take turns at work that only one may do at a time. Tests each rule, and many rounds of a cluster
+ * that loses messages, members and leaders. Whole members do the same in tests/sim/housekeeping.h. */
 #include "base/container.h"
 #include "base/rng.h"
 #include "cluster/upkeep.h"

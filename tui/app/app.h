@@ -35,7 +35,8 @@ struct app_change {
     enum { APP_PUT, APP_DELETE, APP_DELETE_COUNTED } kind;
     struct bytes key;
     struct bytes value; /* PUT */
-    /* for PUT and DELETE: the mod_revision of the key that the user saw; if it has changed, nothing happens */
+    /* for PUT and DELETE: the mod_revision of the key that the user saw; if it has changed, nothing
+     * happens */
     int64_t expected_revision;
     const struct deletion *deletion; /* DELETE_COUNTED, where `key` only names it in messages */
 };

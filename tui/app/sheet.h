@@ -23,7 +23,8 @@ struct page {
     size_t selected, row_count; /* of the rows that can be selected */
     size_t selected_line;
     size_t *row_at; /* the row on each line of the window; SIZE_MAX: none; NULL: not needed */
-    /* While the page is split: its width, and the lines where the halves begin and where the left one ends. */
+    /* While the page is split: its width, and the lines where the halves begin and where the left one
+     * ends. */
     int whole;
     size_t split_at, left_end;
 };

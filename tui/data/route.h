@@ -1,7 +1,7 @@
 /* route: chooses the endpoints that get the requests, watches and commands of the user.
  *
- * These are the given endpoints, as long as one of them serves clients, because commands such as defrag act on every
- * endpoint. Otherwise one other member stands in. A member of another cluster is never chosen. */
+ * These are the given endpoints, as long as one of them serves clients, because commands such as defrag act
+ * on every endpoint. Otherwise one other member stands in. A member of another cluster is never chosen. */
 #ifndef TUI_DATA_ROUTE_H
 #define TUI_DATA_ROUTE_H
 
@@ -10,8 +10,8 @@
 struct route {
     const char *endpoints[MODEL_MEMBERS_MAX]; /* borrowed until the model changes */
     size_t count;
-    size_t
-        serving; /* So many come first and get requests. The others are there for `endpoint health` to report. */
+    /* So many come first and get requests. The others are there for `endpoint health` to report. */
+    size_t serving;
     const char *refusal; /* why there are none, or NULL */
 };
 

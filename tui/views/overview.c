@@ -254,8 +254,8 @@ static void draw_graphs(const struct model *model, struct canvas *canvas, struct
     }
 }
 
-/* Writes a text on as many rows as it needs and returns the next row. Without a canvas, it only counts. Writes
- * nothing on a terminal that is too narrow for sentences. */
+/* Writes a text on as many rows as it needs and returns the next row. Without a canvas, it only counts.
+ * Writes nothing on a terminal that is too narrow for sentences. */
 static int write_wrapped(struct canvas *canvas, struct place place, int y, const char *label,
                          enum style style, const char *text)
 {
@@ -271,8 +271,8 @@ static int write_wrapped(struct canvas *canvas, struct place place, int y, const
     return y;
 }
 
-/* What to do about the first finding, so that nobody has to know where that stands. Returns the number of rows.
- * Without a canvas, it only counts. */
+/* What to do about the first finding, so that nobody has to know where that stands. Returns the number of
+ * rows. Without a canvas, it only counts. */
 static int write_advice(const struct model *model, struct canvas *canvas, struct place place)
 {
     const struct model_finding *finding = &model->findings[0];
