@@ -90,7 +90,8 @@ def canceled_while_a_member_is_down(scratch):
     replace(rest, etcd.OURS, QUICK)  # so that they forget its version at once
     tool("etcdctl", "--endpoints", rest[0].endpoint, "downgrade", "cancel")
     wait_for("the log says what raises the version", lambda: '"option":"--max-cluster-version=3.6"' in rest[0].log_tail(100000))
-    cluster.stop()
+    for server in rest:
+        server.stop()
 
 
 def run(scratch):
