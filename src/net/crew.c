@@ -105,7 +105,7 @@ static void do_job(struct crew_job *job)
     }
     job->config.run(job->config.context);
     bool is_done = claim_return(&job->claim, seen);
-    if (!is_done && (own.last == NULL || job->config.blocks)) {
+    if (!is_done && (!crew_is_needed() || job->config.blocks)) {
         take_on(job);
         return;
     }

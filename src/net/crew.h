@@ -8,6 +8,7 @@
  *     work. Nobody polls or spins, so an idle process uses no processor time, and one processor is enough.
  *   - While a thread waits for a disk, the others do all other jobs. It takes on such a job last, and before that it
  *     leaves to the others what it could not finish in one go.
+ *   - A thread that has two busy jobs passes one on, so that busy loops run on different processors.
  *   - Work for a job that somebody does is only announced with an atomic counter (base/claim.h). Under load, threads
  *     therefore wake each other rarely.
  *

@@ -470,14 +470,15 @@ static void wake_crew(void *context)
     uv_async_send(&loop->wake);
 }
 
-/* The mail comes before all other events, because it often brings the response to the only request. */
+/* The mail comes before all other events, because it often brings the response to the only request. It is
+ * taken in every turn: while this thread has the job, new mail causes no event. */
 static void run_in_crew(void *context)
 {
     struct loop *loop = context;
     current = loop;
-    take_mail(loop);
-    run_deferred(loop);
     do {
+        take_mail(loop);
+        run_deferred(loop);
         uv_run(&loop->uv, UV_RUN_NOWAIT);
         run_deferred(loop);
     } while (!crew_is_needed() && has_more(&loop->uv));

@@ -41,7 +41,7 @@ def steps(state, step, counted):
     elif step == "return":
         following, state = return_claims(state, counted, "watch_again", "do_job")
         yield following, 0, state
-        if following == "do_job":  # unless the thread has to wait for a disk
+        if following == "do_job":  # unless the thread has another job
             yield "pass_on", 0, state
     elif step == "watch_again":
         yield ("watch" if state.seen else "sleep"), 0, state._replace(seen=False)

@@ -270,6 +270,87 @@ static void a_loop_watches_what_its_last_callback_has_opened(void **state)
     sem_destroy(&visitor.is_closed);
 }
 
+/* A loop that always has more to do, until its mail says otherwise. */
+struct busy {
+    struct loop_task begin, end;
+    struct loop_deferred work;
+    sem_t has_begun, has_ended;
+};
+
+static void stay_busy(struct loop *loop, struct loop_deferred *work)
+{
+    loop_defer_to_next_turn(loop, work);
+}
+
+static void begin_work(struct loop *loop, struct loop_task *task)
+{
+    struct busy *busy = CONTAINER(task, struct busy, begin);
+    stay_busy(loop, &busy->work);
+    sem_post(&busy->has_begun);
+}
+
+static void end_work(struct loop *loop, struct loop_task *task)
+{
+    struct busy *busy = CONTAINER(task, struct busy, end);
+    loop_defer_cancel(loop, &busy->work);
+    sem_post(&busy->has_ended);
+}
+
+static void a_busy_loop_takes_its_mail(void **state)
+{
+    (void)state;
+    struct crew *crew = crew_new();
+    struct loop *loop = loop_new();
+    static struct busy busy = {.begin.run = begin_work, .end.run = end_work, .work.run = stay_busy};
+    sem_init(&busy.has_begun, 0, 0);
+    sem_init(&busy.has_ended, 0, 0);
+    loop_join_crew(loop, crew);
+    assert_null(crew_start(crew, 2, "test"));
+    for (int round = 0; round < 100; round++) {
+        loop_post(loop, &busy.begin);
+        assert_posted(&busy.has_begun);
+        loop_post(loop, &busy.end);
+        assert_posted(&busy.has_ended);
+    }
+    crew_stop(crew);
+    loop_free(loop);
+    crew_free(crew);
+    sem_destroy(&busy.has_begun);
+    sem_destroy(&busy.has_ended);
+}
+
+/* Two jobs that give each other and themselves more work, until a second thread has joined in. */
+struct pair {
+    struct crew_job *jobs[2];
+    atomic_int threads;
+    sem_t is_shared;
+};
+
+static void keep_both_busy(void *context)
+{
+    static _Thread_local bool is_counted;
+    struct pair *pair = context;
+    if (!is_counted && atomic_fetch_add(&pair->threads, 1) == 1) sem_post(&pair->is_shared);
+    is_counted = true;
+    for (size_t i = 0; i < 2 && atomic_load(&pair->threads) < 2; i++) crew_offer(pair->jobs[i]);
+}
+
+static void one_thread_does_not_keep_two_busy_jobs(void **state)
+{
+    (void)state;
+    struct crew *crew = crew_new();
+    static struct pair pair;
+    const struct crew_job_config config = {.run = keep_both_busy, .context = &pair, .descriptor = -1};
+    sem_init(&pair.is_shared, 0, 0);
+    for (size_t i = 0; i < 2; i++) pair.jobs[i] = crew_add(crew, &config);
+    assert_null(crew_start(crew, THREADS, "test"));
+    crew_offer(pair.jobs[0]);
+    assert_posted(&pair.is_shared);
+    crew_stop(crew);
+    crew_free(crew);
+    sem_destroy(&pair.is_shared);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -277,6 +358,8 @@ int main(void)
         cmocka_unit_test(work_that_is_waited_for_is_done),
         cmocka_unit_test(a_slow_disk_does_not_stop_the_loops),
         cmocka_unit_test(a_loop_watches_what_its_last_callback_has_opened),
+        cmocka_unit_test(a_busy_loop_takes_its_mail),
+        cmocka_unit_test(one_thread_does_not_keep_two_busy_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
