@@ -18,11 +18,8 @@
 #define TWO_HOURS   (7200 * SECOND)
 
 enum { PING_STRIKES_MAX = 2 };
-/* A connection whose client reads quickly may write this many rounds of OUTPUT_HIGH bytes before other
- * connections get their turn. */
-enum { ROUNDS_PER_TURN = 4 };
-/* In one turn of the loop, only this many connections may write more than OUTPUT_HIGH bytes; each takes half
- * a millisecond. This lets small messages such as events through without delay. */
+/* A connection writes about OUTPUT_HIGH bytes in one turn of the loop, and only this many of those that have
+ * more get to write at all. This lets small messages such as events through without delay. */
 enum { BULKY_PER_TURN = 4 };
 
 /* The comments give the most that any client library was seen to use per second. etcd's Go client, grpc-java,
@@ -253,18 +250,14 @@ static void connection_write(struct loop *loop, struct loop_deferred *deferred)
         loop_defer_to_next_turn(loop, deferred);
         return;
     }
-    for (int rounds = 0; rounds < ROUNDS_PER_TURN; rounds++) {
-        int status = nghttp2_session_send(connection->session);
-        if (status != 0) {
-            connection_close(connection, error_new(ERROR_OTHER, "HTTP/2: %s", nghttp2_strerror(status)));
-            return;
-        }
-        transport_flush(transport);
-        if (transport->state >= TRANSPORT_FINISHING) return;
-        do_work(connection);
-        /* Continue only if everything was written, so that there is room for more. */
-        if (!nghttp2_session_want_write(connection->session) || transport_pending(transport) > 0) break;
+    int status = nghttp2_session_send(connection->session);
+    if (status != 0) {
+        connection_close(connection, error_new(ERROR_OTHER, "HTTP/2: %s", nghttp2_strerror(status)));
+        return;
     }
+    transport_flush(transport);
+    if (transport->state >= TRANSPORT_FINISHING) return;
+    do_work(connection);
     if (transport_pending(transport) == 0 && nghttp2_session_want_write(connection->session) &&
         !connection->closing) {
         loop_defer_to_next_turn(connection->server->loop, &connection->flush);
