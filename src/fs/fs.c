@@ -91,6 +91,18 @@ struct error *fs_file_discard(struct fs_file *file)
     return file->vtable->discard(file);
 }
 
+struct error *fs_remove_large(struct fs *fs, const char *path, struct fs_file *file)
+{
+    char *directory = fs_parent(path);
+    struct error *error = fs_remove(fs, path);
+    /* Otherwise a power failure could bring the name back, with a part of the content. */
+    if (error == NULL) error = fs_sync_directory(fs, directory);
+    free(directory);
+    if (error == NULL) return fs_file_discard(file);
+    error_free(fs_file_close(file));
+    return error;
+}
+
 struct error *fs_file_pread(struct fs_file *file, void *data, size_t size, uint64_t offset, size_t *read)
 {
     *read = 0;

@@ -129,6 +129,9 @@ struct error *fs_file_close(struct fs_file *file) __attribute__((warn_unused_res
  * so the syncs of the log, for a tenth of a second. If others have the file open, or it has another name (a
  * hard link), it is only closed. Always frees `file`. */
 struct error *fs_file_discard(struct fs_file *file) __attribute__((warn_unused_result));
+/* Durably removes `path`, which is open for writing as `file`, and discards it. Always frees `file`. */
+struct error *fs_remove_large(struct fs *fs, const char *path, struct fs_file *file)
+    __attribute__((warn_unused_result));
 struct error *fs_file_pread(struct fs_file *file, void *data, size_t size, uint64_t offset, size_t *read)
     __attribute__((warn_unused_result));
 struct error *fs_file_pwrite(struct fs_file *file, const void *data, size_t size, uint64_t offset)

@@ -46,7 +46,11 @@ static bool is_part(const char *name)
 static void remove_file(const struct backup_place *place, const char *name, const char *suffix)
 {
     char *path = mem_printf("%s/%s%s", place->directory, name, suffix);
-    struct error *error = fs_remove(place->fs, path);
+    struct fs_file *file;
+    struct error *unwritable = fs_open(place->fs, path, FS_WRITE, &file);
+    struct error *error =
+        unwritable == NULL ? fs_remove_large(place->fs, path, file) : fs_remove(place->fs, path);
+    error_free(unwritable);
     if (error != NULL && !error_is(error, ERROR_NOT_FOUND))
         log_warn(place->logger, "failed to remove an old backup", LOG_STRING("path", path),
                  LOG_STRING("error", error->text));

@@ -572,7 +572,9 @@ static struct error *remove_unlocked(const struct wal_options *options, struct w
         error_free(error);
         return NULL;
     }
-    if (error == NULL) error = fs_remove(options->fs, segment->path);
+    if (error != NULL) return error;
+    error = fs_remove_large(options->fs, segment->path, segment->file);
+    segment->file = NULL;
     if (error == NULL) log_info(options->logger, "purged", LOG_STRING("path", segment->path));
     return error;
 }

@@ -513,6 +513,9 @@ static void purge_removes_released_segments_only(void **state)
     assert_int_equal(removed, 4);
     save(wal, (struct raft_hard_state){.term = 1, .commit = 20}, 1, 21, BYTES_LITERAL("more"));
     must(wal_close(wal));
+    /* The purged segments were emptied, so they must not come back. */
+    fs_sim_crash(sim, FS_SIM_LOSE_ALL);
+    assert_int_equal(count_segments(options.fs), 1);
     fs_sim_free(sim);
 }
 
