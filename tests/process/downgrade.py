@@ -86,17 +86,21 @@ def canceled_while_a_member_is_down(scratch):
     all_say(cluster.servers, "3.6.0", "3.6.0", False)
     tool("etcdctl", "--endpoints", down.endpoint, "downgrade", "enable", "3.5")
     all_say(cluster.servers, "3.5.0", "3.5.0", True)
-    down.stop()
-    replace(rest, etcd.OURS, QUICK)  # so that they forget its version at once
+    for server in cluster.servers:
+        server.kill()  # so that the others forget its version at once
+    for server in rest:
+        server.spawn()
+    for server in rest:
+        server.wait_ready()
     tool("etcdctl", "--endpoints", rest[0].endpoint, "downgrade", "cancel")
     wait_for("the log says what raises the version", lambda: '"option":"--max-cluster-version=3.6"' in rest[0].log_tail(100000))
     for server in rest:
-        server.stop()
+        server.kill()
 
 
 def run(scratch):
-    a_later_version(scratch)
-    canceled_while_a_member_is_down(scratch)
+    etcd.side_by_side([("a later version", lambda: a_later_version(scratch)),
+                       ("canceled", lambda: canceled_while_a_member_is_down(scratch))])
     etcd35 = os.path.join(etcd.ETCD35, "etcd")
     if not etcd.ETCD35 or not os.access(etcd35, os.X_OK):
         etcd.skip("no etcd 3.5 (set ETCD35_BIN to its directory)")
