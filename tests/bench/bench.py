@@ -58,6 +58,9 @@ class Three:
             raise Failure("%s: none of the three members leads" % self.name)
         self.client = leaders[0].client
 
+    def processor_time(self):
+        return sum(member.processor_time() for member in self.members)
+
     def stop(self):
         for member in self.members:
             member.stop()
@@ -86,7 +89,7 @@ def h2load(server, call, connections, streams, seconds, work, tls=False):
 
 def row(what, ours, peer, form, smaller_is_better=False):
     a, b = statistics.median(ours), statistics.median(peer) if peer else None
-    text = "%-34s %12s" % (what, form % a)
+    text = "%-40s %12s" % (what, form % a)
     if b is not None:
         text += " %12s   %5.2f x%s" % (form % b, a / b if b else 0, " (smaller is better)" if smaller_is_better else "")
     print(text, flush=True)
@@ -128,7 +131,7 @@ def main():
 
 
 def run(servers, options, work, steps):
-    print("%-34s %12s %12s   ratio" % ("", "ours", "peer"))
+    print("%-40s %12s %12s   ratio" % ("", "ours", "peer"))
     servers[0].start()
     if len(servers) > 1 and steps.attempt("the peer", servers[1].start) is None:
         servers.pop().kill()
@@ -171,14 +174,18 @@ def three_members(options, work, steps):
 
 
 def measure(servers, options, work, call, connections, streams, tls=False, prefix=""):
-    rates, latencies = [[] for _ in servers], [[] for _ in servers]
+    rates, latencies, costs = ([[] for _ in servers] for _ in range(3))
     for _ in range(options.rounds):
         for i, server in enumerate(servers):
+            before = server.processor_time()
             rate, latency = h2load(server, call, connections, streams, options.seconds, work, tls)
             rates[i].append(rate)
+            costs[i].append((server.processor_time() - before) * 1e6 / max(1, rate * options.seconds))
             latencies[i].append(latency * 1e3)
     title = "%s%s%s %dx%d" % (prefix, call, ", TLS" if tls else "", connections, streams)
     row(title + ", req/s", rates[0], rates[1] if len(servers) > 1 else None, "%.0f")
+    if (connections, streams) == SHAPES[-1]:  # unlike the rate, this leaves out what h2load needs
+        row(title + ", CPU µs", costs[0], costs[1] if len(servers) > 1 else None, "%.1f", True)
     if (connections, streams) == (1, 1):
         row(title + ", mean ms", latencies[0], latencies[1] if len(servers) > 1 else None, "%.3f", True)
 

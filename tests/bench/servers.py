@@ -175,3 +175,9 @@ class Server:
         """Returns the resident memory in megabytes."""
         with open("/proc/%d/status" % self.process.pid) as f:
             return int(re.search(r"VmRSS:\s+(\d+)", f.read()).group(1)) / 1024
+
+    def processor_time(self):
+        """Returns the seconds that all threads have used, in the kernel, too."""
+        with open("/proc/%d/stat" % self.process.pid) as f:
+            fields = f.read().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
