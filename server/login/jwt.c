@@ -417,7 +417,7 @@ bool jwt_sign(const struct jwt *jwt, const struct jwt_claims *claims, int64_t no
     append_json(token, json_pack("{s:s,s:s}", "alg", jwt->method->name, "typ", "JWT"));
     buf_append_byte(token, '.');
     append_json(token, json_pack("{s:o,s:I,s:I}", "username", user, "revision", (json_int_t)claims->revision,
-                                 "exp", (json_int_t)(now + jwt->ttl / SECOND)));
+                                 "exp", (json_int_t)now + jwt->ttl / SECOND));
     bool good = sign(jwt, bytes_of(token->data + begin, token->size - begin), &signature);
     buf_append_byte(token, '.');
     encode_part(buf_bytes(&signature), token);

@@ -46,8 +46,7 @@ static char **join_environment(char **environment, const char *const *variables)
     char **joined = mem_zalloc(old + added + 1, sizeof(*joined));
     size_t count = 0;
     for (size_t i = 0; i < old; i++) {
-        const char *equals = strchr(environment[i], '=');
-        size_t name = equals == NULL ? strlen(environment[i]) : (size_t)(equals - environment[i]) + 1;
+        size_t name = strcspn(environment[i], "=") + 1;
         bool replaced = false;
         for (size_t j = 0; j < added && !replaced; j++)
             replaced = strncmp(environment[i], variables[j], name) == 0;

@@ -29,7 +29,7 @@ class Etcd(RealEtcd):
 
     def check(self, numbers):
         lines = self.ctl("get", "key-", "--prefix").decode().split("\n")
-        found = dict(zip(lines[0::2], lines[1::2]))
+        found = dict(zip(lines[0::2], lines[1::2], strict=False))
         for number in numbers:
             assert found.get(f"key-{number}") == f"value-{number}", f"key-{number} is {found.get(f'key-{number}')}"
 
