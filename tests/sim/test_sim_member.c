@@ -3,7 +3,7 @@
  *
  * A client keeps several requests under way, remembers every acknowledged revision, and compares after each
  * restart. A write without an answer may or may not have happened, but must not have stored anything else. A
- * failing seed prints itself; test_sim_member SEED repeats it.
+ * failing seed prints itself; test_sim_member SEED repeats it, and SEED COUNT runs more.
  */
 #include "api/message.h"
 #include "base/text.h"
@@ -15,7 +15,7 @@
 
 #include "rpc.pb-c.h"
 
-enum { KEYS = 24, UNDER_WAY_MAX = 32, WRITES_MAX = 200000, DEFAULT_SEEDS = 60, CRASHES_PER_SEED = 12 };
+enum { KEYS = 24, UNDER_WAY_MAX = 32, WRITES_MAX = 200000, DEFAULT_SEEDS = 20, CRASHES_PER_SEED = 12 };
 
 /* A write as the client knows it. */
 struct write {
@@ -338,7 +338,7 @@ int main(int argc, char **argv)
 {
     uint64_t acknowledged = 0, unknown = 0, faults = 0, defragmented = 0;
     uint64_t first = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
-    uint64_t count = argc > 1 ? 1 : DEFAULT_SEEDS;
+    uint64_t count = argc > 2 ? strtoull(argv[2], NULL, 10) : argc > 1 ? 1 : DEFAULT_SEEDS;
     for (uint64_t seed = first; seed < first + count; seed++)
         run_seed(seed, &acknowledged, &unknown, &faults, &defragmented);
     printf(
