@@ -58,11 +58,8 @@ static void on_deadline(struct loop *loop, struct loop_timer *timer)
     (void)loop;
     struct grpc_client_call *call = CONTAINER(timer, struct grpc_client_call, timer);
     call->end_waits = false;
-    if (call->too_large)
-        client_call_end(call, call->code, call->text, true);
-    else
-        client_call_end(call, GRPC_DEADLINE_EXCEEDED, BYTES_LITERAL("context deadline exceeded"),
-                        call->is_waiting);
+    client_call_end(call, GRPC_DEADLINE_EXCEEDED, BYTES_LITERAL("context deadline exceeded"),
+                    call->is_waiting);
 }
 
 static void on_work(struct loop *loop, struct loop_deferred *deferred);
@@ -345,7 +342,8 @@ static void fail_later(struct grpc_client_call *call, size_t size)
     call->code = GRPC_RESOURCE_EXHAUSTED;
     call->text = arena_copy(call->arena, bytes_of(text, (size_t)length));
     call->too_large = true;
-    loop_timer_set(call->channel->loop, &call->timer, 0);
+    leave_waiting(call);
+    loop_defer(call->channel->loop, &call->work);
 }
 
 size_t grpc_client_call_send(struct grpc_client_call *call, const struct grpc_part *parts, size_t count)
@@ -377,7 +375,7 @@ size_t grpc_client_call_send(struct grpc_client_call *call, const struct grpc_pa
 
 void grpc_client_call_half_close(struct grpc_client_call *call)
 {
-    if (call->done || call->send_closed) return;
+    if (call->done || call->send_closed || call->too_large) return;
     call->send_closed = true;
     wake_session(call);
 }
@@ -696,6 +694,10 @@ static void on_work(struct loop *loop, struct loop_deferred *deferred)
     bool writable = call->writable, resumed = call->resume;
     call->writable = call->resume = false;
     call->references++;
+    if (call->too_large) {
+        call->end_waits = false;
+        client_call_end(call, call->code, call->text, true);
+    }
     if (writable && !call->done && call->handler->on_writable != NULL) call->handler->on_writable(call);
     if (resumed && !call->done) resume(call);
     call_unref(call);

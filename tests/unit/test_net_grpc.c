@@ -71,7 +71,14 @@ static void messages_over_the_receive_limit_fail_with_grpc_gos_text(void **state
     options.send_limit = 9;
     request(&f, &options, bytes_of(data, 10));
     assert_false(send_exceeds.done);
+    const metric_counter *started = &grpc_server_metrics(f.server)->methods[0].started;
+    uint64_t before = *started;
     run_until(&f, &send_exceeds.done);
+    /* The server must not get an empty call instead, because its error might arrive first. */
+    struct result next = {0};
+    call_unary(&f, "/test.T/Echo", bytes_of(data, 1), &next);
+    assert_int_equal(*started, before + 1);
+    release(&next);
     expect(&send_exceeds, GRPC_RESOURCE_EXHAUSTED, "trying to send message larger than max (10 vs. 9)");
     release(&fits);
     release(&exceeds);
