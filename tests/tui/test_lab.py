@@ -236,6 +236,13 @@ class FirstSteps(Case):
         lab.send("q")
         self.assertEqual(lab.ended(), 0)
 
+    def test_a_page_tells_the_result_after_its_scene(self):
+        lab = self.lab("--lesson", "1")
+        lab.child.send(ENTER + ENTER + " ")
+        lab.wait("Leader election 2/", "Watch what happens", absent="is a candidate now")
+        lab.send(ENTER)
+        lab.wait("is a candidate now")
+
     def test_lessons_open_by_their_number(self):
         lab = self.lab()
         lab.send("L")

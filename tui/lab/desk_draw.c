@@ -25,8 +25,12 @@ static void describe_lesson(struct desk *desk, struct lab_picture *picture)
     const struct lab_phrase over =
         LAB_SAY("The lesson is over. Enter opens the next one, L lists all. Or go on experimenting here.",
                 "本课结束。按回车打开下一课，按 L 列出所有课程。也可以继续在这里尝试。");
+    const struct lab_phrase scene =
+        LAB_SAY("Watch what happens. Enter skips to the result.", "看看会发生什么。按回车直接看结果。");
     if (page == NULL) {
         add_paragraph(desk, picture, STYLE_GOOD, "", &over);
+    } else if (desk->play_until != NULL && !desk->shows) { /* the page's text is not true yet */
+        add_paragraph(desk, picture, STYLE_NORMAL, "", &scene);
     } else if (desk->state == PAGE_ANSWERED) {
         add_paragraph(desk, picture, STYLE_DIM, "? ", &page->ask);
         add_paragraph(desk, picture, STYLE_NORMAL, "", &page->answer);
