@@ -13,6 +13,6 @@ if [ ! -x "$folder/etcd" ]; then
     mkdir -p "$folder"
     git -C "$source" archive "$RELEASE" | tar x -C "$folder"
     (cd "$folder" && autoreconf -i && ./configure -q CC="$compiler" CFLAGS=-O2 && make -s -j2 etcd) >"$folder/build.log" 2>&1 ||
-        { echo "old_release.sh: see $folder/build.log" >&2 && exit 1; }
+        { echo "old_release.sh: $RELEASE does not build; it needs libhttp-parser-dev, too. See $folder/build.log" >&2 && exit 1; }
 fi
 echo "$folder"
