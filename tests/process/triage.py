@@ -598,7 +598,7 @@ def lease_storm(scene):
     def act(client):
         for call in [later(client, "grant_", TTL=60) for _ in range(100)]:
             call.result()
-    caused(scene, "lease-storm", act, "new ones per second", threads=2)
+    caused(scene, "lease-storm", act, "too many new leases", threads=2)
 
 
 def slow_watchers(scene):
