@@ -99,7 +99,8 @@ struct peer_prober {
     size_t url;
     int64_t asked_at;
     int64_t smoothed; /* smoothed round-trip time in nanoseconds */
-    bool unhealthy, told_drift;
+    bool told_drift;
+    char failure[256];               /* why the last round failed; empty: it did not */
     char version[PEER_VERSION_SIZE]; /* "": unknown */
 };
 

@@ -41,11 +41,12 @@ static void set_version(struct peer_prober *prober, const char *version)
 
 static void round_failed(struct peer_prober *prober, const char *why)
 {
-    if (!prober->unhealthy)
+    /* Each new reason is logged: "connection refused" at the start must not hide a bad certificate. */
+    if (strncmp(prober->failure, why, sizeof(prober->failure) - 1) != 0)
         log_warn(prober->peer->peers->logger, "prober detected unhealthy status",
                  LOG_STRING("remote-peer-id", prober->peer->id_text), LOG_DURATION("rtt", prober->smoothed),
                  LOG_STRING("error", why));
-    prober->unhealthy = true;
+    snprintf(prober->failure, sizeof(prober->failure), "%s", why);
     prober->url++;
     set_version(prober, "");
     http1_client_free(prober->client);
@@ -130,7 +131,7 @@ static void probing_done(struct http1_client_request *request, const struct erro
                  LOG_STRING("remote-peer-id", peer->id_text), LOG_DURATION("clock-drift", drift),
                  LOG_DURATION("rtt", prober->smoothed));
     prober->told_drift = drifts;
-    prober->unhealthy = false;
+    prober->failure[0] = '\0';
     next_round(prober);
 }
 

@@ -271,6 +271,7 @@ def members_name_the_fault_of_a_certificate(scratch, world):
     for server in servers:
         server.initial_cluster = ",".join(f"{other.name}={other.peer_url}" for other in servers)
         server.spawn()
+        wait_for("a first failure", lambda server=server: "prober detected unhealthy status" in server.log_tail(1 << 20))
     cause = "x509: certificate is valid for 10.9.8.7, not 127.0.0.1"
     wait_for(f"both log {cause}", lambda: all(cause in server.log_tail(1 << 20) for server in servers))
     for server in servers:
