@@ -738,7 +738,8 @@ def check_descriptors(scratch):
     missing = int(limit * 0.8 - metric(server, "os_fd_used"))
     expect(0 < missing < 45, f"{missing} connections would be needed")
     expect(metric(server, "os_fd_limit") == limit and warned() is None, f"{warned()}")
-    connections = [socket.create_connection(("127.0.0.1", server.port), timeout=20) for _ in range(missing + 1)]
+    # The count included descriptors that are closed again, such as the connection that asked for it.
+    connections = [socket.create_connection(("127.0.0.1", server.port), timeout=20) for _ in range(missing + 10)]
     wait_for(warned, "no warning", 60)
     line = warned()
     expect(list(line) == ["level", "ts", "caller", "msg", "used", "limit"] and line["level"] == "warn" and
