@@ -32,22 +32,25 @@ def leasing_proxy(scratch, name, endpoints, *flags, **options):
     return Proxy(scratch, name, endpoints.split(), f"--experimental-leasing-prefix={PREFIX.decode()}", *flags, **options)
 
 
-def owned(direct, key, prefix=PREFIX):
+def owned(direct, key):
     """The lease of the key's owner; 0: it has none."""
-    found = direct.get(prefix + key).kvs
+    found = direct.get(PREFIX + key).kvs
     return found[0].lease if found else 0
 
 
-def wait_for_owner(direct, client, key, prefix=PREFIX):
-    def look():
-        client.get(key)
-        return owned(direct, key, prefix)
-    return clusters.wait_for(f"{key} is owned", look)[0]
-
-
 def answers_from_memory(proxy):
-    rows = proxy.http("/proxy/metrics")[1].splitlines()
-    return next(int(float(row.split()[1])) for row in rows if row.startswith("etcd_grpc_proxy_owner_reads_total "))
+    return proxy.metric("etcd_grpc_proxy_owner_reads_total ")
+
+
+def acquire(proxy, *keys):
+    """Reads the keys until the proxy answers all of them as their owner."""
+    with etcd.Client(proxy) as client:
+        def look():
+            before = answers_from_memory(proxy)
+            for key in keys:
+                client.get(key)
+            return answers_from_memory(proxy) == before + len(keys)
+        clusters.wait_for(f"the proxy owns {keys}", look)
 
 
 # ---- one after the other ----
@@ -109,10 +112,9 @@ def check_calls(scratch):
     """The answers are those of a member, of keys with owners, too."""
     member, behind = (scratch.server(name).start() for name in ("calls", "calls-behind"))
     proxies = [leasing_proxy(scratch, f"calls-{number}", behind.endpoint, "--namespace=ns/") for number in range(2)]
-    with etcd.Client(member) as alone, etcd.Client(behind) as direct, etcd.Client(proxies[0]) as one, etcd.Client(proxies[1]) as other:
-        for number in range(130):  # all keys have owners
-            (one if number % 2 else other).get(b"%d" % number)
-        wait_for_owner(direct, one, b"a", b"ns/" + PREFIX)
+    acquire(proxies[0], b"a", *(b"%d" % number for number in range(1, 130, 2)))
+    acquire(proxies[1], *(b"%d" % number for number in range(0, 130, 2)))
+    with etcd.Client(member) as alone, etcd.Client(proxies[0]) as one, etcd.Client(proxies[1]) as other:
         for expected, found in zip(outcomes([alone]), outcomes([one, other]), strict=True):
             expect(expected == found, f"a member: {expected}, and a proxy: {found}")
     for server in member, behind, *proxies:
@@ -162,7 +164,8 @@ def call(client, name, reads, choices):
     elif kind == "put":
         reads.learn(client.put(key, b"%d" % floor).header.revision)
     elif kind == "delete":
-        end = choices.choice((b"", b"", b"c", b"z"))
+        # A range up to "z" contains PREFIX, and etcd's proxy would delete those keys without asking the owners.
+        end = choices.choice((b"", b"", b"c", b"z" if name == "our proxy" else b"e"))
         reads.learn(client.delete(key, range_end=end).header.revision)
     elif kind == "range":
         response = client.get(b"a", range_end=b"z")
@@ -174,23 +177,28 @@ def call(client, name, reads, choices):
         reads.learn(answer.header.revision)
 
 
-def use(proxy, name, reads, seed, until):
+def use(proxy, name, reads, seed, done):
     choices = random.Random(seed)
     with etcd.Client(proxy, timeout=5) as client:
-        while time.monotonic() < until:
+        while not done.is_set():
             try:
                 call(client, name, reads, choices)
             except grpc.RpcError as error:  # a write may have been executed, or will be
                 expect(error.code() in clusters.RETRIED or name == "real proxy", f"{error}")  # its codes are mostly Unknown
 
 
-def kill_members(cluster, until):
-    while time.monotonic() < until - 2:
-        server = cluster.leader() or cluster.servers[0]
-        server.kill()
-        time.sleep(0.5)
-        server.start()
-        time.sleep(2)
+def kill_members(cluster, done):
+    """Kills at least one leader. The pauses only leave time for calls."""
+    until = time.monotonic() + SECONDS
+    try:
+        while time.monotonic() < until:
+            server, _ = cluster.wait_for_leader()
+            server.kill()
+            time.sleep(0.5)
+            server.start()
+            time.sleep(2)
+    finally:
+        done.set()
 
 
 def check_random(scratch):
@@ -200,14 +208,17 @@ def check_random(scratch):
     programs = [OURS, OURS, *([os.path.join(REAL, "etcd")] * 2 if REAL else ())]
     proxies = [leasing_proxy(scratch, f"random-{number}", " ".join(server.endpoint for server in cluster.servers), program=program)
                for number, program in enumerate(programs)]
-    reads, until, seed = Reads(), time.monotonic() + SECONDS, etcd.setting("SEED", random.randrange(1 << 32))
+    for proxy, key in zip(proxies[:2], KEYS[:2], strict=True):
+        acquire(proxy, key)
+    reads, done, seed = Reads(), threading.Event(), etcd.setting("SEED", random.randrange(1 << 32))
     print(f"SEED={seed}", flush=True)
-    etcd.side_by_side([("deaths of members", lambda: kill_members(cluster, until)), *(
+    etcd.side_by_side([("deaths of members", lambda: kill_members(cluster, done)), *(
         (f"client {number}", lambda number=number, proxy=proxy: use(
-            proxy, f"{'our' if proxy in proxies[:2] else 'real'} proxy", reads, seed + number, until))
+            proxy, f"{'our' if proxy in proxies[:2] else 'real'} proxy", reads, seed + number, done))
         for number, proxy in enumerate(proxies * 2))])
     with etcd.Client(cluster.servers[0]) as direct:
-        stale = reads.check(direct.events(2, direct.revision()))
+        last, _ = clusters.wait_for("a read that no election interrupts", direct.revision)
+        stale = reads.check(direct.events(2, last))
     # etcd's proxies do return stale reads, also when they are alone.
     print(f"{len(reads.all)} reads, {[answers_from_memory(proxy) for proxy in proxies[:2]]} from memory; "
           f"stale: { {name: len(those) for name, those in stale.items()} }", flush=True)
@@ -222,12 +233,13 @@ def check_ends(scratch):
     """An owner that is stopped gives its keys back at once; writers wait for the lease of one that was killed."""
     member = scratch.server("ends").start()
     stopped, killed, other = (leasing_proxy(scratch, f"ends-{name}", member.endpoint) for name in ("stopped", "killed", "other"))
-    with etcd.Client(member) as direct, etcd.Client(stopped) as first, etcd.Client(killed) as second, \
-            etcd.Client(other, timeout=60) as writer:
-        wait_for_owner(direct, first, b"s")
-        wait_for_owner(direct, second, b"k")
+    with etcd.Client(member) as direct, etcd.Client(other, timeout=60) as writer:
+        acquire(stopped, b"s")
+        acquire(killed, b"k")
+        lease = owned(direct, b"s")
         stopped.kill()
-        expect(not owned(direct, b"s"), "the proxy leaves its lease behind")
+        # These renewals keep the lease from merely expiring.
+        clusters.wait_for("the proxy ends its lease", lambda: direct.keep_alive(lease).TTL == 0 and not owned(direct, b"s"))
         expect(stopped.process.returncode == -signal.SIGTERM, f"it ended with {stopped.process.returncode}")
         killed.process.kill()
         killed.process.wait()
@@ -244,12 +256,13 @@ def check_revoked(scratch):
     proxy = leasing_proxy(scratch, "revoked-proxy", member.endpoint)
     with etcd.Client(member) as direct, etcd.Client(proxy) as client:
         client.put(b"k", b"old")
-        lease = wait_for_owner(direct, client, b"k")
-        clusters.wait_for("an answer from memory", lambda: client.get(b"k") and answers_from_memory(proxy))
+        acquire(proxy, b"k")
+        lease = owned(direct, b"k")
         direct.revoke(lease)
         direct.put(b"k", b"new")
         clusters.wait_for("the owner knows that it is none", lambda: client.get(b"k").kvs[0].value == b"new")
-        expect(wait_for_owner(direct, client, b"k") != lease, "the proxy uses a lease that is gone")
+        acquire(proxy, b"k")
+        expect(owned(direct, b"k") not in (0, lease), "the proxy uses a lease that is gone")
     proxy.kill()
     member.kill()
 
@@ -273,25 +286,18 @@ def check_silence(scratch, name, begin, end):
     member = scratch.server(name).start()
     gate = Gate(member.port)
     owner, other = leasing_proxy(scratch, f"{name}-owner", gate.url), leasing_proxy(scratch, f"{name}-other", member.endpoint)
-    with etcd.Client(member) as direct, etcd.Client(owner, timeout=0.5) as reader, etcd.Client(other, timeout=60) as writer:
+    with etcd.Client(owner) as reader, etcd.Client(other, timeout=60) as writer:
         writer.put(b"k", b"old")
-        wait_for_owner(direct, reader, b"k")
+        acquire(owner, b"k")
+        reader.get(b"k")  # opens the connection
         begin(gate, owner)
-        written, answers = threading.Event(), []
-        thread = threading.Thread(target=lambda: (clusters.wait_for("the write", lambda: writer.put(b"k", b"new")), written.set()))
-        thread.start()
-        while len([after for after, _ in answers if after]) < 3:
-            after = written.is_set()
-            expect(after or thread.is_alive() or written.is_set(), "the write has failed")
-            try:
-                answers.append((after, reader.get(b"k").kvs[0].value))
-            except grpc.RpcError as error:
-                answers.append((after, error.code()))
-        expect((True, b"old") not in answers, f"a stale read: {answers[-5:]}")
-        end(gate, owner)
-        found, _ = clusters.wait_for("an answer", lambda: reader.get(b"k").kvs[0].value)
-        expect(found == b"new", "the first answer after the silence is stale")
-        thread.join()
+        try:
+            writer.put(b"k", b"new")
+            read = clusters.later(reader, "range", key=b"k")
+            time.sleep(0.5)  # an opportunity to answer from memory; a correct proxy passes without it, too
+        finally:
+            end(gate, owner)
+        expect(read.result().kvs[0].value == b"new", "a stale read")
     for server in owner, other, member:
         server.kill()
     gate.close()
@@ -311,11 +317,11 @@ def check_asleep(scratch):
 
 def check_users(scratch, name="users", program=OURS):
     """What an owner remembers must not reach a user without permission, also when authentication is enabled past the proxy."""
-    member = scratch.server(name, program=program).start()
+    member = scratch.server(name, program=program, flags=["--bcrypt-cost=4"]).start()
     proxy = leasing_proxy(scratch, f"{name}-proxy", member.endpoint)
-    with etcd.Client(member) as direct, etcd.Client(proxy) as nobody:
+    with etcd.Client(proxy) as nobody:
         nobody.put(b"secret", b"s")
-        wait_for_owner(direct, nobody, b"secret")
+        acquire(proxy, b"secret")
         for words in (["user", "add", "root:r"], ["user", "grant-role", "root", "root"], ["role", "add", "some"],
                       ["role", "grant-permission", "some", "readwrite", "open"], ["user", "add", "u:u"],
                       ["role", "grant-permission", "some", "readwrite", "own/open"], ["user", "grant-role", "u", "some"],

@@ -22,6 +22,7 @@ class Proxy:
 
     def __init__(self, scratch, name, endpoints, *flags, program=OURS, security=None):
         self.port, = etcd.free_ports(1)
+        self.program = program
         self.security = security
         self.address = f"127.0.0.1:{self.port}"
         self.data = scratch.path(name)
@@ -47,12 +48,12 @@ class Proxy:
         return self.log()[-6000:]
 
     def kill(self):
-        """Ends the proxy, which must not have ended before or logged errors."""
+        """Ends the proxy. Ours must not have logged errors."""
         if self.process.poll() is None:
             self.process.send_signal(signal.SIGTERM)
             self.process.wait(20)
         for word in ("Sanitizer", "runtime error", "Assertion"):
-            expect(word not in self.log(), f"{word} in {self.log()[-3000:]}")
+            expect(self.program != OURS or word not in self.log(), f"{word} in {self.log()[-3000:]}")
 
     def http(self, path, port=None):
         try:
@@ -61,13 +62,31 @@ class Proxy:
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
 
+    def metric(self, *words):
+        return metric_in(self.http("/proxy/metrics")[1], words)
+
     def resident(self):
         with open(f"/proc/{self.process.pid}/status", encoding="utf-8") as status:
             return next(int(line.split()[1]) for line in status if line.startswith("VmRSS")) // 1024
 
 
-def tool(proxy, *words, program=ETCDCTL, stdin=None):
-    ran = subprocess.run([program, f"--endpoints={proxy.address}", *words], capture_output=True, text=True, timeout=30,
-                         check=False, input=stdin)
+def metric_in(text, words):
+    """The first metric that has these words in its line."""
+    rows = (row for row in text.splitlines() if not row.startswith("#"))
+    return next((int(float(row.split()[-1])) for row in rows if all(word in row for word in words)), 0)
+
+
+def metric_of(member, *words):
+    with urllib.request.urlopen(member.endpoint + "/metrics", timeout=20) as answer:
+        return metric_in(answer.read().decode(), words)
+
+
+def command(address, *words, program=ETCDCTL):
+    """The default timeouts of etcdctl are too short for a busy machine."""
+    return [program, f"--endpoints={address}", "--dial-timeout=20s", "--command-timeout=20s", *words]
+
+
+def tool(proxy, *words, program=ETCDCTL):
+    ran = subprocess.run(command(proxy.address, *words, program=program), capture_output=True, text=True, timeout=60, check=False)
     expect(ran.returncode == 0, f"{words}: {ran.stdout}{ran.stderr}")
     return ran.stdout

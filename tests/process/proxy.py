@@ -22,19 +22,18 @@ import struct
 import subprocess
 import threading
 import time
-import urllib.error
-import urllib.request
 
 import certificates
 import clusters
 import etcd
 import wire
 from etcd import ETCD35, OURS, expect, grpc, rpc
-from proxies import ETCDCTL, Proxy, tool
+from proxies import ETCDCTL, Proxy, command, metric_of, tool
 from raw_http2 import DATA, END_HEADERS, END_STREAM, HEADERS, RST_STREAM, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
 
 REAL = os.path.join(ETCD35, "etcd") if ETCD35 else None
 EVENTS = etcd.setting("PROXY_EVENTS", 300)
+PUT, DELETE = 0, 1  # the types of events
 
 
 class Stream:
@@ -78,9 +77,14 @@ class Stream:
         expect(not isinstance(answer, grpc.RpcError), f"the watch stream ended: {answer}")
         return answer
 
-    def is_silent(self):
-        time.sleep(0.2)
-        return self.answers.empty()
+    def events(self, count):
+        """At least `count` events, by the IDs of their watches. A response may bring any number of them."""
+        found = {}
+        while sum(map(len, found.values())) < count:
+            answer = self.next()
+            expect(answer.events, f"no events: {answer}")
+            found.setdefault(answer.watch_id, []).extend(answer.events)
+        return found
 
     def revisions(self, last, timeout=60):
         """The revisions of all events up to `last`."""
@@ -137,8 +141,10 @@ RAW = (("Auth/Authenticate", b"\n\x01a\x12\x01b"), ("Auth/RoleGet", b"\n\x01a"),
 
 
 def told(answer):
-    """The answer without the parts that differ between clusters."""
+    """The answer without the parts that differ between clusters, or with the time."""
     answer.ClearField("header")
+    if isinstance(answer, rpc.LeaseTimeToLiveResponse) and 0 < answer.TTL < answer.grantedTTL:
+        answer.TTL = answer.grantedTTL
     return str(answer)
 
 
@@ -179,15 +185,15 @@ def check_calls(scratch):
 
 # ---- watches ----
 
-def metric_of(member, *words):
-    """The first metric that has these words in its line."""
-    with urllib.request.urlopen(member.endpoint + "/metrics", timeout=20) as answer:
-        rows = answer.read().decode().splitlines()
-    return next((int(float(row.split()[-1])) for row in rows if not row.startswith("#") and all(word in row for word in words)), 0)
-
-
 def watchers_at(member):
     return metric_of(member, "etcd_debugging_mvcc_watcher_total ")
+
+
+def expect_events(stream, wanted):
+    """wanted: the revision, the type and the previous value of each event, by the ID of the watch."""
+    found = {watch: [(event.kv.mod_revision, event.type, event.prev_kv.value) for event in events]
+             for watch, events in stream.events(sum(map(len, wanted.values()))).items()}
+    expect(found == wanted, f"the events are {found} instead of {wanted}")
 
 
 def check_watches(member, proxy):
@@ -205,27 +211,25 @@ def check_watches(member, proxy):
         expect(puts.watch(b"w", filters=[rpc.WatchCreateRequest.NODELETE]).created, "no watch of puts")
         expect(deletes.watch(b"w", filters=[rpc.WatchCreateRequest.NOPUT]).created, "no watch of deletions")
         expect(previous.watch(b"w", prev_kv=True).created, "no watch with previous values")
-        previous.request_progress()  # a watch that still catches up could receive two events in one response
-        expect(previous.next().watch_id == -1, "no progress")
         future = plain.watch(b"w", start_revision=now + 2)
         expect(future.created and future.watch_id == 1, f"{future}")
         direct.put(b"w", b"new")
         direct.delete(b"w")
-        events = [event for stream in (plain, old, puts, deletes, previous) for event in stream.next().events]
-        expect(all(event.kv.mod_revision in (now + 1, now + 2) for event in events), f"{events}")
-        answers = [plain.next(), plain.next()]
-        expect(sorted(answer.watch_id for answer in answers) == [0, 1] and
-               all(answer.events[0].kv.mod_revision == now + 2 for answer in answers), f"{answers}")
-        expect(old.next().events[0].type == 1 and previous.next().events[0].prev_kv.value == b"new", "another deletion")
-        expect(puts.is_silent() and deletes.is_silent(), "a filtered event came")
+        written, deleted = (now + 1, PUT, b""), (now + 2, DELETE, b"")
+        expect_events(plain, {0: [written, deleted], 1: [deleted]})
+        expect_events(old, {0: [written, deleted]})
+        expect_events(deletes, {0: [deleted]})
+        expect_events(previous, {0: [(now + 1, PUT, b"3"), (now + 2, DELETE, b"new")]})
         clusters.wait_for("one watch at the member", lambda: watchers_at(member) == 1)
         plain.cancel(1)
         answer = plain.next()
         expect(answer.canceled and answer.watch_id == 1, f"{answer}")
         direct.put(b"w", b"last")
-        expect(plain.next().watch_id == 0 and plain.is_silent(), "a canceled watch goes on")
+        expect_events(puts, {0: [written, (now + 3, PUT, b"")]})
+        expect_events(plain, {0: [(now + 3, PUT, b"")]})  # an event of the canceled watch would precede the next response
         direct.compact(now)
-        expect(plain.watch(b"w", start_revision=now - 1).created, "a compacted watch is told so at once")
+        answer = plain.watch(b"w", start_revision=now - 1)
+        expect(answer.created, f"instead of the creation of a compacted watch: {answer}")
         answer = plain.next()
         expect(answer.canceled and answer.compact_revision == now, f"{answer}")
         expect(plain.watch(b"x", range_end=b"a").canceled, "an empty range is watched")
@@ -280,15 +284,15 @@ def check_slow(member, proxy):
     with etcd.Client(member) as direct, etcd.Client(proxy) as first, etcd.Client(proxy) as second:
         lazy, quick = Stream(first, lazy=True), Stream(second)
         lazy.create(b"slow")
-        expect(quick.watch(b"slow").created, "no watch")
-        time.sleep(0.2)
-        before = proxy.resident()
-        revisions = [direct.put(b"slow", os.urandom(8) * (size // 8)).header.revision for _ in range(count)]
-        expect(quick.revisions(revisions[-1]) == revisions, "the one who reads misses events")
+        expect(next(lazy.stream).created and quick.watch(b"slow").created, "no watch")
+        before, revisions = proxy.resident(), []
+        for _ in range(count):  # one at a time, because a backlog of the one who reads takes memory, too
+            revisions.append(direct.put(b"slow", os.urandom(8) * (size // 8)).header.revision)
+            expect(quick.revisions(revisions[-1]) == revisions[-1:], "the one who reads misses events")
         grown = proxy.resident() - before
         expect(grown < 12, f"{size * count >> 20} MiB that nobody read took {grown} MiB")
         lazy.read()
-        expect(lazy.next().created and lazy.revisions(revisions[-1]) == revisions, "the slow one misses events")
+        expect(lazy.revisions(revisions[-1]) == revisions, "the slow one misses events")
         lazy.stream.cancel()
         quick.stream.cancel()
 
@@ -309,6 +313,14 @@ def check_fragments(member, proxy):
             stream.stream.cancel()
 
 
+def send_read(raw, stream, read, member):
+    """Sends a read to the proxy, and waits until the member has answered it."""
+    answered = ("grpc_server_handled_total", '"Range"', '"OK"')
+    before = metric_of(member, *answered)
+    raw.send(frame(HEADERS, END_HEADERS, stream, request_headers(b"/etcdserverpb.KV/Range")) + frame(DATA, END_STREAM, stream, read))
+    clusters.wait_for("the member answers the read", lambda: metric_of(member, *answered) > before)
+
+
 def check_unread(member, proxy):
     """A client that does not read its responses: of reads, lease renewals and watch requests."""
     with etcd.Client(member) as direct:
@@ -322,16 +334,13 @@ def check_unread(member, proxy):
     reads = range(1, 51, 2)  # 25 streams, 15 MB each
     with Raw(proxy, settings=struct.pack(">HI", 4, 0)) as raw:  # streams begin with a window of 0 bytes
         for stream in reads:
-            raw.send(frame(HEADERS, END_HEADERS, stream, request_headers(b"/etcdserverpb.KV/Range")) +
-                     frame(DATA, END_STREAM, stream, read))
+            send_read(raw, stream, read, member)
         for stream, path, request in ((101, b"Watch/Watch", create), (103, b"Lease/LeaseKeepAlive", renew)):
             raw.send(frame(HEADERS, END_HEADERS, stream, request_headers(b"/etcdserverpb." + path)) +
                      frame(DATA, 0, stream, request * (15000 // len(request))))
-        time.sleep(1)
-        with etcd.Client(proxy) as client:
-            client.get(b"x")  # when it is answered, so are most of the reads before it
-        grown = proxy.resident() - before
-        expect(grown < 310, f"375 MB of responses that nobody reads took {grown} MiB")
+        with etcd.Client(proxy, timeout=60) as client:
+            client.get(b"large", range_end=b"largf")  # it is as large as the others, so it reaches the proxy after them
+        clusters.wait_for("375 MB of responses that nobody reads take less than 310 MiB", lambda: proxy.resident() - before < 310)
         # The last reads have waited for room. They are answered when the first ones are canceled.
         canceled, wanted = reads[:-2], set(reads[-2:])
         raw.send(b"".join(frame(RST_STREAM, 0, stream, struct.pack(">I", 8)) for stream in canceled) +
@@ -354,34 +363,38 @@ def check_kills(scratch, program=OURS):
 
     def write():
         with etcd.Client(proxy, timeout=5) as client:
-            while len(written) < EVENTS or not done.is_set():
+            while not done.is_set():
                 try:
                     written.append(client.put(b"k", b"%d" % len(written)).header.revision)
                 except grpc.RpcError as error:
-                    expect(error.code() in clusters.RETRIED, f"{error}")
+                    expect(error.code() in clusters.RETRIED or program != OURS, f"{error}")
                 time.sleep(0.002)
 
+    def wait_for_writes():
+        wanted = len(written) + 10
+        clusters.wait_for("the writer goes on", lambda: len(written) >= wanted, limit=60)
+
+    def kill_members():
+        try:
+            for server in cluster.servers:
+                wait_for_writes()
+                server.kill()
+                wait_for_writes()
+                server.start()
+            while len(written) < EVENTS:
+                wait_for_writes()
+            wait_for_writes()
+        finally:
+            done.set()
+
     with etcd.Client(proxy) as client:
-        first = client.put(b"k", b"first").header.revision
         streams = [Stream(client) for _ in range(3)]
-        for number, stream in enumerate(streams):
-            expect(stream.watch(b"k", start_revision=first + 1 if number else 0).created, "no watch")
-        writer = threading.Thread(target=write, daemon=True)
-        writer.start()
-        for server in list(cluster.servers):
-            time.sleep(0.3)
-            server.kill()
-            time.sleep(0.3)
-            server.start()
-        done.set()
-        writer.join(600)
-        expect(not writer.is_alive(), f"only {len(written)} puts in ten minutes")
-        last = client.put(b"k", b"last").header.revision
+        for number, stream in enumerate(streams):  # all members are at revision 1
+            expect(stream.watch(b"k", start_revision=2 if number else 0).created, "no watch")
+        etcd.side_by_side([("the writer", write), ("deaths of members", kill_members)])
         for stream in streams:
-            seen = stream.revisions(last)
-            expect(seen == sorted(set(seen)), "events came twice or out of order")
-            expect(set(written) <= set(seen), f"events are missing: {sorted(set(written) - set(seen))}")
-            expect(seen == list(range(first + 1, last + 1)), "other events than there were")
+            seen = stream.revisions(written[-1])
+            expect(seen == list(range(2, seen[-1] + 1)), f"events are missing, repeated or out of order: {seen}")
     print(f"{len(written)} events through the deaths of 3 members ({kind} etcd)", flush=True)
     for server in cluster.servers:
         server.kill()
@@ -391,15 +404,14 @@ def check_kills(scratch, program=OURS):
 
 def check_leases(member, proxy):
     with etcd.Client(member) as direct:
-        lease = direct.grant(2).ID
+        lease = direct.grant(600).ID
         clients = [etcd.Client(proxy) for _ in range(5)]
-        until = time.monotonic() + 3
-        while time.monotonic() < until:
-            for client in clients:
-                expect(client.keep_alive(lease).TTL == 2, "the lease is not renewed")
-            time.sleep(0.3)
-        expect(direct.time_to_live(ID=lease).TTL >= 0, "the lease has expired")
-        # Many streams of clients are one at the member.
+        renewed = "etcd_debugging_lease_renewed_total "
+        wanted = metric_of(member, renewed) + 2 * len(clients)
+        for client in clients * 2:
+            expect(client.keep_alive(lease).TTL == 600, "the lease is not renewed")
+        clusters.wait_for("each renewal reaches the member", lambda: metric_of(member, renewed) >= wanted)
+        # Many streams of clients are one at the member, which may still be that of the last renewal.
         started = ("grpc_server_started_total", '"LeaseKeepAlive"')
         before, streams = metric_of(member, *started), []
         for client in clients * 4:
@@ -408,8 +420,9 @@ def check_leases(member, proxy):
             requests = queue.Queue()
             requests.put(rpc.LeaseKeepAliveRequest(ID=lease))
             streams.append(method(iter(requests.get, None)))
-            expect(next(streams[-1]).TTL == 2, "the lease is not renewed")
-        expect(metric_of(member, *started) == before + 1, f"{metric_of(member, *started) - before} streams for 20 clients")
+            expect(next(streams[-1]).TTL == 600, "the lease is not renewed")
+        after = metric_of(member, *started)
+        expect(0 < after <= before + 1, f"20 clients have raised the number of streams from {before} to {after}")
         for stream in streams:
             stream.cancel()
         direct.revoke(lease)
@@ -439,8 +452,7 @@ def check_cache(member, proxy):
         client.txn(success=[rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"c"))])
         expect(client.get(b"c", range_end=b"d", serializable=True).count == 0, "a transaction does not reach the cache")
     metrics = proxy.http("/proxy/metrics")[1]
-    hits = next(row for row in metrics.splitlines() if row.startswith("etcd_grpc_proxy_cache_hits_total"))
-    expect(float(hits.split()[1]) >= 2, hits)
+    expect(proxy.metric("etcd_grpc_proxy_cache_hits_total ") >= 2, "the hits are not counted")
     expect('grpc_method="Range"' in metrics and "process_resident_memory_bytes" in metrics, "metrics are missing")
 
 
@@ -463,11 +475,17 @@ def check_cache_sees_writes(member, proxy):
         change("/etcdserverpb.Lease/LeaseRevoke", {1: 77})
 
 
+def health(proxy, path, port):
+    """None: the member has not answered within the second that it has."""
+    answer = proxy.http(path, port)
+    return None if "deadline exceeded" in answer[1] else answer
+
+
 def check_http(proxy, metrics_port):
-    healthy = (200, '{"health":"true","reason":""}')
     for port in (proxy.port, metrics_port):
-        expect(proxy.http("/health", port) == healthy, f"{proxy.http('/health', port)}")
-        expect(proxy.http("/proxy/health", port) == healthy, f"{proxy.http('/proxy/health', port)}")
+        for path in ("/health", "/proxy/health"):
+            answer, _ = clusters.wait_for(path, lambda path=path, port=port: health(proxy, path, port))
+            expect(answer == (200, '{"health":"true","reason":""}'), f"{path}: {answer}")
         expect("etcd_server_has_leader 1" in proxy.http("/metrics", port)[1], "the metrics are not a member's")
     expect(proxy.http("/version")[0] == 404 and proxy.http("/debug/pprof/")[0] == 200, "other pages than etcd's")
 
@@ -490,6 +508,7 @@ def check_clients(proxy):
 
 def check_member_gone(member, proxy):
     member.kill()
+    expect(proxy.http("/health")[0] == 503, "healthy without a member")  # its reason may be the connection that breaks
     status, body = proxy.http("/health")
     expect(status == 503 and '"health":"false","reason":"GET ERROR:context deadline exceeded"' in body, f"{status} {body}")
     expect(proxy.http("/metrics")[0] == 500, "metrics of nobody")
@@ -531,9 +550,9 @@ def check_empty_names(direct, client):
 
 def check_namespace(scratch):
     member = scratch.server("shared").start()
-    prefix, flags = "proxies", ("--resolver-prefix=proxies", "--resolver-ttl=2")
-    one = Proxy(scratch, "one-proxy", [member.endpoint], *flags)
-    other = Proxy(scratch, "other-proxy", [member.endpoint], *flags)
+    prefix = "proxies"
+    one = Proxy(scratch, "one-proxy", [member.endpoint], f"--resolver-prefix={prefix}", "--resolver-ttl=600")
+    other = Proxy(scratch, "other-proxy", [member.endpoint], f"--resolver-prefix={prefix}", "--resolver-ttl=2")
     inside = Proxy(scratch, "inside", [member.endpoint], "--namespace=ns/")
     with etcd.Client(member) as direct, etcd.Client(inside) as client, etcd.Client(one) as listed:
         def registered():
@@ -545,16 +564,17 @@ def check_namespace(scratch):
         stream = Stream(client)
         stream.watch(b"\0", range_end=b"\0")
         direct.put(b"outside", b"x")
-        lease = client.grant(60).ID
+        lease = client.grant(600).ID
         client.put(b"k", b"v", lease=lease)
         direct.put(b"outside-too", b"x", lease=lease)
         expect(direct.get(b"ns/k").count == 1 and client.get(b"k").kvs[0].key == b"k", "keys are not under the prefix")
         expect([kv.key for kv in client.everything().kvs] == [b"k"], "a client sees other keys than its own")
-        expect(stream.next().events[0].kv.key == b"k" and stream.is_silent(), "a watch sees other keys")
         expect(list(client.time_to_live(ID=lease, keys=True).keys) == [b"k"], "a lease shows other keys")
         client.raw("/v3lockpb.Lock/Unlock", b"\n\x07outside")
         expect(direct.get(b"outside").count == 1, "Unlock deletes keys of others")
         expect(client.delete(b"\0", range_end=b"\0").deleted == 1 and direct.get(b"outside").count == 1, "others' keys are deleted")
+        seen = [(event.type, event.kv.key) for event in stream.events(2)[0]]
+        expect(seen == [(PUT, b"k"), (DELETE, b"k")], f"a watch sees other keys: {seen}")
         stream.stream.cancel()
         check_empty_names(direct, client)
         other.kill()
@@ -623,11 +643,10 @@ def check_users(scratch):
                 expect(error.details() == "etcdserver: user name is empty", f"{error.details()}")
     expect(tool(proxy, "--user=root:r", "get", "secret") == "secret\ns\n", "root does not read")
     tool(proxy, "--user=u:u", "put", "open", "1")
-    watching = subprocess.Popen([ETCDCTL, f"--endpoints={proxy.address}", "--user=root:r", "watch", "secret"],
-                                stdout=subprocess.PIPE, text=True)
+    watching = subprocess.Popen(command(proxy.address, "--user=root:r", "watch", "secret"), stdout=subprocess.PIPE, text=True)
     try:
         clusters.wait_for("root watches", lambda: watchers_at(member) == 1)
-        refused = subprocess.run([ETCDCTL, f"--endpoints={proxy.address}", "--user=u:u", "watch", "secret"], capture_output=True,
+        refused = subprocess.run(command(proxy.address, "--user=u:u", "watch", "secret"), capture_output=True,
                                  text=True, timeout=20, check=False)
         expect("permission denied" in refused.stderr + refused.stdout, f"{refused}")
         tool(proxy, "--user=root:r", "put", "secret", "new")
@@ -686,7 +705,7 @@ def check_renewal_with_name(member, proxy, shown, named):
     with etcd.Client(proxy) as client:
         clusters.wait_for("a client without a user is refused", lambda: refusal(lambda: client.get(b"k")) in
                           ("etcdserver: user name is empty", "etcdserver: permission denied"))
-    expect("cert has non empty Common Name (root)" in proxy.log(), proxy.log())
+    clusters.wait_for("a warning about the name", lambda: "cert has non empty Common Name (root)" in proxy.log())
 
 
 def check_tls(scratch):
@@ -715,7 +734,7 @@ def check_tls(scratch):
         expect(client.get(b"k").count == 1, "no key over TLS")
     made = Proxy(scratch, "auto-proxy", [member.endpoint], "--insecure-skip-tls-verify", *shown, "--auto-tls")
     expect(os.path.exists(scratch.path("auto-proxy/fixtures/proxy/cert.pem")), "no certificate was made")
-    ran = subprocess.run([ETCDCTL, f"--endpoints=https://{made.address}", "--insecure-skip-tls-verify", "get", "k"], capture_output=True,
+    ran = subprocess.run(command(f"https://{made.address}", "--insecure-skip-tls-verify", "get", "k"), capture_output=True,
                          text=True, timeout=20, check=False)
     expect(ran.stdout == "k\nv\n", f"{ran}")
     renewing = Proxy(scratch, "renewing", [member.endpoint], trusted, *shown)
