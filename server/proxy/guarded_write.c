@@ -8,6 +8,9 @@
  *
  * After "else" the owners are asked to give the keys back, and the write is sent again when they have. A key
  * that this proxy owns itself stays its own, except in a range: that must have no owner at all.
+ *
+ * A write that reaches into the leasing prefix would end tenures unknown to their owners, so its guard is the
+ * range of all keys.
  */
 #include "api/keys.h"
 #include "api/message.h"
@@ -70,6 +73,8 @@ static void add_guard(struct guarded_write *write, ProtobufCBinaryData key, Prot
     struct arena *arena = grpc_call_arena(write->call);
     struct guard guard = {.from = message_bytes(key), .range_end = message_bytes(range_end)},
                  *guards = write->guards;
+    if (leasing_overlaps(leasing_of(write), guard.from, guard.range_end))
+        guard = (struct guard){.from = KEY_OPEN_END, .range_end = KEY_OPEN_END};
     if (write->guard_count == GUARDS_MAX) {
         for (size_t i = 1; i < GUARDS_MAX; i++) guards[0] = join(&guards[0], &guards[i], arena);
         write->guard_count = 1;

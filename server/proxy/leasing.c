@@ -86,6 +86,11 @@ ProtobufCBinaryData leasing_range_end(const struct leasing *leasing, struct byte
                                       : leasing_key(leasing, range_end, arena);
 }
 
+bool leasing_overlaps(const struct leasing *leasing, struct bytes from, struct bytes range_end)
+{
+    return bytes_starts_with(from, leasing->prefix) || key_in_range(leasing->prefix, from, range_end);
+}
+
 struct client_call *leasing_txn(struct leasing *leasing, const Etcdserverpb__TxnRequest *txn,
                                 const struct client_call_options *options, client_reply_fn *done,
                                 void *context)

@@ -66,6 +66,8 @@ struct ownership *leasing_ownership(struct leasing *leasing);
 ProtobufCBinaryData leasing_key(const struct leasing *leasing, struct bytes key, struct arena *arena);
 ProtobufCBinaryData leasing_range_end(const struct leasing *leasing, struct bytes range_end,
                                       struct arena *arena);
+/* Whether a range of a client may contain such keys. */
+bool leasing_overlaps(const struct leasing *leasing, struct bytes from, struct bytes range_end);
 /* Sends a transaction of the clients' key space. `done` gets the response, NULL after an error, from
  * leasing_response, which returns it to this key space. */
 struct client_call *leasing_txn(struct leasing *leasing, const Etcdserverpb__TxnRequest *txn,

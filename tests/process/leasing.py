@@ -121,6 +121,21 @@ def check_calls(scratch):
         server.kill()
 
 
+def check_wide_deletion(scratch):
+    """A range contains PREFIX + KEY but not KEY. The owner must be asked, or it would go on to answer while others write."""
+    member = scratch.server("wide").start()
+    owner, other = (leasing_proxy(scratch, f"wide-{name}", member.endpoint) for name in ("owner", "other"))
+    with etcd.Client(member) as direct, etcd.Client(other) as writer:
+        for key, start, end in ((b"a", b"m", b"z"), (b"b", b"m", b"\0"), (b"c", PREFIX + b"c", b"")):
+            acquire(owner, key)
+            before = direct.revision()
+            writer.delete(start, range_end=end)
+            first = direct.events(before + 1, before + 1)[0].kv
+            expect((first.key, first.value) == (PREFIX + key, b"REVOKE"), f"the owner of {key} is not asked")
+    for server in owner, other, member:
+        server.kill()
+
+
 # ---- all at once ----
 
 class Reads:
@@ -349,7 +364,9 @@ def check_users_of_35(scratch):
 
 def run(scratch):
     etcd.side_by_side([(check.__name__, lambda check=check: check(scratch)) for check in (
-        check_calls, check_random, check_ends, check_revoked, check_cut_off, check_asleep, check_users, check_users_of_35)], at_once=4)
+        check_calls, check_random, check_ends, check_revoked, check_cut_off, check_asleep, check_users, check_users_of_35,
+        check_wide_deletion,
+    )], at_once=4)
 
 
 etcd.main(run)
