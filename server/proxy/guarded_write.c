@@ -264,6 +264,7 @@ static void learn(const struct guarded_write *write, const Etcdserverpb__TxnResp
                           kv);
         if (kv != NULL && kv->lease != 0) leasing_give_back(leasing, guard->from, guard->tenure + 1);
     }
+    leasing_give_back_surplus(leasing);
 }
 
 /* The write may have been executed or not, or may be executed later. */

@@ -207,7 +207,7 @@ void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revisi
     delete_row(leasing->proxy->loop, &errand->retry);
 }
 
-static void give_back_surplus(struct leasing *leasing)
+void leasing_give_back_surplus(struct leasing *leasing)
 {
     struct buf key = {0};
     int64_t tenure;
@@ -266,7 +266,6 @@ static void end_acquisition(struct leasing *leasing, struct bytes key,
     leasing->cluster_id = response->header->cluster_id;
     leasing->member_id = response->header->member_id;
     leasing->raft_term = response->header->raft_term;
-    give_back_surplus(leasing);
 }
 
 static void on_acquired(void *context, struct client_reply *reply)
@@ -277,6 +276,7 @@ static void on_acquired(void *context, struct client_reply *reply)
     leasing->acquisitions--;
     if (errand->lease == leasing->lease) /* otherwise the tenure has ended with the lease */
         end_acquisition(leasing, buf_bytes(&errand->key), response);
+    leasing_give_back_surplus(leasing);
     errand_free(errand);
 }
 

@@ -79,6 +79,8 @@ const Etcdserverpb__RangeResponse *leasing_found(const Etcdserverpb__TxnResponse
 
 /* Gives the key back if its tenure began before `revision`. */
 void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revision);
+/* Gives keys back until the table (ownership.h) is within its limits. */
+void leasing_give_back_surplus(struct leasing *leasing);
 /* `row` is PREFIX + KEY and names the owner of KEY. Calls leasing_give_back if that is this proxy, and
  * otherwise asks the owner to give the key back. */
 void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_t revision,

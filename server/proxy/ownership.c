@@ -119,10 +119,23 @@ void ownership_free(struct ownership *ownership)
     free(ownership);
 }
 
+static bool is_too_large(const struct ownership *ownership)
+{
+    return ownership->count > OWNERSHIP_KEYS_MAX || ownership->bytes > OWNERSHIP_BYTES_MAX;
+}
+
+/* A key that is being acquired has to stay, because only its entry tells whether the answer is outdated. */
+static struct owned_key *least_needed(struct ownership *ownership)
+{
+    struct owned_key *key = TAILQ_LAST(&ownership->used, owned_key_list);
+    while (key != NULL && key->state == ACQUIRING) key = TAILQ_PREV(key, owned_key_list, used);
+    return key;
+}
+
 int64_t ownership_surplus(struct ownership *ownership, struct buf *name)
 {
-    while (ownership->count > OWNERSHIP_KEYS_MAX || ownership->bytes > OWNERSHIP_BYTES_MAX) {
-        struct owned_key *key = TAILQ_LAST(&ownership->used, owned_key_list);
+    struct owned_key *key;
+    while (is_too_large(ownership) && (key = least_needed(ownership)) != NULL) {
         int64_t tenure = key->state == OWNED ? key->tenure : 0;
         buf_clear(name);
         buf_append_bytes(name, buf_bytes(&key->name));
@@ -143,6 +156,7 @@ enum ownership_answer ownership_read(struct ownership *ownership, struct bytes n
         key = NULL;
     }
     if (key == NULL) {
+        if (is_too_large(ownership)) return OWNERSHIP_NONE;
         add(ownership, name)->state = ACQUIRING;
         return OWNERSHIP_WANTED;
     }

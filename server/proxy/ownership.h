@@ -21,7 +21,8 @@
 
 #include "kv.pb-c.h"
 
-/* For all keys in the table together. The least recently used ones leave it. */
+/* For all keys in the table together. The least recently used ones leave it, and until they have, it
+ * takes no new ones. */
 enum {
     OWNERSHIP_KEYS_MAX = 64 * 1024,
     OWNERSHIP_BYTES_MAX = 64 * 1024 * 1024,
@@ -69,7 +70,7 @@ void ownership_unwritten(struct ownership *ownership, struct bytes key, int64_t 
 void ownership_written(struct ownership *ownership, struct bytes key, int64_t tenure, int64_t revision,
                        const Mvccpb__KeyValue *kv);
 
-/* Takes a key out of a table that is too large, and returns its tenure; 0: the table is small enough. The
+/* Takes a key out of a table that is too large, and returns its tenure; 0: no more keys are to leave. The
  * caller gives the key back, and calls again. */
 int64_t ownership_surplus(struct ownership *ownership, struct buf *key);
 

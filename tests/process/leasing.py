@@ -26,6 +26,7 @@ REAL = os.environ.get("ETCD36_BIN", ETCD35)
 SECONDS = etcd.setting("LEASING_SECONDS", 5)
 KEYS = [b"a", b"b", b"c", b"d"]
 PREFIX = b"own/"
+LARGE = bytes(1500000)
 
 
 def leasing_proxy(scratch, name, endpoints, *flags, **options):
@@ -134,6 +135,20 @@ def check_wide_deletion(scratch):
             expect((first.key, first.value) == (PREFIX + key, b"REVOKE"), f"the owner of {key} is not asked")
     for server in owner, other, member:
         server.kill()
+
+
+def check_growing_values(scratch):
+    """The limit of 64 MiB also holds for values that are written after their keys were acquired."""
+    member = scratch.server("growing").start()
+    proxy = leasing_proxy(scratch, "growing-proxy", member.endpoint)
+    keys = [b"%d" % number for number in range((64 << 20) // len(LARGE) + 1)]
+    acquire(proxy, *keys)
+    with etcd.Client(proxy) as client:
+        for key in keys:
+            client.put(key, LARGE)
+    expect(proxy.metric("etcd_grpc_proxy_owned_keys ") < len(keys), "the proxy keeps all values")
+    proxy.kill()
+    member.kill()
 
 
 # ---- all at once ----
@@ -365,7 +380,7 @@ def check_users_of_35(scratch):
 def run(scratch):
     etcd.side_by_side([(check.__name__, lambda check=check: check(scratch)) for check in (
         check_calls, check_random, check_ends, check_revoked, check_cut_off, check_asleep, check_users, check_users_of_35,
-        check_wide_deletion,
+        check_wide_deletion, check_growing_values,
     )], at_once=4)
 
 

@@ -361,11 +361,50 @@ static void the_table_has_a_limit(void **state)
     ownership_free(ownership);
 }
 
+/* Reads new keys whose acquisitions fail, until the table takes no more. */
+static void fill(struct ownership *ownership)
+{
+    const Mvccpb__KeyValue *kv;
+    for (int i = 0; i < 2 * OWNERSHIP_KEYS_MAX; i++) {
+        struct bytes name = bytes_of(&i, sizeof(i));
+        if (ownership_read(ownership, name, 0, &kv) != OWNERSHIP_WANTED) return;
+        ownership_refused(ownership, name, 0);
+    }
+}
+
+static void a_full_table_takes_no_keys(void **state)
+{
+    struct ownership *ownership = ownership_new();
+    const Mvccpb__KeyValue *kv;
+    (void)state;
+    fill(ownership);
+    assert_int_equal(ownership_read(ownership, name_of(0), 0, &kv), OWNERSHIP_NONE);
+    ownership_free(ownership);
+}
+
+static void a_full_table_remembers_the_end_of_a_tenure(void **state)
+{
+    struct ownership *ownership = ownership_new();
+    struct buf key = {0};
+    const Mvccpb__KeyValue *kv;
+    (void)state;
+    assert_int_equal(ownership_read(ownership, name_of(0), 0, &kv), OWNERSHIP_WANTED);
+    ownership_end(ownership, name_of(0), 6, 0);
+    fill(ownership);
+    assert_int_equal(ownership_surplus(ownership, &key), 0);
+    (void)ownership_read(ownership, name_of(0), 0, &kv);
+    assert_false(ownership_acquired(ownership, name_of(0), 5, NULL, 0)); /* a late answer */
+    buf_deinit(&key);
+    ownership_free(ownership);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_read_is_stale),
         cmocka_unit_test(the_table_has_a_limit),
+        cmocka_unit_test(a_full_table_takes_no_keys),
+        cmocka_unit_test(a_full_table_remembers_the_end_of_a_tenure),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
