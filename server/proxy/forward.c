@@ -148,7 +148,9 @@ static const struct client_relay_handler relay_handler = {.on_message = on_messa
 static bool answer_as_owner(const struct forward *forward)
 {
     struct leasing *leasing = proxy_of(forward->call)->leasing;
-    struct blob *response = leasing == NULL ? NULL : leasing_find(leasing, range_of(forward));
+    if (leasing == NULL) return false;
+    if (!grpc_call_has_room(forward->call, SIZE_MAX)) return false; /* a forwarded read can wait for room */
+    struct blob *response = leasing_find(leasing, range_of(forward));
     if (response != NULL) grpc_call_reply(forward->call, response);
     return response != NULL;
 }

@@ -20,7 +20,8 @@ import clusters
 import etcd
 import relay
 from etcd import ETCD35, OURS, expect, grpc, rpc
-from proxies import Proxy, tool
+from proxies import NO_WINDOW, Proxy, raw_read, tool
+from raw_http2 import Raw
 
 REAL = os.environ.get("ETCD36_BIN", ETCD35)
 SECONDS = etcd.setting("LEASING_SECONDS", 5)
@@ -147,6 +148,23 @@ def check_growing_values(scratch):
         for key in keys:
             client.put(key, LARGE)
     expect(proxy.metric("etcd_grpc_proxy_owned_keys ") < len(keys), "the proxy keeps all values")
+    proxy.kill()
+    member.kill()
+
+
+def check_unread(scratch):
+    """An owner must not pile up answers for a client that does not read them. A connection may have 256 MiB."""
+    member = scratch.server("unread").start()
+    proxy = leasing_proxy(scratch, "unread-proxy", member.endpoint)
+    with etcd.Client(proxy) as client:
+        client.put(b"k", LARGE)
+    acquire(proxy, b"k")
+    count, received = (256 << 20) // len(LARGE) + 5, ("grpc_server_msg_received_total", '"Range"')
+    reads, answers = proxy.metric(*received), answers_from_memory(proxy)
+    with Raw(proxy, settings=NO_WINDOW) as raw:
+        raw.send(b"".join(raw_read(2 * number + 1, key=b"k") for number in range(count)))
+        clusters.wait_for("the proxy has all reads", lambda: proxy.metric(*received) == reads + count)
+        expect(answers_from_memory(proxy) < answers + count, "the proxy holds all answers")
     proxy.kill()
     member.kill()
 
@@ -380,7 +398,7 @@ def check_users_of_35(scratch):
 def run(scratch):
     etcd.side_by_side([(check.__name__, lambda check=check: check(scratch)) for check in (
         check_calls, check_random, check_ends, check_revoked, check_cut_off, check_asleep, check_users, check_users_of_35,
-        check_wide_deletion, check_growing_values,
+        check_wide_deletion, check_growing_values, check_unread,
     )], at_once=4)
 
 

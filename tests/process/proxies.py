@@ -2,17 +2,20 @@
 import os
 import signal
 import socket
+import struct
 import subprocess
 import urllib.error
 import urllib.request
 
 import clusters
 import etcd
-from etcd import OURS, expect
+from etcd import OURS, expect, rpc
+from raw_http2 import DATA, END_HEADERS, END_STREAM, HEADERS, frame, grpc_message, request_headers
 
 ETCDCTL = os.path.join(os.path.dirname(OURS), "etcdctl")
 # AddressSanitizer keeps 256 MB of freed memory by default, which would hide what the proxy holds.
 SANITIZER = {"ASAN_OPTIONS": f"{os.environ.get('ASAN_OPTIONS', '')}:quarantine_size_mb=1", "UBSAN_OPTIONS": "print_stacktrace=1"}
+NO_WINDOW = struct.pack(">HI", 4, 0)  # the setting of HTTP/2 with which streams begin with a window of 0 bytes
 
 
 class Proxy:
@@ -79,6 +82,12 @@ def metric_in(text, words):
 def metric_of(member, *words):
     with urllib.request.urlopen(member.endpoint + "/metrics", timeout=20) as answer:
         return metric_in(answer.read().decode(), words)
+
+
+def raw_read(stream, **fields):
+    """The frames of a Range call."""
+    return (frame(HEADERS, END_HEADERS, stream, request_headers(b"/etcdserverpb.KV/Range")) +
+            frame(DATA, END_STREAM, stream, grpc_message(rpc.RangeRequest(**fields).SerializeToString())))
 
 
 def command(address, *words, program=ETCDCTL):

@@ -28,7 +28,7 @@ import clusters
 import etcd
 import wire
 from etcd import ETCD35, OURS, expect, grpc, rpc
-from proxies import ETCDCTL, Proxy, command, metric_of, tool
+from proxies import ETCDCTL, NO_WINDOW, Proxy, command, metric_of, raw_read, tool
 from raw_http2 import DATA, END_HEADERS, END_STREAM, HEADERS, RST_STREAM, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
 
 REAL = os.path.join(ETCD35, "etcd") if ETCD35 else None
@@ -313,11 +313,11 @@ def check_fragments(member, proxy):
             stream.stream.cancel()
 
 
-def send_read(raw, stream, read, member):
+def send_read(raw, read, member):
     """Sends a read to the proxy, and waits until the member has answered it."""
     answered = ("grpc_server_handled_total", '"Range"', '"OK"')
     before = metric_of(member, *answered)
-    raw.send(frame(HEADERS, END_HEADERS, stream, request_headers(b"/etcdserverpb.KV/Range")) + frame(DATA, END_STREAM, stream, read))
+    raw.send(read)
     clusters.wait_for("the member answers the read", lambda: metric_of(member, *answered) > before)
 
 
@@ -328,13 +328,12 @@ def check_unread(member, proxy):
             direct.put(b"large%d" % number, os.urandom(1500000))
         lease = direct.grant(1000).ID
     before = proxy.resident()
-    read = grpc_message(rpc.RangeRequest(key=b"large", range_end=b"largf").SerializeToString())
     create = grpc_message(rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"x")).SerializeToString())
     renew = grpc_message(rpc.LeaseKeepAliveRequest(ID=lease).SerializeToString())
     reads = range(1, 51, 2)  # 25 streams, 15 MB each
-    with Raw(proxy, settings=struct.pack(">HI", 4, 0)) as raw:  # streams begin with a window of 0 bytes
+    with Raw(proxy, settings=NO_WINDOW) as raw:
         for stream in reads:
-            send_read(raw, stream, read, member)
+            send_read(raw, raw_read(stream, key=b"large", range_end=b"largf"), member)
         for stream, path, request in ((101, b"Watch/Watch", create), (103, b"Lease/LeaseKeepAlive", renew)):
             raw.send(frame(HEADERS, END_HEADERS, stream, request_headers(b"/etcdserverpb." + path)) +
                      frame(DATA, 0, stream, request * (15000 // len(request))))
