@@ -171,32 +171,35 @@ static void send_if_created_before(struct errand *errand, ProtobufCBinaryData ro
 
 /* ---- giving back ---- */
 
-static void delete_row(struct loop *loop, struct loop_timer *timer);
-
 /* Writers wait for this, so it is repeated until it succeeds or the lease has ended. */
 static void on_row_deleted(void *context, struct client_reply *reply)
 {
     struct errand *errand = context;
     const struct leasing *leasing = errand->leasing;
-    if (reply->error != NULL && errand->lease == leasing->lease)
+    if (reply->error != NULL && errand->lease != 0 && errand->lease == leasing->lease)
         loop_timer_set(leasing->proxy->loop, &errand->retry, clock_monotonic() + renewal_retry_pause);
     else
         errand_free(errand);
 }
 
-static void delete_row(struct loop *loop, struct loop_timer *timer)
+static void send_deletion(struct errand *errand, const struct client_call_options *options,
+                          client_reply_fn *done)
 {
-    struct errand *errand = CONTAINER(timer, struct errand, retry);
     struct arena *arena = arena_new();
-    struct client_call_options options = soon();
     Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
-    (void)loop;
     deletion.key = leasing_key(errand->leasing, buf_bytes(&errand->key), arena);
     operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     operation.request_delete_range = &deletion;
-    send_if_created_before(errand, deletion.key, &operation, &options, on_row_deleted);
+    send_if_created_before(errand, deletion.key, &operation, options, done);
     arena_free(arena);
+}
+
+static void delete_row(struct loop *loop, struct loop_timer *timer)
+{
+    struct client_call_options options = soon();
+    (void)loop;
+    send_deletion(CONTAINER(timer, struct errand, retry), &options, on_row_deleted);
 }
 
 void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revision)
@@ -227,7 +230,12 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
 {
     struct bytes name = message_bytes(row->key), prefix = leasing->prefix;
     struct bytes key = bytes_of(name.data + prefix.size, name.size - prefix.size);
-    if (row->lease == leasing->lease || row->lease == 0) {
+    if (row->lease == 0) { /* it is deleted with the writer's token, because the proxy has none */
+        ownership_end(leasing->ownership, key, revision, time_since_boot() + rest_pause);
+        send_deletion(errand_new(leasing, key, revision), options, on_asked);
+        return;
+    }
+    if (row->lease == leasing->lease) {
         leasing_give_back(leasing, key, revision);
         return;
     }

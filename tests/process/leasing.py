@@ -367,7 +367,8 @@ def check_users(scratch, name="users", program=OURS):
     """What an owner remembers must not reach a user without permission, also when authentication is enabled past the proxy."""
     member = scratch.server(name, program=program, flags=["--bcrypt-cost=4"]).start()
     proxy = leasing_proxy(scratch, f"{name}-proxy", member.endpoint)
-    with etcd.Client(proxy) as nobody:
+    with etcd.Client(member) as direct, etcd.Client(proxy) as nobody:
+        direct.put(PREFIX + b"open", b"")  # it has no owner, so the user's write has to delete it
         nobody.put(b"secret", b"s")
         acquire(proxy, b"secret")
         for words in (["user", "add", "root:r"], ["user", "grant-role", "root", "root"], ["role", "add", "some"],
