@@ -166,7 +166,7 @@ static void answer(const struct registry *registry, struct grpc_call *call,
 static void on_registered(void *context, struct client_reply *reply)
 {
     struct grpc_call *call = context;
-    if (reply->error != NULL)
+    if (reply->error != NULL && !client_error_is(reply->error, API_ERROR_PERMISSION_DENIED))
         proxy_finish(call, reply->error);
     else
         answer(proxy_of(call)->registry, call, (const Etcdserverpb__RangeResponse *)reply->response);
@@ -187,6 +187,7 @@ bool registry_answers(struct registry *registry, struct grpc_call *call)
     request.key = message_binary(folder);
     request.range_end = message_binary(key_prefix_end(folder, arena));
     request.serializable = 1;
+    options.token = proxy_token(call);
     keyspace_enter(registry->proxy->prefix, &request.base, arena);
     client_call(registry->proxy->client, CLIENT_RANGE, &request.base, &options, on_registered,
                 grpc_call_ref(call));

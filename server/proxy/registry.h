@@ -4,7 +4,7 @@
  * which etcd's client library stores endpoints. When the lease expires it registers again. A MemberList call
  * then returns all registered proxies, so that a client that updates its endpoints from this list continues
  * to use the proxies. Without a prefix the list contains this proxy only, and without an address to advertise
- * it is the members' own.
+ * it is the members' own. A user who may not read the keys with the prefix receives this proxy only, too.
  */
 #ifndef SERVER_PROXY_REGISTRY_H
 #define SERVER_PROXY_REGISTRY_H

@@ -626,8 +626,10 @@ def check_users(scratch):
     """Members must see who calls, so that nobody can read data through a watch or the cache without
     permission."""
     member = scratch.server("users", flags=["--bcrypt-cost=4"]).start()
-    proxy = Proxy(scratch, "for-users", [member.endpoint])
+    proxy, other = (Proxy(scratch, name, [member.endpoint], "--resolver-prefix=proxies", "--resolver-ttl=600")
+                    for name in ("for-users", "also-for-users"))
     with etcd.Client(proxy) as nobody:
+        clusters.wait_for("both proxies are listed", lambda: len(nobody.member_list_().members) == 2)
         nobody.put(b"secret", b"s")
         expect(nobody.get(b"secret", serializable=True).count == 1, "no key")
         for words in (["user", "add", "root:r"], ["user", "grant-role", "root", "root"], ["role", "add", "some"],
@@ -642,6 +644,9 @@ def check_users(scratch):
                 expect(error.details() == "etcdserver: user name is empty", f"{error.details()}")
     expect(tool(proxy, "--user=root:r", "get", "secret") == "secret\ns\n", "root does not read")
     tool(proxy, "--user=u:u", "put", "open", "1")
+    for user, sees_other in (("root:r", True), ("u:u", False)):
+        listed = tool(proxy, f"--user={user}", "member", "list")
+        expect(proxy.address in listed and (other.address in listed) == sees_other, f"the list of {user}: {listed}")
     watching = subprocess.Popen(command(proxy.address, "--user=root:r", "watch", "secret"), stdout=subprocess.PIPE, text=True)
     try:
         clusters.wait_for("root watches", lambda: watchers_at(member) == 1)
