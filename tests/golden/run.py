@@ -18,6 +18,7 @@ each case and the reason:
     server-ours.json  our server follows etcd 3.6
     server-3.5.json   a real server of another 3.5 release
     client-3.5.json   a real client of another 3.5 release
+    timing.json       every pair: times that are too short for a busy machine, or needlessly long
     scope.json        cases that are not run, with the reason ("auth/*": the whole group); the output lists them
 
 Exit code: 0 if nothing failed.
@@ -25,6 +26,7 @@ Exit code: 0 if nothing failed.
 import argparse
 import base64
 import concurrent.futures
+import copy
 import json
 import os
 import re
@@ -40,12 +42,14 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir))
 from ports import free_port  # noqa: E402
+from waiting import wait_for_rest, wait_until  # noqa: E402
 from wire import read_fields  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SKIPPED = 77
 CASE_SECONDS = 60
 START_SECONDS = 20
+OUTPUT_SECONDS = 15
 # Replaces the version of the tested programs.
 TRANSCRIPT_VERSION = '3.5.30'
 GROUPS = ['kv', 'txn', 'watch', 'lease', 'endpoint', 'maintenance', 'errors', 'lock-elect', 'alarm', 'member', 'snapshot',
@@ -130,6 +134,15 @@ def comparable_fields(data, masks):
 
 # ---- Deviations ----
 
+def edit_commands(case, old, new):
+    """Replaces a text in the arguments of a case and of its steps."""
+    commands = [step.get('argv', []) for step in [case, *case.get('background', {}).get('during', [])]]
+    if not any(old in word for argv in commands for word in argv):
+        raise Mistake('%s: the arguments have no %r to be replaced' % (case['name'], old))
+    for argv in commands:
+        argv[:] = [word.replace(old, new) for word in argv]
+
+
 class Deviations:
     """The tables with results that differ from the transcripts for this pair."""
 
@@ -148,7 +161,7 @@ class Deviations:
         name = group + '/' + case['name']
         if name not in self.entries:
             return case
-        case = dict(case)
+        case = copy.deepcopy(case)
         for entry in self.entries[name]:
             if not entry.get('why'):
                 raise Mistake('%s: a deviation without a reason' % name)
@@ -160,6 +173,8 @@ class Deviations:
                     if old not in case[field]:
                         raise Mistake('%s: the transcript has no %r to be replaced' % (name, old))
                     case[field] = case[field].replace(old, new)
+            for old, new in entry.get('edit_argv', []):
+                edit_commands(case, old, new)
             case['volatile'] = case.get('volatile', []) + entry.get('volatile', [])
             if 'volatile_instead' in entry:
                 case['volatile'] = entry['volatile_instead']
@@ -227,6 +242,7 @@ class Server:
 class Player:
     def __init__(self, client, servers, scratch, masks, versions):
         self.client = client
+        self.servers = [server.process for server in servers]
         self.versions = versions
         self.scratch = scratch
         self.masks = masks
@@ -319,10 +335,7 @@ class Player:
         for thread in threads:
             thread.start()
         self.feed(process, data, plan)
-        time.sleep(plan['start_wait_ms'] / 1000)
-        for step in plan['during']:
-            self.run_step(step, case, problems)
-        time.sleep(plan['end_wait_ms'] / 1000)
+        self.accompany(process, outputs[0], case, problems)
         if plan.get('end') == 'eof':
             process.stdin.close()
         elif plan.get('end') != 'exit' and process.poll() is None:
@@ -336,13 +349,35 @@ class Player:
             thread.join()
         return bytes(outputs[0]), bytes(outputs[1])
 
-    @staticmethod
-    def feed(process, data, plan):
+    def settle(self, *clients):
+        wait_for_rest([*clients, *self.servers])
+
+    def accompany(self, process, output, case, problems):
+        """Runs the steps beside a command, and returns when it may be ended. The pauses of the transcript
+        only give it time to go wrong: to end by itself, or to print too much."""
+        plan = case['background']
+        self.settle(process)
+        if not plan['during']:
+            time.sleep(plan['start_wait_ms'] / 1000)
+        for step in plan['during']:
+            self.run_step(step, case, problems)
+            self.settle(process)
+        wait_until(lambda: process.poll() is not None or self.is_complete(bytes(output), case), OUTPUT_SECONDS)
+        time.sleep(plan['end_wait_ms'] / 1000)
+        self.settle(process)
+
+    def is_complete(self, output, case):
+        problems = []
+        self.check_output(output, case, problems)
+        return not problems
+
+    def feed(self, process, data, plan):
         gap = plan.get('line_gap_ms', 0)
         try:
             for piece in data.splitlines(True) if gap else [data]:
                 process.stdin.write(piece)
                 process.stdin.flush()
+                self.settle(process)
                 time.sleep(gap / 1000)
             if not plan.get('stdin_open'):
                 process.stdin.close()
@@ -361,7 +396,6 @@ class Player:
             problems.append('step %s: exit %d, expected %d' % (step['argv'], process.returncode, step['exit']))
         if 'stdout' in step:
             self.compare('step stdout', self.take_out(text), step['stdout'], case.get('volatile', []), problems)
-        time.sleep(.15)
 
     def compare(self, what, actual, expected, masks, problems):
         actual, expected = self.masks.apply(actual, masks), self.masks.apply(expected, masks)
@@ -377,6 +411,8 @@ class Player:
             output, errors = self.run_in_background(process, data, case, problems)
         else:
             output, errors = self.run_in_foreground(process, data)
+        if case['argv'][0] == 'sleep':
+            self.settle()  # the server finishes what has become due
         if time.monotonic() - begin < case.get('min_seconds', 0):
             problems.append('took less than %s s' % case['min_seconds'])
         self.check_exit(process.returncode, case['exit'], problems)
@@ -423,7 +459,7 @@ class Run:
         self.masks = Masks(load(os.path.join(golden, 'masks.json')))
         self.server_version = self.version_of([options.server, '--version'], 'etcd Version')
         self.client_version = self.version_of([os.path.join(options.client, 'etcdctl'), 'version'], 'etcdctl version')
-        tables = []
+        tables = ['timing.json']
         if options.client_is == 'ours':
             tables.append('v36.json')
         else:
