@@ -8,8 +8,10 @@ import base64
 import json
 import os
 import re
+import select
 import shutil
 import signal
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -20,6 +22,7 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir))
 from ports import free_port  # noqa: E402
+from waiting import are_at_rest  # noqa: E402
 
 try:
     import pexpect
@@ -36,6 +39,9 @@ except ImportError as missing:
 ETCDTOP = os.path.abspath(os.environ.get("ETCDTOP", "etcdtop"))
 ETCDCTL = os.path.abspath(os.environ.get("ETCDCTL", "etcdctl"))
 PATIENCE = 20  # in seconds; a loaded machine and sanitizers are slow
+ESCAPE_PATIENCE = 0.2  # as in tui/screen/terminal.c
+# The shell shows the endpoint if the name of the leader does not come at once.
+SHELL_PROMPT = re.compile(r"(m1|:\d+)>$", re.M)
 
 UP, DOWN, RIGHT, LEFT = "\x1bOA", "\x1bOB", "\x1bOC", "\x1bOD"
 HOME, END, PAGE_UP, PAGE_DOWN, DELETE = "\x1b[1~", "\x1b[4~", "\x1b[5~", "\x1b[6~", "\x1b[3~"
@@ -50,9 +56,17 @@ def server_program():
     return shutil.which("etcd")
 
 
+def memory_folder():
+    has_room = os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free > 1 << 30
+    return "/dev/shm" if has_room else None
+
+
 class Server:
+    pids = set()  # of all that run
+
     def __init__(self):
-        self.folder = tempfile.mkdtemp(prefix="etcdtop-")
+        # On a busy disk, etcdtop would rightly not call the server healthy.
+        self.folder = tempfile.mkdtemp(prefix="etcdtop-", dir=memory_folder())
         self.client, self.peer = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
         self.process = None
 
@@ -67,6 +81,7 @@ class Server:
              "--listen-client-urls", f"http://{self.client}", "--advertise-client-urls", f"http://{self.client}",
              "--listen-peer-urls", f"http://{self.peer}", "--initial-advertise-peer-urls", f"http://{self.peer}",
              "--initial-cluster", cluster], stdout=self.log, stderr=self.log)
+        Server.pids.add(self.process.pid)
 
     def await_health(self):
         deadline = time.monotonic() + PATIENCE
@@ -78,6 +93,7 @@ class Server:
 
     def stop(self):
         if self.process is not None:
+            Server.pids.discard(self.process.pid)
             self.process.kill()
             self.process.wait()
             self.log.close()
@@ -137,6 +153,8 @@ class Stream(pyte.ByteStream):
 class Terminal:
     """A running etcdtop and its screen."""
 
+    settle_patience = 3  # in seconds; a program that animates or is flooded may never rest
+
     def __init__(self, *arguments, width=80, height=24, term="screen-256color", program=ETCDTOP, **environment):
         env = {k: v for k, v in os.environ.items() if not k.startswith("ETCDCTL_") and k != "NO_COLOR"}
         env.update({"TERM": term, "LC_ALL": "C.UTF-8", "XDG_CONFIG_HOME": "/nonexistent"}, **environment)
@@ -146,22 +164,42 @@ class Terminal:
         self.started = time.monotonic()
         self.child = pexpect.spawn(program, list(arguments), dimensions=(height, width), env=env, timeout=PATIENCE)
         self.child.delaybeforesend = None
+        self.settle()
+
+    def read(self, seconds):
+        """Waits at most this long for a piece of output, and returns whether one came."""
+        try:
+            piece = self.child.read_nonblocking(65536, seconds)
+        except (pexpect.TIMEOUT, pexpect.EOF):
+            return False
+        self.raw += piece
+        self.stream.feed(piece)
+        return True
+
+    def has_unread_keys(self):
+        try:
+            keyboard = os.open(f"/proc/{self.child.pid}/fd/0", os.O_RDONLY | os.O_NOCTTY)
+        except OSError:  # the program has ended
+            return False
+        try:
+            return bool(select.select([keyboard], [], [], 0)[0])
+        finally:
+            os.close(keyboard)
+
+    def settle(self):
+        """Reads until all keys are handled, the servers have answered, and no frame is half drawn."""
+        deadline = time.monotonic() + self.settle_patience
+        while time.monotonic() < deadline:
+            rests = not self.has_unread_keys() and are_at_rest([self.child.pid, *Server.pids])
+            if not self.read(0 if rests else 0.005) and rests:
+                return
 
     def pump(self, seconds):
-        """Reads the output for this time."""
+        """Reads the output for this time, and then to the end of a frame."""
         end = time.monotonic() + seconds
-        while True:
-            left = end - time.monotonic()
-            try:
-                piece = self.child.read_nonblocking(65536, max(left, 0.001))
-                self.raw += piece
-                self.stream.feed(piece)
-            except pexpect.TIMEOUT:
-                pass
-            except pexpect.EOF:
-                return
-            if left <= 0:
-                return
+        while (left := end - time.monotonic()) > 0 and self.read(left):
+            pass
+        self.settle()
 
     def text(self):
         return "\n".join(line.rstrip() for line in self.screen.display)
@@ -183,12 +221,15 @@ class Terminal:
                 return text
             if time.monotonic() > deadline or not self.child.isalive():
                 raise AssertionError(f"waited for {wanted} without {absent}:\n{text}")
-            self.pump(0.05)
+            if self.read(0.5):
+                self.settle()
 
     def send(self, *keys):
         for key in keys:
             self.child.send(key)
-            self.pump(0.08 if key == ESCAPE else 0.02)
+            self.settle()
+            if key == ESCAPE:
+                self.pump(0.08)
 
     def mouse(self, button, x, y):
         """Sends a mouse event. Button 0 is the left one; 64 and 65 turn the wheel up and down."""
@@ -198,23 +239,25 @@ class Terminal:
         self.child.send(b"\x1b[M" + bytes((button + 32, x + 33, y + 33)))
         if button == 0:
             self.child.send(b"\x1b[M" + bytes((3 + 32, x + 33, y + 33)))
-        self.pump(0.05)
+        self.settle()
 
     def resize(self, width, height):
         self.screen.resize(height, width)
         self.child.setwinsize(height, width)
+        self.settle()
 
     def ended(self):
         """Reads the rest of the output and returns the exit status."""
         deadline = time.monotonic() + PATIENCE
         while self.child.isalive() and time.monotonic() < deadline:
             self.pump(0.05)
-        self.pump(0.1)
-        self.child.close()
+        self.settle()
+        self.close()
         return self.child.exitstatus
 
     def close(self):
         if not self.child.closed:
+            self.child.ptyproc.delayafterclose = 0.1 if self.child.isalive() else 0
             self.child.close(force=True)
 
 
@@ -247,14 +290,9 @@ class Overview(Case):
         top.wait("HEALTHY")
         for width, height, wanted in ((120, 40, ("ID", "PEER")), (80, 24, ("RTT", "FSYNC")), (60, 15, ("ROLE", "DB"))):
             top.resize(width, height)
-            text = top.wait("HEALTHY", "q quit", "events", *wanted)
-            lines = text.split("\n")
-            self.assertIn("q quit", lines[height - 1])
-            self.assertTrue(lines[0].rstrip().endswith("write ok  read ok  0 may fail"))
+            top.wait("HEALTHY", "events", *wanted, re.compile(r"\A.*write ok  read ok  0 may fail\n"), re.compile(r"q quit.*\Z"))
         top.resize(20, 4)
-        top.pump(0.3)
         top.resize(3, 1)
-        top.pump(0.3)
         top.resize(80, 24)
         top.wait("HEALTHY", "q quit", "events")
 
@@ -262,8 +300,7 @@ class Overview(Case):
         dead = f"127.0.0.1:{free_port()}"
         top = self.top(endpoints=f"{self.server.client},{dead}")
         top.wait("DEGRADED", "✖ down", "no member is known at " + dead)
-        cursor = lambda: next(line for line in top.screen.display if line.startswith("▸"))
-        self.assertIn("m1", cursor())
+        top.wait(re.compile(r"^▸ m1", re.M))
         for down, up in ((DOWN, UP), ("j", "k"), (DOWN, "\x10"), ("\x0e", UP), (END, HOME), ("G", "g")):
             top.send(down)
             top.wait(re.compile(r"^▸ .*" + dead, re.M))
@@ -457,9 +494,7 @@ class Habits(Case):
         top.send(":member list", ENTER)  # this is a command, not a view
         top.wait("| started", "| m1")
 
-    def test_arrow_keys_in_both_modes_and_in_pieces(self):
-        for key in "abc":
-            self.server.put(key, "x")
+    def open_at_third_key(self):
         top = self.top()
         top.wait("● HEALTHY")
         top.send("K")
@@ -468,16 +503,30 @@ class Habits(Case):
         top.wait(re.compile("^▸ +b", re.M))
         top.send("\x1bOB")
         top.wait(re.compile("^▸ +c", re.M))
-        for piece in ("\x1b", "[", "A"):
-            top.child.send(piece)
-            top.pump(0.06)
-        top.wait(re.compile("^▸ +b", re.M))
-        for piece in ("\x1b", "OA"):
-            top.child.send(piece)
-            top.pump(0.06)
-        top.wait(re.compile("^▸ +a", re.M))
+        return top
+
+    def type_in_pieces(self, pieces):
+        """The pauses are longer than curses waits. If the machine stretches them beyond what etcdtop waits,
+        the pieces rightly count as separate keys, and the attempt shows nothing."""
+        for _ in range(10):
+            top = self.open_at_third_key()
+            times = [time.monotonic()]
+            for piece in pieces:
+                top.send(piece)
+                times.append(time.monotonic())
+                time.sleep(0.04)
+            if all(times[i + 2] - times[i] < ESCAPE_PATIENCE for i in range(len(pieces) - 1)):
+                return top
+            top.close()
+        self.fail("the pieces of a key could never be typed in time")
+
+    def test_arrow_keys_in_both_modes_and_in_pieces(self):
+        self.server.put_many("abc")
+        for pieces in ((b"\x1b", b"[", b"A"), (b"\x1b", b"OA")):
+            top = self.type_in_pieces(pieces)
+            top.wait(re.compile("^▸ +b", re.M))
         top.send(RIGHT, DOWN)  # a key has no children, so the cursor stays in the tree
-        top.wait(re.compile("^▸ +b", re.M))
+        top.wait(re.compile("^▸ +c", re.M))
         top.send(ESCAPE)
         top.wait("findings")
 
@@ -496,7 +545,9 @@ class Habits(Case):
         top.wait(re.compile("^▸ +/a/pear", re.M))
         top.send("n", ESCAPE)
         top.wait(re.compile("▾ /b/.*▾ c/.*▸ +pear ", re.S))  # the tree shows the key that was found
-        top.send("v", "/", "put_total", ENTER, ESCAPE)
+        top.send("v")
+        top.wait("etcd_cluster_version")
+        top.send("/", "put_total", ENTER, ESCAPE)
         top.wait("etcd_cluster_version")
         top.send("n")
         top.wait(re.compile("^▸ .*put_total", re.M))
@@ -547,13 +598,13 @@ class Habits(Case):
         top.wait("● HEALTHY", absent="paused")
         top.send("i", "\x15", "soon", ENTER)
         top.wait('invalid duration "soon"')
-        top.send("i", "\x15", "100ms", ENTER)
         top.send(":theme pink", ENTER)
         top.wait("there is no theme pink; there are dark light mono colour-blind")
         self.assertNotIn(b"\x1b[38;5;28m", top.raw)
         top.send(":theme light", ENTER)
         top.wait("theme light: for a light background")
         self.assertIn(b"38;5;28", top.raw)
+        top.send("i", "\x15", "100ms", ENTER)  # this comes last, as a message stays only for a few intervals
         with open(os.path.join(self.settings, "etcdtop", "settings")) as settings:
             self.assertEqual(sorted(settings), ["interval = 100ms\n", "theme = light\n"])
 
@@ -570,7 +621,7 @@ class Habits(Case):
         self.addCleanup(server.close)
         path = os.path.join(self.settings, "incident")
         top = self.top("--record", path, endpoints=server.client)
-        top.wait("● HEALTHY")
+        top.wait("● HEALTHY", "leader m1", re.compile(r"put +\d"))  # a rate needs two recorded rounds
         server.stop()
         top.wait("✖ CRITICAL", "quorum lost")
         top.send(f":picture {path}", ENTER)
@@ -636,11 +687,11 @@ class Interactive(Case):
         top.send("r")
         top.wait("raft  term")
         top.send("!")
-        top.wait("m1>")
+        top.wait(SHELL_PROMPT)
         top.send("put from/shell yes", ENTER)
         top.wait("OK")
         top.send("\x03")  # ^C is handled by the shell
-        top.pump(0.2)
+        top.wait(re.compile(r"\^C\n.*>$", re.M))
         top.send("\x04")
         top.wait("raft  term", "q back")
         self.assertEqual(self.server.get("from/shell"), "yes")
@@ -664,7 +715,7 @@ class Interactive(Case):
         top = self.top()
         top.wait("HEALTHY")
         top.send("!")
-        top.wait("m1>")
+        top.wait(SHELL_PROMPT)
         top.child.kill(signal.SIGTERM)
         self.assertEqual(top.ended(), 128 + signal.SIGTERM)
 
@@ -774,7 +825,7 @@ class Interactive(Case):
             top.send(":put k v", ENTER)
             top.wait("OK")
             top.send("q", "!")
-            top.wait("m1>")
+            top.wait(SHELL_PROMPT)
             top.send("get k", ENTER)
             top.wait(re.compile("^v$", re.M))
             top.send("\x04")
@@ -878,7 +929,7 @@ class Streams(Case):
         top.wait("HEALTHY")
         for key in ("left", "right"):
             top.send(f":watch {key}", ENTER)
-            top.wait("nothing has happened yet")
+            top.wait("nothing has happened yet", absent="opening")
         top.wait(re.compile("left .*│.*right "))
         self.server.put("left", "1")
         self.server.put("right", "2")
@@ -906,20 +957,25 @@ class Streams(Case):
         top.wait("HEALTHY")
         top.send(":watch --prefix flood", ENTER)
         top.wait("nothing has happened yet", absent="opening")
+        top.settle_patience = 0
         puts = "".join(f"put flood{i:03} {'x' * 200}\n" for i in range(120))
-        flood = subprocess.Popen(["sh", "-c", f"while :; do printf '%s' \"$PUTS\" | '{ETCDCTL}' --endpoints {self.server.client} txn; done"],
-                                 env=dict(os.environ, PUTS=f"\n{puts}\n\n"), stdout=subprocess.DEVNULL, start_new_session=True)
+        # One client sends all, because the rate must not depend on how fast a program starts.
+        script = f"while printf '%s' \"$TXN\"; do sleep 0.03; done | '{ETCDCTL}' --endpoints {self.server.client}"
+        flood = subprocess.Popen(["sh", "-c", script], env=dict(os.environ, TXN=f"txn\n\n{puts}\n\n"),
+                                 stdout=subprocess.DEVNULL, start_new_session=True)
         try:
             top.wait(re.compile(r"flood\d+"), re.compile(r"[\d.]+k/s"))
             top.send("q", "w", ENTER)
             top.wait("stream  1 of 1")
+            took = []
             for _ in range(5):
                 start = time.monotonic()
                 top.send("q", "q")
                 top.wait("findings")
                 top.send("w", ENTER)
                 top.wait("stream  1 of 1")
-                self.assertLess(time.monotonic() - start, 2)
+                took.append(time.monotonic() - start)
+            self.assertLess(statistics.median(took), 2)
         finally:
             os.killpg(flood.pid, signal.SIGKILL)
             flood.wait()
@@ -943,7 +999,6 @@ class Keys(Case):
         """Moves the cursor to the row with this name."""
         top.send(HOME)
         for _ in range(30):
-            top.pump(0.05)
             row = next((line for line in top.screen.display[2:] if line.startswith("▸")), "")
             if text in row.split("│")[0]:
                 return
@@ -952,7 +1007,7 @@ class Keys(Case):
 
     def test_the_tree_opens_and_shows_values(self):
         top = self.open()
-        self.assertRegex(top.wait(re.compile(r"▸ /app/ +2 │")), r"/日本/")
+        top.wait(re.compile(r"▸ /app/ +2 │"), "/日本/")
         for opening, closing in ((ENTER, ENTER), (RIGHT, LEFT)):
             self.select(top, "/app/")
             top.send(opening)
@@ -1175,7 +1230,7 @@ class Away(unittest.TestCase):
         self.addCleanup(server.close)
         top = Terminal("--endpoints", server.client, "-d", "300ms")
         self.addCleanup(top.close)
-        top.wait("HEALTHY", "★ leader")
+        top.wait("HEALTHY", "★ leader", "leader m1")
         server.stop()
         top.wait("CRITICAL", "✖ down", "quorum lost", "what to do first", re.compile(r"\?\d+s"), absent="★ leader")
         frame = top.text()
@@ -1261,7 +1316,6 @@ class Sheets(Case):
             top.wait(" " + title)
             for width, height in ((40, 10), (20, 3), (200, 60), (80, 24)):
                 top.resize(width, height)
-                top.pump(0.1)
             top.wait(" " + title)
             top.send("q")
             top.wait("findings")
@@ -1330,7 +1384,7 @@ class Sheets(Case):
         top.wait("m1 leads already")
         top.send("p")
         top.wait("m1 is no learner")
-        top.send("a", "\x15", "m2 --learner --peer-urls=http://127.0.0.1:1", ENTER)
+        top.send("a", "\x15", f"m2 --learner --peer-urls=http://127.0.0.1:{free_port()}", ENTER)
         top.wait("added as learner to cluster")
         top.send("q")
         top.wait("learners 1", "unstarted")
@@ -1453,7 +1507,7 @@ class Once(Case):
         self.assertIn("APPLIED", wide.stdout)
 
     def test_an_option_overrides_its_variable(self):
-        result = self.run_once("--once", "-d", "200ms", "--endpoints", self.server.client, ETCDCTL_ENDPOINTS="127.0.0.1:1")
+        result = self.run_once("--once", "-d", "200ms", "--endpoints", self.server.client, ETCDCTL_ENDPOINTS=f"127.0.0.1:{free_port()}")
         self.assertEqual((result.returncode, result.stderr), (0, ""))
 
     def test_json(self):

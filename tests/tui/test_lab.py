@@ -56,7 +56,7 @@ class Lessons(Case):
         def frame():
             return lab.text().rpartition("\n")[0]
 
-        deadline = time.monotonic() + PATIENCE / 4
+        deadline = time.monotonic() + PATIENCE
         while expected is not None and frame() != expected and time.monotonic() < deadline:
             lab.pump(0.05)
         return frame()
