@@ -17,8 +17,10 @@ import tempfile
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import PATIENCE, Cluster, own_environment, run_tests  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir))
+from waiting import wait_for_rest, wait_until  # noqa: E402
+
+from cluster import PATIENCE, Cluster, free_address, own_environment, run_tests  # noqa: E402
 
 try:
     import pexpect
@@ -28,6 +30,10 @@ except ImportError:
 
 
 KEYS = int(os.environ.get('REPL_KEYS', '10000'))
+# The prompt shows the endpoint in place of the leader whenever the server does not answer at once.
+PROMPT = r'(root@)?(m[0-9]|(http://)?127\.0\.0\.1:[0-9]+\??)( \[[A-Za-z ]+\])*> '
+# A command that takes a while draws a line of progress, and erases it at the end.
+PROGRESS = re.compile(r'(\r[^\r\n]*  [0-9]+ s\x1b\[K)+\r\x1b\[K')
 
 
 class ShellTest(unittest.TestCase):
@@ -51,7 +57,7 @@ class ShellTest(unittest.TestCase):
     def tearDown(self):
         self.shell.close(force=True)
 
-    def start_shell(self, *arguments, dimensions=(40, 150), prompt='m[0-9]> ', **variables):
+    def start_shell(self, *arguments, dimensions=(40, 150), prompt=PROMPT, **variables):
         environment = own_environment(HOME=self.home, TERM='xterm', LC_ALL='C.UTF-8', INPUTRC='/dev/null', PAGER='cat', NO_COLOR='1')
         environment.update(variables)
         arguments = arguments or ('--endpoints=' + self.cluster.endpoints,)
@@ -74,15 +80,33 @@ class ShellTest(unittest.TestCase):
         self.assertEqual(ended.returncode, status, ended.stderr)
         return ended.stdout
 
-    def prompt(self, pattern='m[0-9]> '):
+    def prompt(self, pattern=PROMPT):
         self.shell.expect(pattern)
-        return re.sub(r'\x1b\[[?0-9;]*[A-Za-z]', '', self.shell.before)
+        return re.sub(r'\x1b\[[?0-9;]*[A-Za-z]', '', PROGRESS.sub('', self.shell.before))
 
-    def run_line(self, line, prompt='m[0-9]> '):
+    def run_line(self, line):
         """Runs a line and returns its output without the echo."""
         self.shell.sendline(line)
-        output = self.prompt(prompt).replace('\r', '')
+        output = self.prompt().replace('\r', '')
         return output.split('\n', 1)[1] if '\n' in output else output
+
+    def await_prompt(self, pattern):
+        """The shell renews its prompt after a command, but only once in a second."""
+        def is_shown():
+            self.run_line('\\endpoints')
+            return re.fullmatch(pattern, self.shell.after)
+        self.assertTrue(wait_until(is_shown, PATIENCE, pause=.1), self.shell.after)
+
+    def settle(self):
+        """Waits until the shell and the servers have done what they can, such as creating a watch."""
+        wait_for_rest([self.shell, *self.cluster.processes.values()])
+
+    def interrupt(self):
+        """Ctrl-C discards what is typed before the next prompt, so an earlier prompt must not count."""
+        self.settle()
+        self.shell.sendintr()
+        self.shell.expect_exact('^C')
+        self.prompt()
 
 
 class Repl(ShellTest):
@@ -91,7 +115,7 @@ class Repl(ShellTest):
     def test_the_banner_says_where_one_is(self):
         self.shell.close(force=True)
         self.start_shell(prompt=r'etcd 3\.\S+ · cluster [0-9a-f]+ · 1 member, leader m2')
-        self.prompt()
+        self.prompt('m2> ')
 
     def test_control_d_leaves(self):
         self.shell.sendeof()
@@ -287,8 +311,7 @@ class Repl(ShellTest):
             self.run_line('put /config/flags/%s 1' % name)
         self.shell.send('get /config/flags/\t')
         self.shell.expect('/config/flags/beta +/config/flags/dark-mode +/config/flags/limits')
-        self.shell.sendintr()
-        self.prompt()
+        self.interrupt()
 
     def test_tab_completes_one_segment_at_a_time_from_all_that_is_there(self):
         # The first folder has more keys than a page.
@@ -300,8 +323,7 @@ class Repl(ShellTest):
         self.shell.expect('/registry/configmaps/ +/registry/events/ +/registry/pods/')
         self.shell.send('p\t\t')
         self.shell.expect('pods/default/')
-        self.shell.sendintr()
-        self.prompt()
+        self.interrupt()
         # All 600 keys begin with the folder and a 0. The first 100 begin with 00, but that must not be completed.
         self.shell.send('get /registry/configmaps/\t')
         self.shell.expect('and more')
@@ -329,9 +351,7 @@ class Repl(ShellTest):
             self.shell.send('\t')
             self.shell.expect('[0-9] ')
             took.append(time.monotonic() - begin)
-            self.shell.sendintr()
-            self.shell.expect_exact('^C')
-            self.prompt()
+            self.interrupt()
         self.assertLess(min(took), .1)
 
     def test_tab_completes_names(self):
@@ -341,8 +361,7 @@ class Repl(ShellTest):
                                  ('\\form\tt\t', '\\format table '), ('get a; pu\t', 'get a; put ')):
             self.shell.send(typed)
             self.shell.expect_exact(completed)
-            self.shell.sendintr()
-            self.prompt()
+            self.interrupt()
 
     # ---- About one key ----
 
@@ -390,8 +409,7 @@ class Repl(ShellTest):
         self.shell.expect('one')
         self.etcdctl('put', 'k', 'two')
         self.shell.expect('two')
-        self.shell.sendintr()
-        self.prompt()
+        self.interrupt()
 
     def test_a_file_runs_and_stops_at_the_first_mistake(self):
         path = os.path.join(self.home, 'lines')
@@ -451,8 +469,7 @@ class Repl(ShellTest):
         self.prompt()
         self.shell.send('\x1b[200~watch k --rev=1\nput after 1\x1b[201~\r')
         self.shell.expect('seen')
-        self.shell.sendintr()
-        self.prompt()
+        self.interrupt()
         self.assertEqual(self.run_line('ls'), 'k\n')
 
     def test_passwords_stay_out_of_the_history(self):
@@ -475,8 +492,7 @@ class Repl(ShellTest):
                             ('get k; \\i ' + path, 'cannot repeat itself')):
             self.shell.sendline(line)
             self.shell.expect(shown)
-            self.shell.sendintr()
-            self.prompt()
+            self.interrupt()
 
     def test_a_redirection_is_obeyed_or_refused(self):
         path = os.path.join(self.home, 'input')
@@ -497,7 +513,8 @@ class Repl(ShellTest):
 
     def test_control_c_stops_the_command_and_not_the_shell(self):
         self.shell.sendline('watch w')
-        time.sleep(.7)
+        self.shell.expect('watch w')
+        self.settle()
         self.etcdctl('put', 'w', 'seen')
         self.shell.expect('PUT\r\nw\r\nseen')
         self.shell.sendintr()
@@ -507,8 +524,10 @@ class Repl(ShellTest):
 
     def test_control_c_empties_the_line(self):
         self.shell.send('put half a li')
+        self.shell.expect('put half a li')
         self.shell.sendintr()
-        self.shell.expect('put half a li\\^C')
+        self.shell.expect_exact('^C')
+        self.assertEqual(self.shell.before, '')
         self.prompt()
         self.assertEqual(self.run_line('put k v'), 'OK\n')
 
@@ -517,7 +536,8 @@ class Repl(ShellTest):
     def test_a_background_watch_prints_above_the_prompt(self):
         self.assertIn('watch 1 on /config… started', self.run_line('watch --prefix /config &'))
         self.shell.send('get unfin')
-        time.sleep(.5)
+        self.shell.expect('get unfin')
+        self.settle()
         self.etcdctl('put', '/config/x', 'new')
         self.shell.expect(r'\[watch 1\] PUT /config/x new   rev [0-9,]+')
         # The unfinished line is shown again.
@@ -530,6 +550,7 @@ class Repl(ShellTest):
 
     def test_a_background_watch_runs_its_command(self):
         self.run_line('watch --prefix /run -- sh -c "echo event $ETCD_WATCH_KEY; exit 3" &')
+        self.settle()
         self.run_line('put /run/a x; put /run/b x')
         for key in 'ab':
             self.shell.expect(r'\[watch 1\] event "/run/%s"' % key)
@@ -648,10 +669,9 @@ class Members(ShellTest):
     def test_members_go_by_name_and_the_prompt_by_who_leads(self):
         old = self.leader()
         new = 'm1' if old != 'm1' else 'm3'
-        self.run_line('get x', old + '> ')
+        self.await_prompt(old + '> ')
         self.assertIn('Leadership transferred from', self.run_line('move-leader ' + new))
-        time.sleep(1)
-        self.run_line('get x', new + '> ')
+        self.await_prompt(new + '> ')
         self.assertIn('there is no member m7; there are', self.run_line('member remove m7'))
         self.shell.sendline('member remove ' + new)
         self.shell.expect(r'Remove member %s \([0-9a-f]+\) from the cluster\? \[y/N\] ' % new)
@@ -671,14 +691,12 @@ class Members(ShellTest):
     def test_an_alarm_shows_in_the_prompt(self):
         member = self.cluster.call('maintenance/status')['header']['member_id']
         self.cluster.call('maintenance/alarm', action='ACTIVATE', memberID=member, alarm='NOSPACE')
-        time.sleep(1)
-        self.run_line('get x', r'm[0-9] \[NOSPACE\]> ')
+        self.await_prompt(r'm[0-9] \[NOSPACE\]> ')
         self.shell.sendline('alarm disarm')
         self.shell.expect(r'Clear 1 alarm\(s\)\? \[y/N\] ')
         self.shell.sendline('y')
-        self.prompt(r'> ')
-        time.sleep(1)
-        self.run_line('get x', 'm[0-9]> ')
+        self.prompt()
+        self.await_prompt('m[0-9]> ')
 
     def test_endpoints_change_although_the_variable_is_set(self):
         self.shell.close(force=True)
@@ -695,9 +713,11 @@ class Members(ShellTest):
             self.shell.sendline('\\login root')
             self.shell.expect('Password: ')
             self.shell.sendline('secret')
-            self.prompt('root@m[0-9]> ')
+            self.prompt()
+            self.await_prompt('root@m[0-9]> ')
             # The password is only requested once for each user, also after a change of endpoints.
-            self.run_line('\\endpoints ' + self.cluster.endpoints, 'root@m[0-9]> ')
+            self.run_line('\\endpoints ' + self.cluster.endpoints)
+            self.await_prompt('root@m[0-9]> ')
             self.shell.sendline('get x --user eve')
             self.shell.expect('Password: ')
             self.shell.sendline('apple')
@@ -706,15 +726,15 @@ class Members(ShellTest):
             self.run_line('user list')  # logs in, for which Tab would not wait on a busy machine
             self.shell.send('user get \t')
             self.shell.expect('eve +root')
-            self.shell.sendintr()
-            self.prompt()
+            self.interrupt()
         finally:
             self.etcdctl('auth', 'disable', '--user=root:secret')
             self.lines('user delete eve', 'user delete root')
 
     def test_a_dead_endpoint_is_told_in_a_sentence(self):
         self.shell.close(force=True)
-        self.start_shell('--endpoints=127.0.0.1:1', prompt=r'127\.0\.0\.1:1\?> ')
+        dead = free_address()
+        self.start_shell('--endpoints=' + dead, prompt=re.escape(dead + '?> '))
         self.assertIn('connection refused); commands will try again', self.shell.before)
         self.assertNotIn('"level"', self.shell.before)
 
@@ -725,13 +745,13 @@ class Members(ShellTest):
         self.cluster.processes[name].kill()
         self.cluster.processes[name].wait()
         self.shell.sendline('get x --command-timeout=10s')
-        time.sleep(.3)
-        self.shell.sendintr()
-        self.prompt(re.escape(address) + r'\?> ')
+        self.shell.expect('timeout=10s')
+        self.interrupt()
+        self.await_prompt(re.escape(address) + r'\?> ')
         self.cluster.start(name)
         self.cluster.wait_until_ready()
-        self.run_line('put x back', r'> ')
-        time.sleep(1)
+        self.run_line('put x back')
+        self.await_prompt('m[0-9]> ')
         self.assertEqual(self.run_line('get x'), 'x\nback\n')
 
 
