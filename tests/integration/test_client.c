@@ -22,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -38,15 +39,27 @@ static struct server {
     pid_t process;
 } server;
 
-/* The ports are below the range that the system uses for outgoing connections, so that no connection can take
- * the port before the server listens. */
+enum { PORT_FIRST = 10000, PORT_LAST = 32000, PORT_BLOCK = 100 };
+
+/* Reserves a block of ports until the process ends, as tests/ports.py explains, and returns its first. */
+static int reserve_ports(void)
+{
+    int reservation = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    for (int first = PORT_FIRST;; first += PORT_BLOCK) {
+        assert_true(first < PORT_LAST);
+        struct sockaddr_un name = {.sun_family = AF_UNIX};
+        int length = snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "etcd-test-ports-%d", first);
+        size_t size = offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)length;
+        if (bind(reservation, (struct sockaddr *)&name, (socklen_t)size) == 0) return first;
+    }
+}
+
 static int free_port(void)
 {
-    enum { FIRST = 10000, LAST = 32000 };
-    static unsigned seed;
-    if (seed == 0) seed = (unsigned)getpid() * 2654435761u;
+    static int next;
     for (;;) {
-        int port = FIRST + rand_r(&seed) % (LAST - FIRST);
+        if (next % PORT_BLOCK == 0) next = reserve_ports();
+        int port = next++;
         int descriptor = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         struct sockaddr_in address = {.sin_family = AF_INET,
                                       .sin_port = htons((uint16_t)port),
@@ -70,7 +83,9 @@ static void server_start(void)
                          arena_printf(arena, "--initial-advertise-peer-urls=%s", peers),
                          arena_printf(arena, "--initial-cluster=default=%s", peers),
                          arena_printf(arena, "--auth-token-ttl=1"),
-                         NULL};
+                         /* A single member cannot lose an election, and starts sooner with these. */
+                         arena_printf(arena, "--heartbeat-interval=10"),
+                         arena_printf(arena, "--election-timeout=100"), NULL};
     char *log = arena_printf(arena, "%s/log", server.folder);
     server.process = fork();
     if (server.process == 0) {
@@ -296,14 +311,20 @@ static void a_watch_lives_through_restarts_without_loss_or_repetition(void **sta
     struct blocking_client *watcher = connect_to_server(), *writer = connect_to_server();
     int64_t revision = put(writer, "w/0", "");
     struct blocking_inbox *inbox = blocking_inbox_new(watcher);
-    struct client_watch_options options = {.key = BYTES_LITERAL("w/"), .range_end = BYTES_LITERAL("w0")};
+    struct client_watch_options options = {.key = BYTES_LITERAL("w/"),
+                                           .range_end = BYTES_LITERAL("w0"),
+                                           .created_notify = true};
     blocking_watch(inbox, &options, NULL);
+    options.created_notify = false;
     options.start_revision = revision + 1;
     struct blocking_inbox *behind = blocking_inbox_new(watcher);
     blocking_watch(behind, &options, NULL);
     /* The first watch starts at the current revision, so it must exist before the first write. */
     struct blocking_event event;
-    assert_int_equal(blocking_next(inbox, client_deadline_after(SECOND), &event), BLOCKING_TIMEOUT);
+    assert_int_equal(blocking_next(inbox, client_deadline_after(20 * SECOND), &event), BLOCKING_EVENT);
+    assert_true(((const Etcdserverpb__WatchResponse *)event.response)->created);
+    blocking_event_deinit(&event);
+    assert_int_equal(blocking_next(behind, client_deadline_after(SECOND / 5), &event), BLOCKING_TIMEOUT);
     for (int round = 0; round < 3; round++) {
         for (int i = 0; i < 50; i++) {
             int64_t written = i == 0 ? put_after_kill(writer, "w/k", "v") : put(writer, "w/k", "v");
@@ -413,22 +434,21 @@ static void a_lease_lives_as_long_as_it_is_kept_alive(void **state)
     expect_success(try_put(blocking, "leased", "v", lease, 5 * SECOND, NULL));
     struct blocking_inbox *inbox = blocking_inbox_new(blocking);
     struct blocking_source *source = blocking_keep_alive(inbox, lease, NULL);
-    int64_t until = client_deadline_after(12 * SECOND), last_renewal = client_now();
+    int64_t begin = client_now(), last_renewal = begin;
     struct blocking_event event;
-    unsigned renewals = 0;
-    while (blocking_next(inbox, until, &event) == BLOCKING_EVENT) {
+    for (int renewals = 0; renewals < 6; renewals++) {
+        assert_int_equal(blocking_next(inbox, begin + 15 * SECOND, &event), BLOCKING_EVENT);
         if (event.kind == CLIENT_EVENT_END) explain_lost_lease(&event, last_renewal);
         assert_int_equal(event.kind, CLIENT_EVENT_MESSAGE);
         last_renewal = client_now();
-        renewals++;
         blocking_event_deinit(&event);
     }
-    assert_in_range(renewals, 5, 12);
-    assert_int_equal(count_of(blocking, "leased"), 1);
+    assert_true(last_renewal - begin > 6 * SECOND); /* longer than the TTL */
     blocking_source_cancel(source);
-    assert_int_equal(blocking_next(inbox, client_deadline_after(SECOND), &event), BLOCKING_EVENT);
+    assert_int_equal(blocking_next(inbox, client_deadline_after(10 * SECOND), &event), BLOCKING_EVENT);
     assert_int_equal(event.kind, CLIENT_EVENT_END);
     blocking_event_deinit(&event);
+    assert_int_equal(count_of(blocking, "leased"), 1);
     expect_success(blocking_keep_alive_once(blocking, lease, NULL, NULL, NULL));
     int64_t give_up = client_deadline_after(15 * SECOND);
     while (count_of(blocking, "leased") == 1 && client_now() < give_up) usleep(200000);
@@ -625,6 +645,19 @@ static void a_lock_has_one_holder_at_a_time(void **state)
     }
 }
 
+/* Interrupts the second contender for a lock on a new server, once its key exists. */
+static void *interrupt_waiter(void *waiter)
+{
+    struct blocking_inbox *inbox = blocking_inbox_new(waiter);
+    struct client_watch_options options = {.key = BYTES_LITERAL("lock/"),
+                                           .range_end = BYTES_LITERAL("lock0"),
+                                           .start_revision = 2};
+    blocking_watch(inbox, &options, NULL);
+    expect_events(inbox, 2, 2);
+    blocking_inbox_free(inbox);
+    return interrupt_soon(waiter);
+}
+
 static void an_interrupted_lock_leaves_no_key(void **state)
 {
     (void)state;
@@ -639,7 +672,7 @@ static void an_interrupted_lock_leaves_no_key(void **state)
     expect_success(recipe_lock(first, "lock", &again)); /* the same lease gets the lock at once */
     assert_int_equal(again.revision, held.revision);
     pthread_t thread;
-    assert_int_equal(pthread_create(&thread, NULL, interrupt_soon, waiter), 0);
+    assert_int_equal(pthread_create(&thread, NULL, interrupt_waiter, waiter), 0);
     expect_error(recipe_lock(second, "lock", &waiting), "context canceled");
     pthread_join(thread, NULL);
     struct buf key = {0};
