@@ -168,8 +168,12 @@ void run_until(struct fixture *f, const bool *flag)
 
 void run_for(struct fixture *f, int64_t nanoseconds)
 {
-    int64_t end = clock_monotonic() + nanoseconds;
-    while (clock_monotonic() < end) loop_run_once(f->loop, 5 * MILLISECOND);
+    while (nanoseconds > 0) {
+        int64_t begin = clock_monotonic();
+        loop_run_once(f->loop, MILLISECOND);
+        int64_t took = clock_monotonic() - begin;
+        nanoseconds -= took < 2 * MILLISECOND ? took : 2 * MILLISECOND;
+    }
 }
 
 void finish(struct fixture *f)

@@ -57,6 +57,7 @@ void finish(struct fixture *f);
 void stop(struct fixture *f);
 /* Runs the loop until *flag is true, for a few seconds at most. */
 void run_until(struct fixture *f, const bool *flag);
+/* Time in which the process has no CPU hardly counts, so the loop gets its turns on a busy machine, too. */
 void run_for(struct fixture *f, int64_t nanoseconds);
 /* A callback that sets the bool which its context points to. */
 void set_flag(void *context);

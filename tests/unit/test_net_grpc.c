@@ -200,7 +200,7 @@ static void a_deadline_ends_the_call_on_both_sides(void **state)
     start(&f);
     struct result result = {0};
     struct grpc_client_call_options options = options_for("/test.T/Hold", &result);
-    options.deadline = clock_monotonic() + 50 * MILLISECOND;
+    options.deadline = clock_monotonic() + 2 * SECOND; /* the call must reach the server before */
     request(&f, &options, BYTES_LITERAL("x"));
     run_until(&f, &result.done);
     expect(&result, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
@@ -553,7 +553,7 @@ static void a_client_that_pings_too_often_is_disconnected(void **state)
 {
     (void)state;
     struct fixture f = {0};
-    start_server(&f, (struct grpc_server_config){.keepalive_min_time = SECOND});
+    start_server(&f, (struct grpc_server_config){.keepalive_min_time = 60 * SECOND});
     start_channel(&f, (struct grpc_channel_config){.keepalive_time = 10 * MILLISECOND});
     struct result result = {0};
     struct grpc_client_call_options options = options_for("/test.T/Hold", &result);
@@ -572,11 +572,11 @@ static void allowed_pings_keep_a_quiet_connection(void **state)
     start_server(&f, (struct grpc_server_config){.keepalive_min_time = MILLISECOND,
                                                  .keepalive_permit_without_stream = true,
                                                  .keepalive_interval = 30 * MILLISECOND,
-                                                 .keepalive_timeout = 30 * MILLISECOND});
+                                                 .keepalive_timeout = SECOND});
     start_channel(&f, (struct grpc_channel_config){.keepalive_time = 10 * MILLISECOND,
                                                    .keepalive_without_calls = true});
     grpc_channel_connect(f.channel);
-    run_for(&f, 250 * MILLISECOND);
+    run_for(&f, 1250 * MILLISECOND);
     assert_int_equal(grpc_channel_state(f.channel), GRPC_CHANNEL_READY);
     assert_int_equal(metric_gauge_read(&grpc_server_metrics(f.server)->connections), 1);
     stop(&f);

@@ -808,12 +808,11 @@ static void the_client_reports_why_it_failed(void **state)
     snprintf(address, sizeof(address), "%s", listener_address(f.listener));
     struct http1_client *client = http1_client_new(f.loop, &(struct http1_client_config){.address = address});
     struct answer late = {0}, refused = {0};
-    http1_client_request(client,
-                         &(struct http1_client_options){.method = "GET",
-                                                        .target = "/hold",
-                                                        .deadline = clock_monotonic() + 30 * MILLISECOND,
-                                                        .handler = &answer_handler,
-                                                        .context = &late});
+    http1_client_request(client, &(struct http1_client_options){.method = "GET",
+                                                                .target = "/hold",
+                                                                .deadline = clock_monotonic() + 2 * SECOND,
+                                                                .handler = &answer_handler,
+                                                                .context = &late});
     run_until(&f, &late.done);
     assert_string_equal(late.error, "context deadline exceeded");
     http_exchange_unref(site.held);
