@@ -148,5 +148,8 @@ void events_told_removed(void *context);
 /* ---- upkeep.c ---- */
 
 void upkeep_start(struct server *server);
+/* Waits for a round that has begun. Call it before the log is closed, because only their locks keep the
+ * segments that are still needed from being removed. */
+void upkeep_stop(struct server *server);
 
 #endif

@@ -95,9 +95,6 @@ static void free_peers(struct server *server)
 static void close_control(struct server *server)
 {
     loop_timer_clear(server->control, &server->removal);
-    loop_timer_clear(server->control, &server->upkeep);
-    while (server->keeping_up) loop_run_once(server->control, 10 * MILLISECOND);
-    loop_timer_clear(server->control, &server->upkeep);
     for (size_t i = 0; i < 2; i++) uv_close((uv_handle_t *)&server->signals[i], NULL);
     loop_free(server->control);
 }
@@ -146,6 +143,7 @@ struct error *server_stop(struct server *server)
     hand_over_leadership(server);
     compactor_stop(server->compactor);
     drain_connections(server);
+    upkeep_stop(server);
     struct error *error = engine_stop(server->engine);
     halt_peers(server);
     loop_run_once(server->control, 0); /* run the last callback of the compactor */
@@ -159,6 +157,7 @@ struct error *server_stop(struct server *server)
     free_peers(server);
     for (size_t i = 0; i < server->bound_count; i++) free(server->bound[i].address);
     close_control(server);
+    engine_free(server->engine);
     struct error *second = member_close(&server->member);
     if (error == NULL)
         error = second;

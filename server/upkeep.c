@@ -62,3 +62,9 @@ void upkeep_start(struct server *server)
     server->upkeep.run = upkeep_due;
     loop_timer_set(server->control, &server->upkeep, clock_monotonic());
 }
+
+void upkeep_stop(struct server *server)
+{
+    while (server->keeping_up) loop_run_once(server->control, 10 * MILLISECOND);
+    loop_timer_clear(server->control, &server->upkeep);
+}

@@ -577,14 +577,17 @@ struct error *engine_stop(struct engine *engine)
     if (engine->next_segment.spare != NULL) wal_take_next(engine->log.wal, engine->next_segment.spare);
     struct engine_task last = {0};
     log_is_durable(engine, engine->node, &last);
+    return wal_close(engine->log.wal);
+}
+
+void engine_free(struct engine *engine)
+{
     node_free(engine->node);
-    struct error *error = wal_close(engine->log.wal);
     sem_destroy(&engine->node_worker.wake);
     sem_destroy(&engine->backend_worker.wake);
     sem_destroy(&engine->segment_worker.wake);
     free(engine->snap_directory);
     free(engine);
-    return error;
 }
 
 void engine_write_version(struct engine *engine, struct buf *out)

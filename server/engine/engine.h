@@ -84,10 +84,11 @@ void engine_post(struct engine *engine, struct engine_task *task);
 void engine_post_from(struct engine *engine, struct loop *loop, struct engine_task *task);
 /* The number of tasks waiting for the node thread, to limit the load. Any thread. */
 size_t engine_waiting(struct engine *engine);
-/* Completes pending requests with API_ERROR_STOPPED, commits the last writes, ends the threads, closes the
- * WAL and frees the engine. on_reply may be called until this function returns. Do not call it on one of the
- * engine's threads. */
+/* Completes pending requests with API_ERROR_STOPPED, commits the last writes, ends the threads and closes the
+ * WAL. on_reply may be called until this function returns. Do not call it on one of the engine's threads. */
 struct error *engine_stop(struct engine *engine) __attribute__((warn_unused_result));
+/* Frees a stopped engine. Until then, other threads may still read the node's metrics. */
+void engine_free(struct engine *engine);
 
 /* Reports a disk failure elsewhere, which leads to on_failed. Takes over the error. Any thread. */
 void engine_fail(struct engine *engine, struct error *error);
