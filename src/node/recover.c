@@ -173,6 +173,7 @@ static struct error *build_raft(struct node *node)
         .max_inflight_messages = MAX_INFLIGHT_MESSAGES,
         .check_quorum = !node->config.no_check_quorum,
         .pre_vote = node->config.pre_vote,
+        .pace_probes = true,
         .seed = rng_next(&node->rng),
         .logger = &node->raft_logger,
     };

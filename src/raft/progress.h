@@ -21,6 +21,7 @@ struct raft_progress {
     uint64_t pending_snapshot; /* SNAPSHOT only: index of the snapshot being sent */
     bool recent_active;        /* the member was heard from since the last quorum check */
     bool app_flow_paused;      /* PROBE: a RAFT_APP is unanswered; REPLICATE: the window is full */
+    bool probed_in_tick;       /* PROBE: a heartbeat response has caused a RAFT_APP since the last tick */
     bool is_learner;
     uint64_t read_position; /* highest position of a read that it has confirmed */
     struct raft_inflights inflights;

@@ -171,6 +171,7 @@ static void tick_election(struct raft *raft)
 
 static void tick_heartbeat(struct raft *raft)
 {
+    for (size_t i = 0; i < raft->members.count; i++) raft->members.items[i].probed_in_tick = false;
     raft->heartbeat_elapsed++;
     raft->election_elapsed++;
     if (raft->election_elapsed >= raft->config.election_tick) {

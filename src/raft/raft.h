@@ -368,6 +368,9 @@ struct raft_config {
     bool disable_proposal_forwarding;
     bool disable_conf_change_validation;
     bool step_down_on_removal; /* a leader steps down when it applies its own removal or demotion */
+    /* Repeat an unanswered probe once per tick, and not for each heartbeat response as etcd does. Each read
+     * sends a heartbeat, so a slow member would be sent the same entries hundreds of times. */
+    bool pace_probes;
     uint64_t seed;
     const struct logger *logger; /* borrowed; NULL: no logging. Messages have no fields */
 };

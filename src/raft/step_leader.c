@@ -270,6 +270,10 @@ static enum raft_result handle_heartbeat_response(struct raft *raft, const struc
                                                   struct raft_progress *progress)
 {
     progress->recent_active = true;
+    if (progress->state == RAFT_PROBE && raft->config.pace_probes) {
+        if (progress->probed_in_tick) return confirm_reads(raft, message, progress);
+        progress->probed_in_tick = true;
+    }
     progress->app_flow_paused = false;
     /* The peer is alive, so send what it lacks or what may have been lost. */
     if (progress->match < raft_log_last_index(&raft->log) || progress->state == RAFT_PROBE) {

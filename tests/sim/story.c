@@ -128,6 +128,7 @@ static void on_event(void *context, const struct sim_event *event)
 {
     struct story *story = context;
     if (event->kind == SIM_EVENT_FAIL) story->fell[event->member] = true;
+    if (event->kind == SIM_EVENT_SEND) story->entries_sent += event->message->entries.count;
     if (event->kind != SIM_EVENT_RECEIVE) return;
     if (event->text == NULL)
         story->received++;

@@ -34,6 +34,7 @@ struct story {
     bool asked, answered;
     const void *response;       /* NULL: it failed */
     uint64_t received, refused; /* databases that members have accepted and refused */
+    uint64_t entries_sent;      /* by all members */
     bool fell[SIM_CLUSTER_MEMBERS_MAX];
 };
 

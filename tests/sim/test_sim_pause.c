@@ -1,4 +1,4 @@
-/* Leaders that cannot work for a while.
+/* Members that cannot work for a while.
  *
  * A leader that was paused (SIGSTOP, a suspended machine, a long page fault) does not know that the others
  * have elected a new one. When it resumes, it must not answer requests from its old state. A leader whose
@@ -196,6 +196,27 @@ static void a_busy_leader_with_a_slow_disk_renews_leases(void **state)
     story_free(story);
 }
 
+/* Each read has sent it a heartbeat, and it answers all of them at once. */
+static void a_resumed_follower_is_not_sent_its_backlog_for_each_heartbeat(void **state)
+{
+    enum { BACKLOG = 100, READS = 200 };
+    (void)state;
+    struct story *story = story_new(32, 3, SNAPSHOT_NEVER, KEEP_ALL);
+    size_t behind = story_leader(story);
+    story_isolate(story, behind, true);
+    story_run(story, 5 * SECOND);
+    size_t leader = story_leader(story);
+    story_fill(story, leader, 0, BACKLOG);
+    sim_cluster_pause(story->cluster, behind, false);
+    story_isolate(story, behind, false);
+    for (int i = 0; i < READS; i++) assert_non_null(story_get(story, leader, "k00000", false));
+    story->entries_sent = 0;
+    sim_cluster_resume(story->cluster, behind);
+    story_wait_equal(story, behind, leader);
+    assert_in_range(story->entries_sent, BACKLOG, 3 * BACKLOG);
+    story_free(story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +226,7 @@ int main(void)
         cmocka_unit_test(its_writes_are_applied_everywhere_or_nowhere),
         cmocka_unit_test(a_leader_whose_disk_hangs_hands_over),
         cmocka_unit_test(a_busy_leader_with_a_slow_disk_renews_leases),
+        cmocka_unit_test(a_resumed_follower_is_not_sent_its_backlog_for_each_heartbeat),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
