@@ -37,7 +37,7 @@ def settled(server, call, expected):
     has just issued."""
     passing = [OLD_REVISION] + ([BAD_TOKEN] if server.program != etcd.OURS else [])
     answer = call()
-    for _ in range(20):
+    for _ in range(200):
         if answer.status == expected or answer.status not in passing:
             break
         time.sleep(0.05)
@@ -139,6 +139,7 @@ def every_member_checks_lease_permissions(servers, root):
     with as_user(servers[0], "lea", "leapw") as lea:
         lea.must("Lease/LeaseGrant", {1: 600, 2: 42})
         lea.must("KV/Put", {1: b"l/1", 2: b"x", 3: 42})
+        expect_everywhere(servers, lea, "KV/Range", {1: b"l/1"}, OK)  # now every member has the token and the leases
         for server in servers:
             with User(server, lea.metadata) as user:
                 for lease, expected in ((41, DENIED), (42, OK)):
@@ -175,6 +176,7 @@ def promotion_needs_an_administrator(cluster, root):
             return answer if answer.status == OK else None
         added = wait_for("members that are connected for long enough", add)[0]
         learner_id = fields_of(added.fields[2][0])[1][0]
+        expect_everywhere(cluster.running(), root, "KV/Range", {1: b"a"}, OK)  # now every member knows the learner
         learner.initial_cluster = cluster._list()
         learner.spawn(["--initial-cluster-state=existing"])
         for headers in ({}, {"Authorization": "nonsense"}):
@@ -261,7 +263,7 @@ def key_pair(directory, name, *kind):
 
 
 def signed_tokens(scratch, programs):
-    private, public = key_pair(scratch.directory, "rs", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048")
+    private, public = key_pair(scratch.directory, "-".join(programs), "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048")
     token = f"--auth-token=jwt,sign-method=RS256,priv-key={private},pub-key={public},ttl=8s"
     cluster = Cluster(scratch, programs, flags=[*CHEAP, token])
     cluster.start()
@@ -462,7 +464,8 @@ def tools_log_in_again(scratch):
     if not os.access(CTL, os.X_OK):
         print("  without etcdctl: no shell", flush=True)
         return
-    server = scratch.server("short", flags=[*CHEAP, "--auth-token-ttl=2"]).start()
+    # Without syncs, etcdtop cannot find the disk of a busy machine slow.
+    server = scratch.server("short", flags=[*CHEAP, "--auth-token-ttl=2", "--unsafe-no-fsync"]).start()
     root = enable(server)
     root.must("KV/Put", {1: b"k", 2: b"value-of-k"})
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
@@ -510,14 +513,17 @@ def tools_log_in_again(scratch):
     print("  etcdctl's shell, keep-alive and watch, and etcdtop, with tokens of two seconds", flush=True)
 
 
-def run(scratch):
+def ours_alone(scratch):
     ours = etcd.OURS
     members_decide_alike(scratch, {"a0": ours, "a1": ours, "a2": ours}, 0)
     a_snapshot_includes_users(scratch)
     signed_tokens(scratch, {"j0": ours, "j1": ours, "j2": ours})
     verifying_only(scratch)
     certificates_are_users(scratch)
-    tools_log_in_again(scratch)
+
+
+def with_real_etcd(scratch):
+    ours = etcd.OURS
     if not REAL or not os.access(REAL, os.X_OK):
         print("no etcd 3.5 (ETCD35_BIN): no mixed clusters, no directories that change hands")
         return
@@ -527,6 +533,12 @@ def run(scratch):
     old = os.path.join(etcd.ETCD34, "etcd")
     if os.access(old, os.X_OK):
         directories_change_programs(scratch, [("3.4", old), ("ours", ours), ("3.5", REAL), ("ours", ours)])
+
+
+def run(scratch):
+    # These mostly wait for tokens and leases to expire.
+    etcd.side_by_side([(check.__name__, lambda check=check: check(scratch))
+                       for check in (tools_log_in_again, ours_alone, with_real_etcd)])
 
 
 etcd.main(run)

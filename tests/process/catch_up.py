@@ -114,10 +114,10 @@ def a_follower_was_away(cluster, mib):
     away.spawn(flags_of(away))
     peak = Peak(leader, away)
     seconds = caught_up(cluster, away, revision, peak)
-    expect(received(away) > 0, f"{away.name} was brought up to date without a snapshot")
+    wait_for(f"{away.name} counts a snapshot", lambda: received(away) > 0)
     for name in ("etcd_snap_db_fsync_duration_seconds_count", "etcd_snap_db_save_total_duration_seconds_count"):
         expect(away.program != etcd.OURS or metric(away, name) > 0, f"{away.name}: no {name}")
-    expect(metric(leader, "etcd_network_snapshot_send_success") > 0, f"{leader.name} counts no snapshot sent")
+    wait_for(f"{leader.name} counts a snapshot", lambda: metric(leader, "etcd_network_snapshot_send_success") > 0)
     print(f"  {away.name} got a snapshot from {leader.name} within {seconds:.1f} s", flush=True)
     peak.report(indexes=mib * 16 * 4096)
     away.wait_ready(LIMIT)
@@ -156,7 +156,7 @@ def a_watch_goes_on(cluster):
                 break
         stream.cancel()
     expect(seen == wanted and first <= seen[0], f"a watch saw {len(seen)} events of {len(wanted)}")
-    expect(received(away) > before, f"{away.name} caught up without a snapshot")
+    wait_for(f"{away.name} counts a snapshot", lambda: received(away) > before)
     print(f"  a watch on {away.name} saw all of {len(seen)} events over {received(away) - before:.0f} snapshots", flush=True)
 
 
@@ -169,7 +169,7 @@ def one_joins_over_a_halting_link(cluster):
     """Its snapshot comes in pieces of any size, with pauses between them."""
     server = cluster.new_server("halting")
     relay = Relay(server.peer_port, halting=random.Random(SEED))
-    cluster.change(lambda client: client.member_add(relay.url), cluster.servers[0])
+    cluster.add(relay.url)
     server.initial_cluster = ",".join([*(f"{other.name}={other.peer_url}" for other in cluster.servers[:-1]), f"halting={relay.url}"])
     server.start([*flags_of(server), "--initial-cluster-state=existing", f"--initial-advertise-peer-urls={relay.url}"], LIMIT)
     expect(received(server) > 0, "a new member was filled without a snapshot")

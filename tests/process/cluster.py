@@ -17,6 +17,7 @@ sys.dont_write_bytecode = True
 import os
 import random
 import time
+from functools import partial
 
 import etcd
 from clusters import LIMIT, Cluster, Writer, wait_for
@@ -44,6 +45,7 @@ def any_member_serves_leases(cluster):
     clients = [etcd.Client(server) for server in cluster.running()]
     lease = clients[0].grant(ttl).ID
     clients[1].put(b"leased", b"v", lease=lease)
+    expect(all(client.get(b"leased").kvs for client in clients), "a key with a lease is missing")
     until = time.monotonic() + 1.5 * ttl
     while time.monotonic() < until:
         for client in clients:
@@ -54,7 +56,7 @@ def any_member_serves_leases(cluster):
             expect(answer.header.member_id == client.status_().header.member_id, "a header of another member")
         time.sleep(0.1)
     expect(clients[2].get(b"leased").kvs, "a key went although its lease was kept alive")
-    wait_for("the lease ends", lambda: not clients[2].get(b"leased").kvs)
+    wait_for("the lease ends", lambda: not any(client.get(b"leased").kvs for client in clients))
     for client in clients:
         expect(client.keep_alive(lease).TTL == 0, "a lease lives on after its end")
         expect(client.time_to_live(ID=lease).TTL == -1, "a lease is known after its end")
@@ -62,7 +64,7 @@ def any_member_serves_leases(cluster):
 
 
 def kill_and_restart(cluster, victim):
-    was_leader = cluster.leader() is victim
+    was_leader = cluster.wait_for_leader()[0] is victim
     victim.kill()
     leader, seconds = cluster.wait_for_leader()
     if was_leader:
@@ -73,7 +75,7 @@ def kill_and_restart(cluster, victim):
 
 def freeze_and_thaw(cluster, victim):
     """A member that was frozen must not answer from outdated state when it continues."""
-    was_leader = cluster.leader() is victim
+    was_leader = cluster.wait_for_leader()[0] is victim
     cluster.freeze(victim)
     leader, seconds = cluster.wait_for_leader(not_in=(victim,))
     if was_leader:
@@ -131,8 +133,8 @@ def three_of_ours(scratch, generator):
 
 
 def lead_with(cluster, is_wanted):
-    """Kills leaders until a wanted member leads."""
-    for _ in range(10):
+    """Kills leaders until a wanted member leads. It may lose half of the elections or more."""
+    for _ in range(40):
         leader, _ = cluster.wait_for_leader()
         if is_wanted(leader):
             return leader
@@ -141,7 +143,7 @@ def lead_with(cluster, is_wanted):
         leader.start(timeout=LIMIT)
         if is_wanted(successor):
             return successor
-    raise etcd.Failure("nobody of that kind was elected in ten elections")
+    raise etcd.Failure("nobody of that kind was elected in forty elections")
 
 
 def log_has(server, text):
@@ -161,7 +163,7 @@ def with_real_etcd(scratch, generator, etcd35, real, ours):
         reads_are_linearizable(cluster, b"led by %s" % leader.name.encode())
         any_member_serves_leases(cluster)
         writer = Writer(cluster)
-        time.sleep(1)
+        writer.goes_on(200)
         with etcd.Client(leader) as client:
             client.compact(client.revision() - 5)
         wait_for("the leader compares hashes of a compaction with all members",
@@ -169,7 +171,7 @@ def with_real_etcd(scratch, generator, etcd35, real, ours):
         wait_for("the leader compares newest hashes", lambda: log_has(leader, b"finished peer corruption check"))
         victim = generator.choice([server for server in cluster.servers if server is not leader])
         kill_and_restart(cluster, victim)
-        time.sleep(1)
+        writer.goes_on(200)
         writer.finish()
         revision, _ = cluster.catch_up()
         for server in cluster.servers:
@@ -190,15 +192,16 @@ def with_real_etcd(scratch, generator, etcd35, real, ours):
 
 def run(scratch):
     print(f"CLUSTER_SEED={SEED}", flush=True)
-    generator = random.Random(SEED)
-    three_of_ours(scratch, generator)
+    checks = [("three of ours", partial(three_of_ours, scratch, random.Random(SEED)))]
     etcd35 = os.path.join(etcd.ETCD35, "etcd")
     if etcd.ETCD35 and os.access(etcd35, os.X_OK):
         for members in (3, 5) if FIVE else (3,):
             for real in range(1, members):
-                with_real_etcd(scratch, generator, etcd35, real=real, ours=members - real)
+                generator = random.Random(SEED + len(checks))
+                checks.append((f"{real} of {members} real", partial(with_real_etcd, scratch, generator, etcd35, real, members - real)))
     else:
         print("no etcd 3.5 (ETCD35_BIN): not tried together with it")
+    etcd.side_by_side(checks, at_once=3)  # they mostly wait for elections and leases
 
 
 etcd.main(run)

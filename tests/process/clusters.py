@@ -114,13 +114,25 @@ class Cluster:
                     raise
         return wait_for("a change of the members", look, limit)[0]
 
+    def add(self, peer_url, learner=False, on=None):
+        """Runs member add, and waits until all running voters have applied it: the new member asks any of
+        them for the list of members, and ends if it is not in there."""
+        def knows(server):
+            with etcd.Client(server) as client:
+                try:
+                    return any(peer_url in member.peerURLs for member in client.member_list_().members)
+                except grpc.RpcError as error:
+                    return "not supported for learner" in (error.details() or "")
+        self.change(lambda client: client.member_add(peer_url, learner), on)
+        wait_for(f"all know of {peer_url}", lambda: all(map(knows, self.running())))
+
     def join(self, name, program=etcd.OURS, learner=False, flags=(), on=None, kills=0):
         """Runs member add and starts the new member until it serves (a learner: until it answers). Before
         that, starts and kills it `kills` times."""
         on = on or self.running()[0]
         server = self.new_server(name, program)
         try:
-            self.change(lambda client: client.member_add(server.peer_url, learner), on)
+            self.add(server.peer_url, learner, on)
         except BaseException:
             self.servers.remove(server)
             raise
@@ -280,6 +292,11 @@ class Writer(Worker):
         revision = client.put(key, b"%d" % self.number).header.revision
         self.acknowledged[key] = revision
         self.newest = key, revision
+
+    def goes_on(self, times):
+        """Waits until `times` more writes are acknowledged."""
+        wanted = len(self.acknowledged) + times
+        wait_for(f"{times} more writes", lambda: len(self.acknowledged) >= wanted)
 
     def check(self, server):
         with etcd.Client(server) as client:

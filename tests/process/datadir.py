@@ -161,6 +161,8 @@ def found_cluster(scratch, name, program):
         server.wait_ready(40)
     # Members can be added only after the others have been connected for five seconds.
     wait_for("a learner is added", lambda: add_learner(voters[0], learner))
+    for server in voters:
+        server.wait_ready(40)  # after this read it knows the learner, which may ask any voter
     learner.initial_cluster = voters[0].initial_cluster + f",{learner.name}={learner.peer_url}"
     learner.spawn(["--initial-cluster-state=existing"])
     wait_for("the learner has told its name", lambda: f"started, {learner.name}," in etcdctl(voters[0], "member", "list"))

@@ -63,6 +63,11 @@ def release(server):
     return json.loads(subprocess.run(["curl", "-sf", f"{server.endpoint}/version"], capture_output=True, check=True).stdout)["etcdserver"]
 
 
+def is_downgrading(server):
+    """etcd 3.5 tells this only to its peers."""
+    return subprocess.run(["curl", "-sf", f"{server.peer_url}/downgrade/enabled"], capture_output=True, check=False).stdout != b"false"
+
+
 def a_later_version(scratch):
     cluster = Cluster(scratch, {name: etcd.OURS for name in "de"}, flags=[*QUICK, "--max-cluster-version=3.7"])
     cluster.start()
@@ -112,8 +117,8 @@ def run(scratch):
     tool("etcdctl", "--endpoints", servers[0].endpoint, "downgrade", "enable", "3.5")
     all_say(servers, "3.5.0", "3.5.0", True)
     for server in servers:
-        expect("The server is ready to downgrade" in server.log_tail(), f"{server.name} does not say that it is ready")
-    leader = cluster.leader()
+        expect("The server is ready to downgrade" in server.log_tail(1 << 20), f"{server.name} does not say that it is ready")
+    leader = cluster.wait_for_leader()[0]
     replaced = [leader, next(server for server in servers if server is not leader)]
     last = next(server for server in servers if server not in replaced)
     for _ in range(2):
@@ -123,11 +128,12 @@ def run(scratch):
     replace(replaced, etcd.OURS, QUICK)
     all_say(servers, "3.5.0", "3.5.0", True)
     replace(servers, etcd35, ["--experimental-downgrade-check-time=200ms"])
-    wait_for("the downgrade ends", lambda: any("the cluster has been downgraded" in server.log_tail() for server in servers))
+    wait_for("the downgrade ends", lambda: any("the cluster has been downgraded" in server.log_tail(1 << 20) for server in servers))
+    wait_for("its end is committed", lambda: not is_downgrading(servers[0]))
     replace(servers, etcd.OURS, QUICK)
     all_say(servers, "3.5.0", "3.5.0", False)
-    for server in servers:
-        expect('"option":"--max-cluster-version=3.6"' in server.log_tail(100000), f"{server.name} does not say what raises it")
+    wait_for("all say what raises the version",
+             lambda: all('"option":"--max-cluster-version=3.6"' in server.log_tail(100000) for server in servers))
     replace(servers, etcd.OURS, [*QUICK, "--max-cluster-version=3.6"])
     all_say(servers, "3.6.0", "3.6.0", False)
     cluster.stop()

@@ -71,11 +71,12 @@ def ask_and_give_up(server, name, ask):
 
 
 def prepare(cluster, leader):
-    """Grants the leases and adds the learner to be promoted; returns the learner and the leases' start time."""
-    begun = time.monotonic()
+    """Grants the leases and adds the learner to be promoted; returns the learner and a time after the
+    grants."""
     with etcd.Client(leader) as client:
         for lease in 7, 8:
             client.grant(TTL, lease=lease)
+    begun = time.monotonic()
     learner = cluster.join("learner", learner=True)
     given_up.learner = cluster.id_of(learner)
     return learner, begun
@@ -100,6 +101,7 @@ def run(scratch):
         waits = later(patient, "put_", key=b"patient", value=b"there")
         etcd.side_by_side([(name, lambda name=name, ask=ask: ask_and_give_up(alone, name, ask))
                            for name, ask in given_up(alone).items()])
+        wait_for("the member has run since the clients left", lambda: has_no_leader(alone))
         net.heal()
         waits.result()
     time.sleep(1)  # time for anything that arrives after the patient client's write
@@ -113,7 +115,8 @@ def check(cluster, leader, learner, begun):
         expect(values == dict.fromkeys(("put", "delete", "txn", "json"), "new") | {"patient": "there"}, f"keys: {values}")
         leases = client.leases()
         expect(leases == [7, 8], f"leases: {leases}")
-        left, seconds = client.time_to_live(ID=8).TTL, time.monotonic() - begun
+        seconds = time.monotonic() - begun  # the lease is at least this old
+        left = client.time_to_live(ID=8).TTL
         expect(left <= TTL - seconds + 1, f"{left} s are left of a lease of {TTL} s after {seconds:.1f} s: it was renewed")
         members = client.member_list_().members
         expect(len(members) == len(cluster.servers), f"members: {members}")

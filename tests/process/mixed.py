@@ -97,12 +97,12 @@ def join(cluster, load, name, program, on, first):
     """The first member of its kind joins as a learner, with a snapshot."""
     if first or LONG:
         other_kind = [server for server in cluster.servers if server.program != program]
-        if cluster.leader() not in other_kind:
+        if cluster.wait_for_leader()[0] not in other_kind:
             cluster.move_leader(other_kind[0])
         fill(cluster.wait_for_leader()[0], KEPT + 700)
     new = cluster.join(name, program=program, learner=bool(first or LONG), flags=FLAGS, on=on)
     if first or LONG:
-        expect(metric(new, "etcd_network_snapshot_receive_success") > 0, f"{name} joined without a snapshot")
+        wait_for(f"{name} counts a snapshot", lambda: metric(new, "etcd_network_snapshot_receive_success") > 0)
         member = cluster.id_of(new)
         cluster.change(lambda client: client.member_promote(member), on)
         new.wait_ready(LIMIT)
@@ -113,7 +113,7 @@ def join(cluster, load, name, program, on, first):
 def replace(cluster, load, old, name, program, first):
     stays = next(server for server in cluster.servers if server is not old)
     join(cluster, load, name, program, stays, first)
-    if cluster.leader() is old:
+    if cluster.wait_for_leader()[0] is old:
         cluster.move_leader(stays)
     cluster.remove(old, on=stays)
     all_are_equal(cluster, load)

@@ -67,7 +67,7 @@ def members_move_the_leader(servers, ids):
 
 
 def only_one_step_down_is_accepted(servers):
-    wait_for("cluster version 3.6", lambda: cluster_version(servers[1]) == "3.6.0")
+    wait_for("cluster version 3.6", lambda: all(cluster_version(server) == "3.6.0" for server in servers))
     for words, text in ((("validate", "3.4"), "etcdserver: invalid downgrade target version"),
                         (("enable", "3.6.0"), "etcdserver: invalid downgrade target version"),
                         (("validate", "3.x"), "etcdserver: wrong downgrade target version format")):

@@ -20,7 +20,7 @@ ROUNDS = etcd.setting("ROLLING_ROUNDS", 2)
 
 
 def restart(cluster, server):
-    was_leader = cluster.leader() is server
+    was_leader = cluster.wait_for_leader()[0] is server
     server.stop()
     _, seconds = cluster.wait_for_leader()
     server.start(timeout=LIMIT)
