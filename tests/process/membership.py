@@ -19,6 +19,8 @@ from clusters import LIMIT, Cluster, Writer, wait_for
 from etcd import expect, grpc
 from relay import Relay
 
+PATIENT = ["--raft-read-timeout=1h", "--raft-write-timeout=1h"]
+
 
 def refused(call, *texts):
     try:
@@ -64,7 +66,8 @@ def a_learner_is_promoted(cluster):
         refused(lambda: client.member_promote(1), "etcdserver: member not found")
         voter = cluster.id_of(cluster.servers[1])
         refused(lambda: client.member_promote(voter), "etcdserver: can only promote a learner member")
-    follower = next(server for server in cluster.servers[:3] if server is not cluster.leader(cluster.servers[:3]))
+    leader, _ = cluster.wait_for_leader(among=cluster.servers[:3])
+    follower = next(server for server in cluster.servers[:3] if server is not leader)
     answer = cluster.change(lambda client: client.member_promote(member), follower)
     expect(len(answer.members) == len(cluster.servers), f"the answer to a promotion: {answer}")
     learner.wait_ready(LIMIT)
@@ -153,18 +156,20 @@ def replace(cluster, lost, name):
 
 def one_joins_behind_a_deaf_forwarder(cluster):
     """The others tried to reach the member before it ran, and are left with connections on which nobody will
-    answer."""
+    answer; with PATIENT they keep those for an hour. The member must serve through connections of its own,
+    and when it shows itself, the others must replace their silent ones."""
     server = cluster.new_server("late")
-    forwarder = Relay(server.peer_port)
-    cluster.change(lambda client: client.member_add(forwarder.url), cluster.servers[0])
+    forwarder = Relay(etcd.free_ports(1)[0])  # nobody listens there
+    cluster.add(forwarder.url)
     wait_for("the others have tried", lambda: len(forwarder.silent) >= 4)
-    time.sleep(1)
     server.initial_cluster = ",".join([*(f"{other.name}={other.peer_url}" for other in cluster.servers[:-1]), f"late={forwarder.url}"])
-    begun = time.monotonic()
-    server.start(["--initial-cluster-state=existing", f"--initial-advertise-peer-urls={forwarder.url}"])
-    took = time.monotonic() - begun
-    print(f"a member joined behind a deaf forwarder: {took:.1f} s, {len(forwarder.silent)} tries before", flush=True)
-    expect(took < 3, f"a member that joined behind a deaf forwarder served after {took:.1f} s")
+    server.flags += ["--initial-cluster-state=existing", f"--initial-advertise-peer-urls={forwarder.url}"]
+    server.start().stop()
+    time.sleep(2)  # only connections that have been silent for a while are replaced
+    forwarder.to = server.peer_port
+    server.start()
+    wait_for("a silent connection is replaced", lambda: '"stream-writer-type"' in server.log_tail(1 << 20))
+    print(f"a member joined behind a deaf forwarder, after {len(forwarder.silent)} tries to reach it", flush=True)
     cluster.remove(server)
     forwarder.close()
 
@@ -190,10 +195,10 @@ def run(scratch):
 
 
 def run_replacement(scratch):
-    cluster = Cluster(scratch, {"x": etcd.OURS, "y": etcd.OURS, "z": etcd.OURS})
+    cluster = Cluster(scratch, {"x": etcd.OURS, "y": etcd.OURS, "z": etcd.OURS}, flags=PATIENT)
     cluster.start()
     writer = Writer(cluster)
-    time.sleep(0.5)
+    writer.goes_on(100)
     lost = a_first_member_without_its_data(cluster)
     replace(cluster, lost, "w")
     one_joins_behind_a_deaf_forwarder(cluster)
@@ -215,7 +220,7 @@ def run_force(scratch):
         server.environment.update(etcd.STAYS_AT_35)
     cluster.start()
     writer = Writer(cluster)
-    wait_for("some writes", lambda: len(writer.acknowledged) > 200)
+    writer.goes_on(200)
     writer.finish()
     cluster.catch_up()
     cluster.join("listener", learner=True)
