@@ -26,13 +26,15 @@ from etcd import expect
 from small_disk import SmallDisk
 
 KILLS = etcd.setting("UPKEEP_KILLS", 1)
-ELECTION = 300  # ms; the leader asks the members every five election timeouts
-ROUND = 5 * ELECTION / 1000
+ELECTION = 800  # ms; a leader that loses the processor for half a second stays the leader
+ROUND = 5 * ELECTION / 1000  # the leader asks the members every five election timeouts
+LIMIT = 25 * ROUND
 KEEP = 3
 VALUE = b"x" * 64 * 1024
 ETCDUTL = os.path.join(os.path.dirname(etcd.OURS), "etcdutl")
 REAL = os.environ.get("ETCD35_BIN") and os.path.join(os.environ["ETCD35_BIN"], "etcd")
 FAST = [f"--election-timeout={ELECTION}", "--heartbeat-interval=50"]
+DEFRAGMENT = ["--auto-defrag-threshold=50", "--auto-defrag-min-bytes=2000000"]
 
 
 def litter(server, megabytes=6):
@@ -66,9 +68,8 @@ def are_small(servers):
 
 def shrink(cluster, what):
     """Waits until every member has defragmented; returns (time, name) of each, in order."""
-    before = {server.name: len(lines(server, "finished defragment")) for server in cluster.servers}
-    wait_for(what, lambda: are_small(cluster.servers))
-    begun = {server: lines(server, "starting defragment")[before[server.name]:] for server in cluster.servers}
+    wait_for(what, lambda: are_small(cluster.servers), LIMIT)
+    begun = {server: lines(server, "starting defragment") for server in cluster.servers}
     return sorted((times[-1][0], server.name) for server, times in begun.items() if times)
 
 
@@ -109,18 +110,27 @@ def backup_member(cluster):
     return newest[max(newest)] if newest else None
 
 
+def start_littered(cluster):
+    """Members may defragment only once all have garbage: a leader that has it first rightly goes first."""
+    cluster.start()
+    litter(cluster.servers[0])
+    wait_for("all have compacted", lambda: all(lines(server, "finished scheduled compaction") for server in cluster.servers))
+    cluster.stop()
+    for server in cluster.servers:
+        server.flags += DEFRAGMENT
+    cluster.start()
+
+
 def a_cluster_maintains_itself(scratch):
     cluster = Cluster(scratch, {name: etcd.OURS for name in ("a1", "a2", "a3")},
-                      flags=[*FAST, "--auto-defrag-threshold=50", "--auto-defrag-min-bytes=2000000",
-                             "--backup-interval=2s", f"--backup-keep={KEEP}"])
+                      flags=[*FAST, "--backup-interval=2s", f"--backup-keep={KEEP}"])
     for server in cluster.servers:
         server.flags.append(f"--backup-dir={server.data}.backup")
-    cluster.start()
+    start_littered(cluster)
     leader, _ = cluster.wait_for_leader()
-    litter(leader)
     order = shrink(cluster, "three members defragment")
     print(f"defragmented in turn: {', '.join(name for _, name in order)}; {leader.name} leads", flush=True)
-    expect(len(order) == 3 and (order[-1][1] == leader.name or cluster.leader() is not leader), "the leader was not the last")
+    expect(len(order) == 3 and (order[-1][1] == leader.name or cluster.wait_for_leader()[0] is not leader), "the leader was not the last")
 
     for _ in range(KILLS):
         victim, _ = wait_for("a backup", lambda: backup_member(cluster))
@@ -130,7 +140,8 @@ def a_cluster_maintains_itself(scratch):
         cluster.wait_for_leader()
         litter(others[0])
         successor, seconds = wait_for("another member backs up",
-                                      lambda gone=victim: next((server for server in [backup_member(cluster)] if server is not gone), None))
+                                      lambda gone=victim: next((server for server in [backup_member(cluster)] if server is not gone), None),
+                                      LIMIT)
         print(f"{victim.name} made the backups and was killed: {successor.name} makes them after {seconds:.1f} s", flush=True)
         up = time.time()
         for server in others:
@@ -174,11 +185,11 @@ def beside_a_real_member(scratch):
     """The real member cannot be asked, and does not defragment automatically."""
     cluster = Cluster(scratch, {"b1": etcd.OURS, "b2": etcd.OURS, "b3": REAL}, flags=FAST)
     for server in cluster.servers[:2]:
-        server.flags += ["--auto-defrag-threshold=50", "--auto-defrag-min-bytes=2000000"]
+        server.flags += DEFRAGMENT
     cluster.start()
     cluster.move_leader(cluster.servers[0])
     litter(cluster.servers[0])
-    wait_for("ours defragment", lambda: are_small(cluster.servers[:2]))
+    wait_for("ours defragment", lambda: are_small(cluster.servers[:2]), LIMIT)
     expect(size(cluster.servers[2]) > 2 << 20, "a real member has defragmented")
     cluster.stop()
 
