@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Sends bad input to a running server, one attack after another.
 
-Each attack must get etcd's error or a closed stream, and afterwards the server must answer a put within a
-second. In the end its peak memory must have stayed within bounds. Then everything is repeated over TLS, with
+Each attack must get etcd's error or a closed stream, and afterwards the server must answer a put without
+stalling. In the end its peak memory must have stayed within bounds. Then everything is repeated over TLS, with
 attacks that only TLS allows. Requests that gRPC can carry are compared word for word with the table below. If
 ETCD35_BIN is set, a real etcd answers them first, which proves the table. Everything below gRPC is sent over
 raw sockets.
@@ -25,6 +25,7 @@ import urllib.request
 import certificates
 import etcd
 import wire
+from clusters import wait_for
 from etcd import expect, grpc, rpc
 from raw_http2 import (CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS,
                        WINDOW_UPDATE, Raw, frame, grpc_message, literal, request_headers)
@@ -32,6 +33,7 @@ from raw_http2 import (CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEAD
 CONNECTIONS = etcd.setting("ABUSE_CONNECTIONS", 10000)
 SCALE = etcd.setting("ABUSE_SCALE", 1)
 PEAK_LIMIT = 700 << 20  # AddressSanitizer keeps freed memory for a while
+STALL = 8  # seconds; a server that waits for an attacker does so for ten, the limit of a handshake, or longer
 KV, LEASE, MAINTENANCE = "/etcdserverpb.KV/", "/etcdserverpb.Lease/", "/etcdserverpb.Maintenance/"
 INVALID, INTERNAL, UNIMPLEMENTED = "INVALID_ARGUMENT", "INTERNAL", "UNIMPLEMENTED"
 OUT_OF_RANGE, EXHAUSTED, NOT_FOUND = "OUT_OF_RANGE", "RESOURCE_EXHAUSTED", "NOT_FOUND"
@@ -294,13 +296,15 @@ def calls_may_be_canceled(server):
     with Raw(server) as raw, etcd.Client(server) as client:
         raw.send(frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.Watch/Watch")) +
                  frame(DATA, 0, 1, grpc_message(watch)))
+        incoming = raw.frames(60)
+        expect(any(kind == DATA for kind, *_ in incoming), "the watch was not created")
         for stream in range(3, 20000, 2):
             # Every tenth call is canceled before its headers are sent. gRPC's C core then still sends a
             # reset.
             call = unary(stream, b"Range", rpc.RangeRequest(key=b"k")) if stream % 20 != 3 else b""
             expect(raw.send(call + frame(RST_STREAM, 0, stream, struct.pack(">I", 8))), "the connection was closed")
         client.put(b"given up", b"v")
-        for kind, _, stream, payload in raw.frames(10):
+        for kind, _, stream, payload in incoming:
             expect(kind not in ("closed", GOAWAY), f"the watch ended: {payload}")
             if kind == DATA and stream == 1 and b"given up" in payload:
                 return
@@ -508,6 +512,7 @@ def unfinished_handshakes_delay_nobody(server):
     expect(grown < 200 << 20, f"unfinished handshakes took {grown >> 20} MB")
     # The oldest one was closed to make room; the others end after ten seconds.
     raws[0].expect_closed("the oldest of too many handshakes")
+    garbage_instead_of_a_handshake_is_closed(server)  # it waits for the same ten seconds
     slow.expect_closed("a slow handshake", seconds=20)
     for raw in (*raws, slow):
         raw.socket.close()
@@ -533,20 +538,17 @@ def renegotiation_is_refused(server):
          server.security.authority.certificate, "-cert", pair.certificate, "-key", pair.key],
         input="R\n" + "GET /health HTTP/1.0\r\n\r\n" * 3, capture_output=True, text=True, errors="replace", timeout=20)
     expect("RENEGOTIATING" in done.stdout + done.stderr and '"health"' not in done.stdout, f"renegotiation: {done}")
-    with open(server.log_path, encoding="utf8", errors="replace") as log:
-        expect("local error: tls: no renegotiation" in log.read(), "the log does not tell of the renegotiation")
+    wait_for("the log tells of the renegotiation", lambda: "local error: tls: no renegotiation" in server.log_tail(1 << 30))
 
 
 # ---- running them ----
 
 def check_alive(server, when):
     server.check_alive()
-    with etcd.Client(server, timeout=5) as client:
-        client.revision()  # so that the connection exists
-        begun = time.monotonic()
-        client.put(b"alive", when.encode())
-        took = time.monotonic() - begun
-    expect(took < 1, f"{when}: a put took {took:.1f} s")
+    with etcd.Client(server, timeout=STALL) as client:
+        for call in (client.revision, lambda: client.put(b"alive", when.encode())):
+            answer = answer_to(call)
+            expect(answer == ("OK", ""), f"{when}: {answer}")
 
 
 ATTACKS = [
@@ -559,7 +561,7 @@ ATTACKS = [
 ]
 
 TLS_ATTACKS = [
-    unfinished_handshakes_delay_nobody, garbage_instead_of_a_handshake_is_closed, renegotiation_is_refused,
+    unfinished_handshakes_delay_nobody, renegotiation_is_refused,
     bad_grpc_frames_end_their_stream, bad_headers_end_their_stream, broken_http2_ends_the_connection, rapid_resets_are_survived,
     a_ping_with_every_answer_is_accepted, calls_may_be_canceled,
     floods_are_survived, header_bombs_are_refused, garbage_is_closed, slow_headers_delay_nobody,

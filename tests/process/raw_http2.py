@@ -59,14 +59,22 @@ class Raw:
         except OSError:
             return False
 
+    def _receive(self):
+        """Waits only briefly, and leaves the connection's own timeout in place for sending."""
+        timeout = self.socket.gettimeout()
+        self.socket.settimeout(0.5)
+        try:
+            return self.socket.recv(65536)
+        finally:
+            self.socket.settimeout(timeout)
+
     def frames(self, seconds=5):
         """Yields (type, flags, stream, payload) until the connection ends or `seconds` have passed."""
-        self.socket.settimeout(0.5)
         data, deadline = b"", time.monotonic() + seconds
         while time.monotonic() < deadline:
             with contextlib.suppress(TimeoutError):
                 try:
-                    more = self.socket.recv(65536)
+                    more = self._receive()
                 except (ConnectionError, ssl.SSLError):
                     more = b""
                 if not more:
