@@ -24,6 +24,7 @@ import subprocess
 import tarfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import certificates
 import corruption
@@ -57,12 +58,16 @@ def told(answer):
                         for finding in answer["findings"])])
 
 
+def faults(answer):
+    """The findings without slow disks: on a loaded machine those are true, and not what was caused."""
+    return [finding for finding in answer["findings"] if finding["id"] not in DISKS]
+
+
 def first_is(fault, servers, *flags, health=None, says="", interval="400ms"):
     """Expects etcdtop to name the fault first, with a complete finding. `says` must be in its text or
     evidence."""
     answer = look(servers, *flags, interval=interval)
-    # The disk of a loaded machine is slow: that is true, and not what was caused.
-    found = [finding for finding in answer["findings"] if finding["id"] not in DISKS or fault in DISKS]
+    found = answer["findings"] if fault in DISKS else faults(answer)
     expect(found and found[0]["id"] == fault, f"{fault} is not named first:\n{told(answer)}")
     for part in ("text", "cause", "advice", "check"):
         expect(found[0][part], f"{fault}: no {part}")
@@ -90,9 +95,9 @@ def run_next(finding, server):
 class Scene:
     """A cluster of three, created when the first check needs it. Each check must leave it intact."""
 
-    def __init__(self, scratch, program):
+    def __init__(self, scratch, program, label=""):
         self.scratch, self.program = scratch, program
-        self.prefix = "o" if program == etcd.OURS else "r"
+        self.prefix = ("o" if program == etcd.OURS else "r") + label
         self.made = 0
         self.cluster = None
 
@@ -215,7 +220,7 @@ def certificate_expires(scene):
 
 def added_and_never_started(scene):
     cluster = scene.three()
-    cluster.change(lambda client: client.member_add("http://127.0.0.1:1"))
+    cluster.add("http://127.0.0.1:1")
     finding = first_is("member-unstarted", cluster.servers, health="DEGRADED", says="counts as a voter")
     run_next(finding, cluster.servers[0])
     is_gone("member-unstarted", cluster.servers)
@@ -272,18 +277,23 @@ def try_to_write(server):
         expect("database space exceeded" in refused.details(), refused.details())
 
 
+def grow(client, key):
+    """Puts half a MiB, as every revision before did, and waits until the size of the database shows it."""
+    written = (client.put(key, os.urandom(MIB // 2)).header.revision - 1) * MIB // 2
+    wait_for("a commit", lambda: client.status_().dbSize >= written)
+
+
 def quota_used_up(scene):
     """Following the findings must be enough to recover."""
     quota = 32 * MIB
     server = scene.one(f"--quota-backend-bytes={quota}", "--backend-batch-interval=10ms")
     with etcd.Client(server) as client:
         while client.status_().dbSize < 0.8 * quota:
-            client.put(b"same", os.urandom(MIB // 2))
-            time.sleep(0.02)
+            grow(client, b"same")
         first_is("quota-high", [server], health="DEGRADED")
         try:
             for _ in range(100):
-                client.put(b"same", os.urandom(MIB // 2))
+                grow(client, b"same")
         except etcd.grpc.RpcError as refused:
             expect("database space exceeded" in refused.details(), refused.details())
     first_is("no-space", [server], health="CRITICAL")
@@ -291,14 +301,21 @@ def quota_used_up(scene):
     server.kill()
 
 
+def compactions(server):
+    return server.log_tail(1 << 30).count("finished scheduled compaction")
+
+
 def make_space(server):
     """Runs the suggested commands until the server accepts writes again."""
     steps = []
-    while (answer := look([server]))["health"] != "HEALTHY":
-        finding = answer["findings"][0]
+    while (answer := look([server]))["health"] != "HEALTHY" and faults(answer):
+        finding = faults(answer)[0]
         steps.append((finding["id"], finding["next"].split()[0]))
         expect(len(steps) < 8, f"no way out: {steps}\n{told(answer)}")
+        finished = compactions(server)
         run_next(finding, server)
+        if finding["next"].startswith("compaction"):
+            wait_for("the compaction ends", lambda before=finished: compactions(server) > before)
         try_to_write(server)
     expect(("alarm-left", "alarm") in steps and answer["can_write"], f"{steps}\n{told(answer)}")
     print(f"  the way out: {steps}", flush=True)
@@ -310,7 +327,7 @@ def quota_full_of_data(scene):
     with etcd.Client(server) as client:
         try:
             for number in range(100):
-                client.put(b"data/%d" % number, os.urandom(MIB // 2))
+                grow(client, b"data/%d" % number)
         except etcd.grpc.RpcError as refused:
             expect("database space exceeded" in refused.details(), refused.details())
         client.compact(client.revision())
@@ -377,7 +394,7 @@ def backups_fail(scene):
     directory = scene.scratch.path("no-backups")
     server = scene.one("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={directory}", "--backup-interval=1s")
     wait_for("a backup", lambda: any(name.endswith(".db") for name in os.listdir(directory)))
-    shutil.rmtree(directory)
+    os.rename(directory, directory + ".gone")  # in one step, since the server keeps adding files
     with open(directory, "wb"):  # permissions do not stop root, so put a file in its place
         pass
     wait_for("a failed backup", lambda: "the last attempt failed" in told(look([server])))
@@ -730,6 +747,7 @@ def diagnose_and_bundle(scene):
     """etcdctl uses the same rules. The bundle must contain the report and every member's pages, but no
     values."""
     cluster = scene.three()
+    wait_for("the cluster has recovered from earlier checks", lambda: look(cluster.servers)["health"] == "HEALTHY")
     control(cluster.servers[0], "diagnose")
     with etcd.Client(cluster.servers[0]) as client:
         client.put(b"key", b"a-value-that-nobody-needs-to-see")
@@ -791,24 +809,32 @@ CHECKS = [
 ]
 
 
-def run(scratch):
-    programs = [etcd.OURS] + ([ETCD35] if ETCD35 and os.access(ETCD35, os.X_OK) and (ALL or ONLY) else [])
+def run_checks(scene, checks):
+    """Returns the failures."""
     failures = []
-    for program in programs:
-        scene = Scene(scratch, program)
-        for check, is_quick in CHECKS:
-            name = check.__name__
-            if ONLY and name not in ONLY or not ONLY and not is_quick and not ALL:
-                continue
-            begun = time.monotonic()
-            try:
-                skipped = check(scene)
-            except Exception as failure:  # run the remaining checks, so that one run reports all failures
-                failures.append(f"{name}: {failure}")
-                skipped = f"FAILED: {failure}"
-                scene.cluster = None
-            kind = "ours" if scene.is_ours else "etcd 3.5"
-            print(f"{kind}, {name}: {skipped or 'named and mended'} ({time.monotonic() - begun:.1f} s)", flush=True)
+    for check in checks:
+        begun = time.monotonic()
+        try:
+            skipped = check(scene)
+        except Exception as failure:  # run the remaining checks, so that one run reports all failures
+            failures.append(f"{check.__name__}: {failure}")
+            skipped = f"FAILED: {failure}"
+            scene.cluster = None
+        kind = "ours" if scene.is_ours else "etcd 3.5"
+        print(f"{kind}, {check.__name__}: {skipped or 'named and mended'} ({time.monotonic() - begun:.1f} s)", flush=True)
+    return failures
+
+
+def run(scratch):
+    checks = [check for check, is_quick in CHECKS if (check.__name__ in ONLY if ONLY else is_quick or ALL)]
+    if ALL or ONLY:
+        programs = [etcd.OURS] + ([ETCD35] if ETCD35 and os.access(ETCD35, os.X_OK) else [])
+        results = [run_checks(Scene(scratch, program), checks) for program in programs]
+    else:  # the fast checks mostly wait for etcdtop, so their two halves run side by side
+        half, scenes = len(checks) // 2, [Scene(scratch, etcd.OURS, label) for label in "ab"]
+        with ThreadPoolExecutor(2) as pool:
+            results = list(pool.map(run_checks, scenes, (checks[:half], checks[half:])))
+    failures = [failure for result in results for failure in result]
     expect(not failures, "\n".join(failures))
 
 
