@@ -300,17 +300,24 @@ def commits(server):
     return metric(server, "etcd_disk_backend_commit_duration_seconds_count")
 
 
+def puts_stay_uncommitted(server, client):
+    """Whether no commit follows some puts within ten times the default interval."""
+    before = commits(server)
+    put_many(client, 50)
+    time.sleep(1)
+    return commits(server) == before
+
+
 def check_batches(scratch):
     by_limit = scratch.server("by-limit", flags=["--backend-batch-interval=1h", "--backend-batch-limit=5"]).start()
     by_time = scratch.server("by-time", flags=["--backend-batch-interval=1h", "--unsafe-no-fsync"]).start()
-    before = {server: commits(server) for server in (by_limit, by_time)}
-    grown = lambda server: commits(server) - before[server]
+    before = commits(by_limit)
     with etcd.Client(by_limit) as client, etcd.Client(by_time) as other:
         put_many(client, 50)
         # During a commit no other can start, so a slow disk needs few commits for many puts.
-        wait_for(lambda: grown(by_limit) >= 5 or put_many(client, 5), f"{grown(by_limit)} commits of five puts or more")
-        put_many(other, 50)
-    expect(grown(by_time) == 0, f"{grown(by_time)} commits within the interval")
+        wait_for(lambda: commits(by_limit) >= before + 5 or put_many(client, 5), "too few commits of five puts or more")
+        # The commits of the start may still be under way.
+        wait_for(lambda: puts_stay_uncommitted(by_time, other), "commits within the interval", 5)
     expect(metric(by_limit, "etcd_disk_wal_fsync_duration_seconds_count") > 50, "puts without a sync")
     synced = metric(by_time, "etcd_disk_wal_fsync_duration_seconds_count")
     expect(synced < 50, f"--unsafe-no-fsync: {synced} syncs")
@@ -362,14 +369,19 @@ def connect(server):
 
 
 def ends_early(connection, pings):
-    """Whether the server closes a connection with an open watch after this many pings."""
+    """Whether the server closes a connection with an open watch after this many pings. Each waits for
+    the answer to the one before, or a server that is held up would read several at once."""
+    answers = (got for got in read_frames(connection, 60) if got is None or got[0] == 7 or got[:2] == (6, 1))
     for _ in range(pings):
         try:
             connection.sendall(frame(6, 0, b"12345678"))
         except ConnectionError:
             return True
+        answer = next(answers)
+        if answer is None or answer[0] == 7:
+            return True
         time.sleep(0.02)
-    return any(got is None or got[0] == 7 for got in read_frames(connection, 1))
+    return False
 
 
 def check_connections(scratch):
@@ -408,7 +420,7 @@ def start_three(scratch, name, flags_of):
         server.initial_cluster = ",".join(f"{other.name}={other.peer_url}" for other in servers)
         server.spawn()
     for server in servers:
-        server.wait_ready()
+        server.wait_ready(90)  # in check_timing, each split vote costs up to ten seconds
     return servers
 
 
@@ -432,10 +444,12 @@ def check_timing(scratch):
         expect(client.grant(1).TTL == 7, "a lease must last one and a half election timeouts")
     sent = lambda: sum(float(value) for value in re.findall(r"^etcd_network_peer_sent_bytes_total\{.*\} (\S+)$",
                                                             get(leader.port, "/metrics")[1], re.MULTILINE))
-    before = sent()
+    for server in servers:
+        server.wait_ready()  # after this read it has all entries
+    began, before = time.monotonic(), sent()
     time.sleep(3)
-    grown = sent() - before
-    expect(grown < 1000, f"an idle leader sent {grown} bytes in three seconds")
+    rate = (sent() - before) / (time.monotonic() - began)
+    expect(rate < 333, f"an idle leader sent {rate:.0f} bytes a second")
     expect(not any(says(server, "became pre-candidate") for server in servers[1:]), "--pre-vote=false")
     advanced = [says(server, "initialized peer connections; fast-forwarding election ticks") for server in servers]
     expect(not advanced[1] and (advanced[0] or advanced[2]), f"--initial-election-tick-advance: {advanced}")
@@ -445,17 +459,17 @@ def check_timing(scratch):
 
 def check_silent_peer(scratch):
     """A leader notices that a frozen follower neither sends nor receives."""
-    servers = start_three(scratch, "peer", lambda n: ["--raft-read-timeout=6s", "--raft-write-timeout=1s"])
+    servers = start_three(scratch, "peer", lambda n: ["--raft-read-timeout=10s", "--raft-write-timeout=1s"])
     expect(line_of(servers[0], "starting an etcd server")["raft-write-timeout"] == "5s", "the least is 5 s")
     leader = leader_of(servers)
     frozen = next(server for server in servers if server is not leader)
-    frozen.process.send_signal(signal.SIGSTOP)
     began = time.monotonic()
+    frozen.process.send_signal(signal.SIGSTOP)
     try:
         with etcd.Client(leader) as client:
             put_many(client, 40, b"x" * 1000000)
         wait_for(lambda: says(leader, "nothing was heard for too long"), "--raft-read-timeout")
-        expect(time.monotonic() - began > 4, "too soon")
+        expect(time.monotonic() - began > 7, "too soon")  # an idle stream may have been silent for two seconds
         wait_for(lambda: says(leader, "the other member does not read"), "--raft-write-timeout")
     finally:
         frozen.process.send_signal(signal.SIGCONT)
@@ -660,12 +674,13 @@ def check_old_files(scratch):
     snapshot covers it, so the server is not stopped before that snapshot is on disk."""
     server = scratch.server("old", flags=["--snapshot-count=10", "--snapshot-catchup-entries=1", "--unsafe-no-fsync"])
     server.start(["--max-snapshots=0", "--max-wals=0"])
-    with etcd.Client(server) as client:
-        put_many(client, 110, b"x" * 1400000)
     names = lambda kind: [name for name in os.listdir(f"{server.data}/member/{kind}") if name.endswith("." + kind)]
     count = lambda kind: len(names(kind))
-    last_snapshot = lambda: max(int(name.split("-")[1].removesuffix(".snap"), 16) for name in names("snap"))
-    wait_for(lambda: last_snapshot() > 100, "no snapshot of the last entries")
+    last_snapshot = lambda: max((int(name.split("-")[1].removesuffix(".snap"), 16) for name in names("snap")), default=0)
+    with etcd.Client(server) as client:
+        for written in range(0, 110, 10):  # a server that falls behind would make fewer snapshots
+            put_many(client, 10, b"x" * 1400000)
+            wait_for(lambda: last_snapshot() > written, "no snapshot of the last entries")
     server.stop()
     expect(count("snap") > 4 and count("wal") > 2, f"{count('snap')} snapshots, {count('wal')} segments")
     for snapshots, segments in ((4, 2), (2, 1)):

@@ -16,6 +16,7 @@ import subprocess
 import struct
 
 import etcd
+from clusters import wait_for
 from etcd import expect
 
 OUR_DIRECTORY = os.path.dirname(etcd.OURS)
@@ -175,10 +176,14 @@ def database_damage(scratch, template):
     print("etcdutl refuses damaged databases", flush=True)
 
 
+def snapshots(server):
+    return sorted(name for name in os.listdir(os.path.join(server.data, "member/snap")) if name.endswith(".snap"))
+
+
 def snapshot_damage(scratch, template):
     """The WAL and the database have all the data, so the server must report the damaged file, keep it, and
     start."""
-    names = sorted(name for name in os.listdir(os.path.join(template.data, "member/snap")) if name.endswith(".snap"))
+    names = snapshots(template)
     expect(len(names) > 1, f"{names}: too few snapshots to damage")
     for what, damaged in (("newest", names[-1:]), ("all", names)):
         server = scratch.server(f"{what}-damaged")
@@ -216,6 +221,8 @@ def run(scratch):
     with etcd.Client(server) as client:
         for number in range(KEYS):
             client.put(b"key/%03d" % number, b"v" * 700)
+            # A server that falls behind would make fewer snapshots.
+            wait_for("a snapshot", lambda: len(snapshots(server)) >= number // 60)
     server.stop()
     log_damage(scratch, server)
     database_damage(scratch, server)

@@ -24,6 +24,7 @@ import time
 import urllib.request
 
 import etcd
+from clusters import wait_for
 from etcd import expect, grpc, rpc
 
 LONG_TTL = 50000
@@ -318,11 +319,12 @@ def wait_for_the_server(scratch):
         begun = time.monotonic()
         said = run_tool(OUR_TOOLS, "etcdutl", *words, "--timeout=300ms", code=1)
         expect(0.3 <= time.monotonic() - begun < 5 and "waiting for the lock on" in said, f"{words}: {said}")
-    stopping = threading.Timer(1.5, server.stop)
-    stopping.start()
-    said = run_tool(OUR_TOOLS, "etcdutl", "defrag", data, "--timeout=20s")
-    stopping.join()
-    expect("waiting for etcd to close" in said and "finished defragmenting" in said, said)
+    with subprocess.Popen([os.path.join(OUR_TOOLS, "etcdutl"), "defrag", data, "--timeout=60s"], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True) as tool:
+        expect(any("waiting for etcd to close" in line for line in tool.stdout), "etcdutl does not say that it waits")
+        server.stop()
+        said = tool.stdout.read()
+    expect(tool.returncode == 0 and "finished defragmenting" in said, said)
     print("etcdutl waits for a server as long as it is told", flush=True)
 
 
@@ -380,11 +382,11 @@ def snapshots_under_load(scratch):
     load.stop()
     server.stop()
     path = scratch.path("under-load.db")
-    for floor, content in files[::max(1, len(files) // 4)]:
+    for number, (floor, content) in enumerate(files[::max(1, len(files) // 4)]):
         with open(path, "wb") as output:
             output.write(content)
         run_tool(OUR_TOOLS, "etcdutl", "snapshot", "status", path)
-        target = restore(scratch, OUR_TOOLS, path, f"under-load-{floor}").start()
+        target = restore(scratch, OUR_TOOLS, path, f"under-load-{number}").start()
         with etcd.Client(target) as client:
             check_load(client, floor, f"snapshot after {floor} puts")
         target.stop()
@@ -469,7 +471,8 @@ def defragment_under_load(scratch):
         defragment(client)
         after = client.status_().dbSize
         expect(after < size / 2, f"{size} bytes before, {after} after")
-        expect(metric(server, "etcd_mvcc_db_total_size_in_bytes") == after, "the metric has the old size")
+        wait_for("the metric has the new size",
+                 lambda: metric(server, "etcd_mvcc_db_total_size_in_bytes") == client.status_().dbSize)
     load = Load(server)
     deadline, count = time.monotonic() + LOAD_SECONDS, 0
     with etcd.Client(server) as client:

@@ -13,6 +13,7 @@ import time
 
 import etcd
 import wire
+from clusters import wait_for
 from etcd import OURS, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -364,6 +365,7 @@ def parse_metrics(text):
 
 
 PROTOBUF = "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited"
+COMPARED = ("etcd_mvcc", "etcd_server_apply")  # metrics whose values must be equal in both formats
 ACCEPTED = [(PROTOBUF, True), (f"text/plain;version=0.0.4;q=0.3,{PROTOBUF};q=0.6,*/*;q=0.1", True),
             (f"{PROTOBUF};q=0.5, text/plain;q=0.6", False), ("application/openmetrics-text;version=1.0.0,*/*;q=0.1", False),
             (PROTOBUF.replace("delimited", "text"), False)]
@@ -391,11 +393,22 @@ def read_protobuf(data):
     return families
 
 
-def check_protobuf(server, families):
+def scrape_at_rest(server):
+    """Returns the metrics as text, its headers, and the metrics as protobuf; None if a commit or anything
+    else was changing the compared ones."""
+    def compared(text):
+        return [line for line in text.splitlines() if line.startswith(COMPARED)]
+    _, text, headers = get(server.port, "/metrics")
+    _, data, _ = get(server.port, "/metrics", headers={"Accept": PROTOBUF}, text=False)
+    commits = set(re.findall(r"^etcd_\w*disk_backend_commit_\w+_count (\S+)$", text, re.MULTILINE))
+    is_at_rest = len(commits) == 1 and compared(text) == compared(get(server.port, "/metrics")[1])
+    return (text, headers, data) if is_at_rest else None
+
+
+def check_protobuf(server, families, data):
     for accept, wanted in ACCEPTED:
         _, _, headers = get(server.port, "/metrics", headers={"Accept": accept}, text=False)
         expect(headers["Content-Type"].startswith("application/vnd.google.protobuf; proto=io") == wanted, f"{accept}: {headers}")
-    _, data, _ = get(server.port, "/metrics", headers={"Accept": PROTOBUF}, text=False)
     found = read_protobuf(data)
     expect(found.keys() == families.keys(), f"families: {found.keys() ^ families.keys()}")
     for name, family in families.items():
@@ -408,7 +421,7 @@ def check_protobuf(server, families):
             if "le=inf" in (labels or ""):
                 continue
             expect((base, labels) in found[name]["samples"], f"{base} {labels} is not among {list(found[name]['samples'])[:5]}")
-            if name.startswith(("etcd_mvcc", "etcd_server_apply")):
+            if name.startswith(COMPARED):
                 expect(found[name]["samples"][base, labels] == value, f"{base} {labels}: {found[name]['samples'][base, labels]}")
 
 
@@ -431,7 +444,7 @@ def check_metrics(scratch):
                 events += len(next(watch).events)
             watch.cancel()
     get(server.port, "/readyz")
-    _, text, headers = get(server.port, "/metrics")
+    (text, headers, data), _ = wait_for("steady metrics that count each phase of every commit", lambda: scrape_at_rest(server))
     expect(headers["Content-Type"] == "text/plain; version=0.0.4; charset=utf-8; escaping=underscores", headers)
     families = parse_metrics(text)
     with open(os.path.join(HERE, "metric_families.txt"), encoding="utf-8") as wanted:
@@ -443,7 +456,7 @@ def check_metrics(scratch):
             for _, found in families[name]["samples"]:
                 names = [label for label in re.findall(r'([A-Za-z_]+)="', found or "") if label not in ("le", "quantile")]
                 expect(names == wanted_labels, f"{name} has labels {names}, not {wanted_labels}")
-    check_protobuf(server, families)
+    check_protobuf(server, families, data)
     value = lambda name, labels=None: families[name.partition("|")[0]]["samples"][name.replace("|", ""), labels]
     expect(value("etcd_server_has_leader") == 1, "no leader")
     expect(sum(families["etcd_network_known_peers"]["samples"].values()) == 1, "a member knows itself")
@@ -550,7 +563,7 @@ def check_no_space(scratch):
         expect(client.get(first).count == 0, "the delete was lost")
         is_full_but_serves(server, client, last, b"full0001")
         client.delete(b"full", range_end=b"fulm")
-        etcdctl(server, "compaction", str(client.revision()))
+        etcdctl(server, "compaction", "--physical", str(client.revision()))
         expect_no_space(lambda: client.put(b"more", b"x"), "a put before the alarm is off")
     server.stop()
     server.start()
