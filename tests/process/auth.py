@@ -439,16 +439,15 @@ def passwords_have_etcds_limits(server, root):
 
 def timing_reveals_no_names(server):
     """An unknown name must take as long as a wrong password."""
-    def seconds(name):
-        with User(server) as nobody:
-            nobody.call("Maintenance/Status")
-            taken = []
-            for _ in range(5):
-                begun = time.monotonic()
-                expect(nobody.login(name, "wrong").status == AUTH_FAILED, "a wrong password opens")
-                taken.append(time.monotonic() - begun)
-            return min(taken)
-    there, absent = seconds("ann"), seconds("ghost")
+    def seconds(nobody, name):
+        begun = time.monotonic()
+        expect(nobody.login(name, "wrong").status == AUTH_FAILED, "a wrong password opens")
+        return time.monotonic() - begun
+
+    # The names take turns, so that both meet the same load, and the least disturbed login of each counts.
+    with User(server) as nobody:
+        turns = [(seconds(nobody, "ann"), seconds(nobody, "ghost")) for _ in range(25)]
+    there, absent = map(min, zip(*turns))
     expect(absent > there / 3, f"a wrong password takes {there * 1000:.1f} ms, a wrong name {absent * 1000:.1f} ms")
 
 

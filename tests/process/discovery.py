@@ -129,16 +129,16 @@ def by_secure_registry(scratch):
             expect(word not in server.log_tail(1 << 20), f"the password is in the log of {server.name}")
     let_in.stop()
     doubting = [flag.replace("=safe", "=careless") for flag in asked if "cacert" not in flag] + [
-        f"--discovery-cacert={stranger_authority.certificate}", "--discovery-user=root", "--discovery-password=secret",
-        "--discovery-dial-timeout=1s"]
+        f"--discovery-cacert={stranger_authority.certificate}", "--discovery-user=root", "--discovery-password=secret"]
     # The endpoint has no scheme, but the flag demands TLS; then the member refuses a certificate whose
     # authority it does not trust.
     secure, = members_of(scratch, "secure-too", [etcd.OURS], [
         f"--discovery-endpoints=127.0.0.1:{service.port}", "--discovery-token=safe", "--discovery-insecure-transport=false",
-        "--discovery-dial-timeout=1s", "--discovery-request-timeout=1s"])
+        "--discovery-dial-timeout=3s", "--discovery-request-timeout=3s"])
     secure.spawn()
     careful, careless = (members_of(scratch, name, [etcd.OURS], flags)[0] for name, flags in (
-        ("careful", doubting), ("careless", doubting + ["--discovery-insecure-skip-tls-verify"])))
+        ("careful", doubting + ["--discovery-dial-timeout=3s"]),
+        ("careless", doubting + ["--discovery-insecure-skip-tls-verify"])))
     careful.spawn()
     expect(careful.process.wait(60) == 1 and "certificate" in careful.log_tail(), careful.log_tail())
     careless.start()
@@ -206,6 +206,7 @@ def by_silent_registry(scratch):
     would wait for an hour. gRPC allows no less than ten seconds."""
     service = scratch.server("silent").start()
     members, relays = [], []
+    begun = time.monotonic()  # the silence cannot begin earlier
     for name, often in (("soon", "10s"), ("late", "1h")):
         put(service, f"/_etcd/registry/{name}/_config/size", "2")
         relay = Relay(service)
@@ -218,12 +219,11 @@ def by_silent_registry(scratch):
         relays.append(relay)
     for member in members:
         clusters.wait_for(f"{member.name} waits", lambda: "waiting for peers from discovery service" in member.log_tail())
-    begun = time.monotonic()
     for relay in relays:
         relay.deaf = True
     soon, late = relays
     clusters.wait_for("a ping and the end of the connection", lambda: soon.closed)
-    expect(soon.pinged is not None and soon.pinged - begun > 8, f"a ping after {soon.pinged} - {begun}")
+    expect(soon.pinged is not None and soon.pinged - begun > 9, f"a ping after {soon.pinged} - {begun}")
     expect(soon.closed - soon.pinged < 5, f"closed {soon.closed - soon.pinged} s after a ping")
     expect(late.pinged is None and late.closed is None, "a ping in spite of --discovery-keepalive-time=1h")
     put(service, "/_etcd/registry/soon/members/1", "other=http://127.0.0.1:1")
@@ -348,6 +348,7 @@ def by_every_name_of_the_address(scratch, table):
     for program in (etcd.OURS, *([real] if etcd.ETCD35 and os.access(real, os.X_OK) else [])):
         security = certificates.Security(authority, own, own, clients=False, peers=True)
         server = scratch.server("names-" + os.path.basename(os.path.dirname(program)), program=program, security=security)
+        server.environment["GODEBUG"] = "netdns=go"  # as in etcd's releases; the C library returns one name
         server.start()
         for pair, fits in ((known, True), (unknown, False)):
             asked = subprocess.run(["curl", "-sS", "-m", "10", "--noproxy", "*", "--http1.1", "--interface", "127.0.1.9", "--cacert",

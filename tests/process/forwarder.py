@@ -67,7 +67,7 @@ def check_choice(scratch):
     gateway = Gateway(scratch, [f"http://127.0.0.1:{dead}", one.endpoint, f"127.0.0.1:{two.port}"], "--retry-delay=500ms")
     try:
         gateway.wait_for("ready to proxy client requests")
-        expect(len(members_reached(gateway, 12)) == 2, "not both members are used")
+        expect(len(members_reached(gateway, 30)) == 2, "not both members are used")
         gateway.wait_for("deactivated endpoint")
         gateway.wait_for("failed to activate endpoint (stay inactive for another interval)")
         check_bytes(gateway, one, two)

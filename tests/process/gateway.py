@@ -190,7 +190,7 @@ def compare_streams(callers):
             "/v3/watch", '{"createRequest":{"key":"AA==","range_end":"AA=="}} {"progress_request":{}}', 2))))
         result.append(caller.lines("/v3/watch", '{"create_request":{"key":"dw==","start_revision":"1"}}', 2))
         result.append(caller.lines("/v3/watch", '{"create_request":{"key":"Yg==","range_end":"YQ=="}}', 1))
-        result.append(caller.lines("/v3/watch", '{"create_request":{"key":"dw=="}}', 2, {"Grpc-Timeout": "300m"}))
+        result.append(caller.lines("/v3/watch", '{"create_request":{"key":"dw=="}}', 2, {"Grpc-Timeout": "2S"}))
         return result
     ours, real = (ask(caller) for caller in callers)
     for mine, theirs in zip(ours, real):
@@ -600,7 +600,7 @@ def check_failover(scratch):
     observer must continue."""
     cluster = clusters.Cluster(scratch, {name: etcd.OURS for name in ("x", "y", "z")})
     cluster.start()
-    leader = cluster.leader()
+    leader = cluster.wait_for_leader()[0]
     follower, other = (Caller(server.port) for server in cluster.servers if server is not leader)
     follower.json("/v3/lease/grant", TTL=300, ID=41)
     lock = follower.json("/v3/lock/lock", name=b64("l"), lease=41)

@@ -48,9 +48,9 @@ SHAPES = ("one", "rolling", "survivor")
 ALWAYS = ({"3.4", "rolling"}, {"3.5", "promoted"}, {"3.5", "moved"})
 
 RESTARTS = 3
-ALONE = 1.5  # seconds
+ALONE = 2  # seconds: the longest election timeout
 OFTEN, NEVER = 10, 1000000
-FLAGS = ["--strict-reconfig-check=false", "--heartbeat-interval=50", "--election-timeout=500", "--bcrypt-cost=4"]
+FLAGS = ["--strict-reconfig-check=false", "--heartbeat-interval=50", "--bcrypt-cost=4"]
 PASSWORD = "rootpw"
 
 

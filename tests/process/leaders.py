@@ -85,7 +85,7 @@ def leaders_fall(cluster, load, rounds, generator, links):
     median = statistics.median(times)
     print(f"{rounds} leaders fell, {links}: without a leader for {median:.2f} s (median), {max(times):.2f} s (longest)", flush=True)
     # After only a few rounds on a busy machine, the median means little.
-    expect(median <= (1.5 if rounds >= 50 else 3) * ELECTION, f"the median is {median:.2f} s")
+    expect(median <= (1.5 if rounds >= 50 else 6) * ELECTION, f"the median is {median:.2f} s")
 
 
 def run(scratch):

@@ -75,7 +75,7 @@ def shares(scratch):
         fill(client)
     expect("client_refused" not in metrics(server), "metrics of what is off")
     server.stop()
-    server.start(["--max-client-bytes-per-second=100000"])
+    server.start(["--max-client-bytes-per-second=25000"])  # reading all keys leaves a debt of five seconds or more
     with etcd.Client(server) as client:
         time.sleep(1)
         expect(len(client.get(b"many/", range_end=b"many0").kvs) == KEYS, "a whole share at once")
@@ -85,9 +85,8 @@ def shares(scratch):
         status, body = read(server, address="127.0.0.2")
         expect(status == 200, f"another client: {status} {body}")
         expect(client.status_().version and client.grant(60).ID, "what reads no keys is served")
-        time.sleep(4)
-        client.get(b"a")
-    expect('{client="address 127.0.0.1",limit="share"} 2\n' in metrics(server), "nobody is named")
+        expect('{client="address 127.0.0.1",limit="share"} 2\n' in metrics(server), "nobody is named")
+        clusters.wait_for("the share recovers", lambda: client.get(b"a"))
     server.stop()
 
 

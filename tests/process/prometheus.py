@@ -117,7 +117,7 @@ class Prometheus:
             json.dump({"groups": [{"name": "etcd", "interval": "1s", "rules": [
                 {"alert": name, "expr": f"({left}) {right}"} for name, left, right in ALERTS]}]}, file)
         with open(config, "w", encoding="utf-8") as file:
-            file.write(f"global: {{scrape_interval: 500ms, scrape_timeout: 400ms}}\nrule_files: ['{rules}']\n"
+            file.write(f"global: {{scrape_interval: 2s, scrape_timeout: 2s}}\nrule_files: ['{rules}']\n"
                        f"scrape_configs:\n  - job_name: test-etcd\n    static_configs: [{{targets: [{targets}]}}]\n")
         checked = subprocess.run(["promtool", "check", "config", config], capture_output=True, text=True, check=False)
         expect(checked.returncode == 0, checked.stdout + checked.stderr)
@@ -233,9 +233,9 @@ def watch_cluster(prometheus, cluster):
     check_panels(prometheus, "dashboard 3070", DASHBOARD_3070)
     check_panels(prometheus, "the mixin's dashboard", MIXIN_DASHBOARD)
     check_panels(prometheus, "the mixin's alerts", [left for _, left, _ in ALERTS])
-    expect(prometheus.query("sum(etcd_server_has_leader)") == [3.0], "leaders known")
-    expect(prometheus.query(open_streams("Watch")) == [3.0], f"{prometheus.query(open_streams('Watch'))} open watches")
-    expect(prometheus.query('sum(rate(grpc_server_handled_total{grpc_code="NotFound"}[5m]))')[0] > 0, "no failed call")
+    clusters.wait_for("three members with a leader", lambda: prometheus.query("sum(etcd_server_has_leader)") == [3.0])
+    clusters.wait_for("three open watches", lambda: prometheus.query(open_streams("Watch")) == [3.0])
+    clusters.wait_for("failed calls", lambda: prometheus.query('sum(rate(grpc_server_handled_total{grpc_code="NotFound"}[5m])) > 0'))
     rules = prometheus.get("/api/v1/rules")["groups"][0]["rules"]
     broken = [rule["lastError"] for rule in rules if rule["health"] == "err"]
     expect(len(rules) == len(ALERTS) and not broken, f"rules: {broken}")

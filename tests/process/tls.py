@@ -38,6 +38,7 @@ REAL_CTL = os.path.join(etcd.ETCD35, "etcdctl") if etcd.ETCD35 else ""
 OLD_CTL = os.path.join(etcd.ETCD34, "etcdctl")
 OUR_TOP = os.path.join(os.path.dirname(etcd.OURS), "etcdtop")
 OUR_CTL = os.path.join(os.path.dirname(etcd.OURS), "etcdctl")
+GIVE_UP = "--command-timeout=2500ms"  # for calls that must fail, but only after a handshake has shown why
 REJECTED = "rejected connection on client endpoint"
 
 
@@ -111,7 +112,7 @@ def curl(url, security=None, pair=None, *flags):
 
 
 def tool(program, server, *arguments, pair=None, flags=None, endpoint=None):
-    """Runs an etcdctl that succeeds at once or fails after a second."""
+    """Runs an etcdctl that succeeds at once or fails at its timeout."""
     environment = dict(os.environ, ETCDCTL_API="3")
     done = subprocess.run([program, f"--endpoints={endpoint or server.endpoint}", "--dial-timeout=5s",
                            *(server.security.tool_flags(pair) if flags is None else flags), *arguments],
@@ -168,7 +169,7 @@ def plain_text_is_refused(server):
     expect(done.returncode in (52, 56) and not done.stdout, f"plain text to a TLS port: {done}")
     log.wait(REJECTED, "tls: first record does not look like a TLS handshake")
     log = Log(server)
-    done = tool(OUR_CTL, server, "--command-timeout=1s", "get", "x", flags=[], endpoint=f"http://127.0.0.1:{server.port}")
+    done = tool(OUR_CTL, server, GIVE_UP, "get", "x", flags=[], endpoint=f"http://127.0.0.1:{server.port}")
     expect(done.returncode != 0, f"etcdctl without TLS on a TLS port: {done}")
     log.wait(REJECTED, "tls: first record does not look like a TLS handshake")
 
@@ -178,7 +179,7 @@ def tls_to_plain_text_is_refused(server):
     expect(done.returncode == 35, f"TLS to a plain port: {done}")
     with etcd.Client(server) as client:
         client.put(b"after", b"TLS")
-    done = subprocess.run([OUR_CTL, f"--endpoints=https://127.0.0.1:{server.port}", "--command-timeout=1s",
+    done = subprocess.run([OUR_CTL, f"--endpoints=https://127.0.0.1:{server.port}", GIVE_UP,
                            "--insecure-skip-tls-verify", "get", "x"], capture_output=True, text=True, timeout=30)
     names_the_cause(done, "authentication handshake failed: ")
 
@@ -236,11 +237,11 @@ def names_the_cause(done, *causes):
 
 def tools_are_refused(world, server):
     log = Log(server)
-    done = tool(OUR_CTL, server, "--command-timeout=1s", "get", "x", pair=world.mallory)
+    done = tool(OUR_CTL, server, GIVE_UP, "get", "x", pair=world.mallory)
     names_the_cause(done, "remote error: tls: unknown certificate authority", "remote error: tls: bad certificate")
     log.wait(REJECTED, "unknown authority")
     log = Log(server)
-    done = tool(OUR_CTL, server, "--command-timeout=1s", "get", "x", flags=[f"--cacert={world.other.certificate}"])
+    done = tool(OUR_CTL, server, GIVE_UP, "get", "x", flags=[f"--cacert={world.other.certificate}"])
     names_the_cause(done, "x509: certificate signed by unknown authority")
     # OpenSSL's clients send this TLS 1.3 alert unencrypted, which Go does not understand.
     log.wait(REJECTED, "remote error: tls: bad certificate" if server.program == etcd.OURS else "bad record MAC")
@@ -261,7 +262,7 @@ def tools_name_the_fault_of_a_certificate(scratch, world):
         server = scratch.server(name, security=Security(world.authority, pair))
         server.spawn()
         wait_for("a member serves", lambda server=server: "ready to serve client requests" in server.log_tail())
-        names_the_cause(tool(OUR_CTL, server, "--command-timeout=2s", "get", "x"), cause)
+        names_the_cause(tool(OUR_CTL, server, GIVE_UP, "get", "x"), cause)
         server.stop()
 
 
@@ -455,7 +456,7 @@ def only_signer_and_extended_usage_count(scratch, world, program):
     expect_rejected(world, server, for_mail, "incompatible key usage")
     for pair in (*good, for_mail):
         shown.replace(pair)
-        done = tool(OUR_CTL, server, "--command-timeout=1s", "put", "usage", "1")
+        done = tool(OUR_CTL, server, GIVE_UP if pair is for_mail else "--command-timeout=30s", "put", "usage", "1")
         expect((done.stdout == "OK\n") == (pair != for_mail), f"etcdctl and {pair.certificate}: {done}")
     server.stop()
 
@@ -498,7 +499,7 @@ def self_signed(scratch):
     server = scratch.server("auto", security=security)
     security.authority = certificates.Pair(os.path.join(server.data, "fixtures/client/cert"))
     server.spawn()
-    wait_for("the certificate", lambda: os.path.exists(security.authority.certificate))
+    wait_for("the certificates are written", lambda: "ready to serve client requests" in server.log_tail(1 << 20))
     server.wait_ready()
     for side in ("client", "peer"):
         directory = os.path.join(server.data, "fixtures", side)
@@ -650,7 +651,7 @@ def cluster_over_tls(scratch, world, programs, flags=()):
         for other in cluster.servers:
             with etcd.Client(other) as client:
                 expect(client.get(b"from").kvs[0].value == server.name.encode(), f"{other.name} does not follow")
-    victim = cluster.leader()
+    victim = cluster.wait_for_leader()[0]
     victim.kill()
     cluster.wait_for_leader()
     with etcd.Client(cluster.running()[0]) as client:

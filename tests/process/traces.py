@@ -6,6 +6,7 @@ import sys
 
 sys.dont_write_bytecode = True
 
+import contextlib
 import json
 import os
 import re
@@ -15,7 +16,7 @@ import clusters
 import etcd
 from etcd import expect, rpc
 
-PAUSE = 0.4  # seconds; well below an election timeout
+PAUSE = 2  # seconds; well below an election timeout, and well above any other step on a busy machine
 KEYS = ["level", "ts", "caller", "msg", "detail", "duration", "start", "end", "steps", "step_count"]
 AGREEMENT = "agreement among raft nodes before linearized reading"
 # By operation, without numbers: the detail, and the step that took the longest.
@@ -85,13 +86,15 @@ def check(scratch, prefix, program, expected):
         for server in others:
             cluster.freeze(server)
         asked = requests(client)
-        given_up = clusters.later(client, "range", timeout=PAUSE * 0.75, key=b"given up")
+        given_up = clusters.later(client, "range", timeout=PAUSE / 2, key=b"given up")
         time.sleep(PAUSE)
         for server in others:
             cluster.thaw(server)
         for answer in asked:
             answer.result()
         expect(given_up.exception() is not None, "an answer although nobody agreed")
+    with contextlib.suppress(etcd.Failure):  # a line may follow its answer; those that never come are named below
+        clusters.wait_for("all lines", lambda: expected <= set(map(shape, traces(leader))))
     found = {shape(line) for line in traces(leader)}
     expect(expected <= found, f"{program}: missing {expected - found}, found {found}")
     known = {operation for operation, _, _ in expected}
