@@ -366,9 +366,15 @@ static void log_compaction(struct node *node, int64_t revision, uint64_t took)
              LOG_UINT("current-db-size-in-use-bytes", in_use), LOG_SIZE("current-db-size-in-use", in_use));
 }
 
+/* A stop does not wait for a compaction, because the next start continues it. */
+static bool is_compacting(const struct node *node)
+{
+    return !node->stopped && mvcc_compact_pending(node->store);
+}
+
 static struct error *compact_some(struct node *node)
 {
-    if (!mvcc_compact_pending(node->store) || node->now < node->compaction_next) return NULL;
+    if (!is_compacting(node) || node->now < node->compaction_next) return NULL;
     int64_t finished = 0;
     uint64_t before = mvcc_compacted_rows(node->store);
     uint64_t began = node_clock(node);
@@ -468,7 +474,7 @@ static int64_t next_wake(const struct node *node)
     if (node_is_installing(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
         earlier(&at, node->seal_at);
-    if (mvcc_compact_pending(node->store)) earlier(&at, node->compaction_next);
+    if (is_compacting(node)) earlier(&at, node->compaction_next);
     earlier(&at, watch_hub_wake_at(node->watches));
     if (leads(node) && !node->stopped) {
         /* Leases are checked at intervals, so the next check may be later than the next expiry. A stopped

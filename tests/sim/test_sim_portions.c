@@ -171,12 +171,33 @@ static void a_canceled_range_is_freed_in_small_portions(void **state)
     buf_deinit(&large.raw);
 }
 
+/* Each commit takes longer than the pause between two portions, so something is always left to commit. */
+static void a_stop_does_not_wait_for_a_compaction(void **state)
+{
+    struct world *world = *state;
+    struct call call = {0};
+    Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    put_keys(world);
+    struct node *node = sim_member_node(world->member);
+    node->config.limits.compaction_rows = 1;
+    node->config.limits.compaction_pause = MILLISECOND;
+    sim_member_set_write_time(world->member, 20 * MILLISECOND);
+    compaction.revision = mvcc_revision(node->store);
+    submit(world, &call, NODE_COMPACT, &compaction.base);
+    while (!call.answered) run_once(world);
+    sim_member_begin_stop(world->member);
+    while (!sim_member_is_settled(world->member)) run_once(world);
+    assert_in_range(mvcc_compacted_rows(node->store), 0, 10);
+    buf_deinit(&call.raw);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_large_range_is_read_in_small_portions),
         cmocka_unit_test(a_get_is_answered_before_the_next_portion),
         cmocka_unit_test(a_canceled_range_is_freed_in_small_portions),
+        cmocka_unit_test(a_stop_does_not_wait_for_a_compaction),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }
