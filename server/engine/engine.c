@@ -126,9 +126,10 @@ static void *run_works(void *argument)
 {
     struct worker *worker = argument;
     for (;;) {
+        bool is_ending = atomic_load(&worker->engine->end_workers); /* first, so that no work is missed */
         struct mail *mail = mailbox_take(&worker->mailbox);
         if (mail == NULL) {
-            if (atomic_load(&worker->engine->end_workers)) return NULL;
+            if (is_ending) return NULL;
             worker_sleep(worker);
             continue;
         }
