@@ -4,7 +4,8 @@
  *   propose.c   writes on their way into the log: quota, encoding, waiters, timeouts
  *   apply.c     committed entries: dispatch by kind, effects, answers
  *   read.c      linearizable reads in batches, ranges in slices, local calls (status, hashes, leases)
- *   persist.c   raft's storage messages, the in-memory log, sealing the backend
+ *   persist.c   raft's storage messages, sealing the backend
+ *   log_memory.c     how much of the log stays in memory
  *   snapshot.c  snapshots: saved, sent and received
  *   members.c   configuration changes, publishing this member
  *   versions.c  the cluster version and the version of the database schema
@@ -156,6 +157,8 @@ struct node {
     struct node_held_snapshots snapshots_sealed; /* waiting for the sealed batch to be committed */
     size_t snapshots_sending;                    /* handed out and not yet reported */
     int64_t log_kept_until;
+    uint64_t slowest_had; /* the last entry of the slowest member when the log was last compacted */
+    bool log_has_surplus; /* that compaction has left entries for the next run */
     /* A snapshot received from the leader: raft has accepted it, its log write is
      * durable, it is being installed */
     uint64_t received_index;
@@ -385,13 +388,17 @@ bool node_backend_is_behind(const struct node *node);
 /* Whether everything that was applied at the first call for this request is committed. If not, the
  * node seals a batch soon. */
 bool node_is_settled(struct node *node, struct node_request *request);
-void node_compact_log(struct node *node);
 void node_write_log(struct node *node, struct node_log_write *write);
 /* How long the disk of the log has finished no write, in nanoseconds; 0: none is waiting. */
 int64_t node_log_waits(const struct node *node);
 /* Hands over the leadership if the disk of the log hangs while other members go on. A leader would have to
  * keep all entries in memory; a follower is sent only as many as it confirms. */
 void node_leave_hung_disk(struct node *node);
+
+/* ---- log_memory.c ---- */
+void node_compact_log(struct node *node);
+/* Keeps the log for a while, because a member has received a snapshot and will ask for the next entries. */
+void node_keep_log(struct node *node);
 
 /* ---- snapshot.c ---- */
 /* Saves a snapshot if enough entries were applied since the last one. */
@@ -406,8 +413,7 @@ bool node_snapshot_wants_seal(const struct node *node);
 void node_snapshot_sealed(struct node *node);
 void node_snapshot_committed(struct node *node);
 void node_snapshot_forget_all(struct node *node);
-/* Whether the log must be kept for members that are about to ask for the entries after a snapshot. */
-bool node_snapshot_needs_log(const struct node *node);
+bool node_is_sending_snapshot(const struct node *node);
 /* Raft has accepted this snapshot; its log write is durable. */
 void node_snapshot_taken(struct node *node, const struct raft_snapshot *snapshot);
 void node_snapshot_durable(struct node *node, const struct raft_snapshot *snapshot);

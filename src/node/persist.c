@@ -1,8 +1,7 @@
-/* Saves data and handles the completions: raft's storage messages, the in-memory log, and sealing
- * the backend.
+/* Saves data and handles the completions: raft's storage messages, and sealing the backend.
  *
- * Recent history exists in three forms: the log on disk, the end of that log in memory (for peers that are
- * slightly behind), and the resulting state in the backend. Snapshots (snapshot.c) connect the three.
+ * Recent history exists in three forms: the log on disk, the end of that log in memory (log_memory.c),
+ * and the resulting state in the backend. Snapshots (snapshot.c) connect the three.
  */
 #include "node/node_internal.h"
 
@@ -130,45 +129,6 @@ void node_storage_apply(struct node *node, struct raft_message *message)
     struct node_apply_batch *batch = mem_zalloc(1, sizeof(*batch));
     batch->message = raft_message_take(message);
     STAILQ_INSERT_TAIL(&node->apply_queue, batch, link);
-}
-
-/* ---- the log in memory ---- */
-
-/* Members that need compacted entries are sent a snapshot instead. Only the index matters here, as the
- * minimum that they will have afterwards. The snapshot's content is filled in when it is sent. */
-static void note_snapshot(struct node *node, uint64_t index)
-{
-    struct raft_conf_state conf_state = {0};
-    raft_conf_state_now(node->raft, &conf_state);
-    enum raft_result result = raft_memory_storage_create_snapshot(node->log, index, &conf_state, NULL);
-    assert(result == RAFT_OK || result == RAFT_SNAPSHOT_OUT_OF_DATE); /* there may be a newer one */
-    raft_conf_state_deinit(&conf_state);
-}
-
-/* Compacts the in-memory log. It keeps catch_up_entries for slow peers, or all entries while a peer is being
- * sent a snapshot, but fewer if their data exceeds the limit. */
-void node_compact_log(struct node *node)
-{
-    uint64_t first = raft_memory_storage_first_index(node->log);
-    bool too_big = node->log->payload > node->config.limits.log_memory_bytes;
-    if (node_is_installing(node)) return;
-    if (node->applied < node->log_compacted_at + node->config.limits.log_compact_step && !too_big) return;
-    node->log_compacted_at = node->applied;
-    uint64_t keep = node_snapshot_needs_log(node) ? node->applied : node->config.catch_up_entries;
-    uint64_t up_to = node->applied > keep ? node->applied - keep : 0;
-    uint64_t freed = 0, bytes = node->log->payload, index = first;
-    uint64_t durable = raft_memory_storage_last_index(node->log);
-    uint64_t most = node->applied < durable ? node->applied : durable;
-    for (; index <= most; index++) {
-        if (index > up_to && bytes - freed <= node->config.limits.log_memory_bytes) break;
-        const struct raft_entry *entry = &node->log->entries.items[index - first];
-        freed += entry->data == NULL ? 0 : entry->data->size;
-    }
-    if (index == first) return;
-    note_snapshot(node, most);
-    enum raft_result result = raft_memory_storage_compact(node->log, index - 1);
-    assert(result == RAFT_OK);
-    log_debug(node->logger, "compacted Raft logs", LOG_UINT("compact-index", index - 1));
 }
 
 /* ---- the backend ---- */

@@ -12,7 +12,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { MAX_INFLIGHT_MESSAGES = 512, MAX_APPLYING_BYTES = 64 << 20 };
+enum { MAX_INFLIGHT_MESSAGES = 512, MAX_INFLIGHT_BYTES = 32 << 20, MAX_APPLYING_BYTES = 64 << 20 };
 
 /* Request ids consist of 16 bits of the member id, 40 bits of milliseconds and an 8-bit counter. They stay
  * unique after a restart, because the clock advances faster than ids are used. */
@@ -171,6 +171,7 @@ static struct error *build_raft(struct node *node)
         .max_size_per_message = node->config.limits.max_message_bytes,
         .max_committed_size_per_ready = MAX_APPLYING_BYTES,
         .max_inflight_messages = MAX_INFLIGHT_MESSAGES,
+        .max_inflight_bytes = MAX_INFLIGHT_BYTES,
         .check_quorum = !node->config.no_check_quorum,
         .pre_vote = node->config.pre_vote,
         .pace_probes = true,

@@ -23,10 +23,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* How long the log is kept for members that have just received a snapshot and will ask for the next
- * entries. */
-#define LOG_KEPT_AFTER_SENDING (30 * SECOND)
-
 /* ---- saved ---- */
 
 static bool own_in_progress(const struct node *node)
@@ -179,14 +175,13 @@ void node_snapshot_reported(struct node *node, uint64_t id, bool success)
 {
     assert(node->snapshots_sending > 0);
     node->snapshots_sending--;
-    if (success) node->log_kept_until = node->now + LOG_KEPT_AFTER_SENDING;
+    if (success) node_keep_log(node);
     raft_report_snapshot(node->raft, id, success);
 }
 
-bool node_snapshot_needs_log(const struct node *node)
+bool node_is_sending_snapshot(const struct node *node)
 {
-    return node->snapshots_sending > 0 || node->snapshots_sealed.count > 0 ||
-           node->snapshots_held.count > 0 || node->now < node->log_kept_until;
+    return node->snapshots_sending > 0 || node->snapshots_sealed.count > 0 || node->snapshots_held.count > 0;
 }
 
 /* ---- received ---- */

@@ -746,6 +746,55 @@ static void it_recovers_from_a_power_cut_at_any_point(void **state)
     assert_true(operation >= ITS_OPERATIONS);
 }
 
+/* ---- a database that is much larger than the log in memory ---- */
+
+static struct absence begin_with_large_database(uint64_t seed)
+{
+    static struct node_limits limits;
+    limits = node_limits_default();
+    limits.log_memory_bytes = 4000;
+    limits.log_compact_step = 1;
+    struct absence absence = {
+        .story = story_of(&(const struct sim_cluster_options){.seed = seed,
+                                                              .members = 3,
+                                                              .snapshot_count = SNAPSHOT_NEVER,
+                                                              .catch_up_entries = 1,
+                                                              .limits = &limits})};
+    for (int i = 0; i < 5; i++) write_much(&absence);
+    absence.away = (absence.leader + 1) % 3;
+    story_run(absence.story, 60 * SECOND); /* so that no log is kept for an earlier snapshot */
+    return absence;
+}
+
+static void a_short_absence_needs_no_large_snapshot(void **state)
+{
+    (void)state;
+    struct absence absence = begin_with_large_database(41);
+    uint64_t before = installs(&absence);
+    go_away(&absence);
+    story_fill(absence.story, absence.leader, 0, 10);
+    story_isolate(absence.story, absence.away, false);
+    wait_equal(&absence);
+    assert_int_equal(installs(&absence), before);
+    end(&absence);
+}
+
+static void one_large_snapshot_is_enough_while_clients_write(void **state)
+{
+    (void)state;
+    struct absence absence = begin_with_large_database(42);
+    uint64_t before = installs(&absence);
+    go_away(&absence);
+    write_much(&absence);
+    catch_image(&absence);
+    uint64_t first = first_index(&absence);
+    write_much(&absence);
+    assert_int_equal(first_index(&absence), first);
+    wait_equal(&absence);
+    assert_int_equal(installs(&absence), before + 1);
+    end(&absence);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -772,6 +821,8 @@ int main(void)
         cmocka_unit_test(a_damaged_image_is_refused),
         cmocka_unit_test(a_damaged_snapshot_file_is_named_at_every_start),
         cmocka_unit_test(it_recovers_from_a_power_cut_at_any_point),
+        cmocka_unit_test(a_short_absence_needs_no_large_snapshot),
+        cmocka_unit_test(one_large_snapshot_is_enough_while_clients_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
