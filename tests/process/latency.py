@@ -3,7 +3,7 @@
 
 1. The links must have the configured delay, jitter and loss, in each direction.
 2. Many leases are renewed through a follower that is far from its leader.
-3. A follower is 300 ms away. The others must keep their rate, no election may happen, and the follower must
+3. A follower is 300 ms away. The others must not wait for it, no election may happen, and the follower must
    answer late but correctly.
 4. The leader is farther away than any election timeout. Another member must lead, and keep leading when the
    links recover.
@@ -33,6 +33,7 @@ STORM = etcd.setting("LATENCY_STORM", 6)
 SEED = etcd.setting("LATENCY_SEED", int(time.time()))
 NEAR = 50           # ms
 LEASES, RENEWALS, TTL = 100, 3, 20
+AT_ONCE = 50        # writes
 FAR = 300           # ms
 TOO_FAR = 2500      # ms; --election-timeout is 1000, and a follower waits for up to twice that
 LATE = 25           # ms that a busy machine may add to a measurement
@@ -140,10 +141,10 @@ def rate(server):
             begun = time.monotonic()
             for _ in range(5):
                 calls = [put.future(rpc.PutRequest(key=b"rate/%d" % number, value=b"v" * 100), timeout=LIMIT)
-                         for number in range(50)]
+                         for number in range(AT_ONCE)]
                 for call in calls:
                     call.result()
-            best = max(best, 250 / (time.monotonic() - begun))
+            best = max(best, 5 * AT_ONCE / (time.monotonic() - begun))
     return best
 
 
@@ -224,7 +225,8 @@ def a_follower_is_far_away(cluster):
     print(f"{far.name} {FAR} ms away: {after:.0f} writes/s (before: {before:.0f}); through it a read took {reads:.2f} s, a write "
           f"{writes:.2f} s", flush=True)
     expect(set(terms.values()) == {begun}, f"an election: the term was {begun}, now {terms}")
-    expect(after >= before / 2, f"{before:.0f} writes/s before, {after:.0f} with a follower far away")
+    waiting_for_it = AT_ONCE / (2 * FAR / 1000)
+    expect(after >= 2 * waiting_for_it, f"{before:.0f} writes/s before, {after:.0f} with a follower far away")
 
 
 def the_leader_is_too_far_away(cluster):
