@@ -29,7 +29,10 @@ static void tell_init(struct server *server)
 static void serve_clients(struct loop *loop, struct loop_task *task)
 {
     struct server *server = CONTAINER(task, struct server, published);
+    struct initial_check *check = &server->initial_check;
     (void)loop;
+    check->is_published = true;
+    if (check->under_way || check->error != NULL || server->is_stopping) return;
     ports_serve_clients(server);
     tell_init(server);
 }
@@ -40,11 +43,17 @@ static void on_published(void *context)
     loop_post(server->control, &server->published);
 }
 
+static void begin_stop(struct server *server)
+{
+    server->is_stopping = true;
+    loop_stop(server->control);
+}
+
 static void stop_for_good(struct server *server)
 {
     log_info(server->logger, "the member has been permanently removed from the cluster",
              LOG_HEX("local-member-id", server->member.id));
-    loop_stop(server->control);
+    begin_stop(server);
 }
 
 static void removal_is_over(struct loop *loop, struct loop_timer *timer)
@@ -123,7 +132,7 @@ static void on_signal(uv_signal_t *handle, int number)
     server->signal_number = number;
     log_info(server->logger, "received signal; shutting down",
              LOG_STRING("signal", number == SIGTERM ? "terminated" : "interrupt"));
-    loop_stop(server->control);
+    begin_stop(server);
 }
 
 void events_catch_signals(struct server *server)

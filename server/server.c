@@ -449,7 +449,7 @@ static struct error *check_initially(struct server *server)
     if (error != NULL)
         log_error(server->logger, "checkInitialHashKV failed", LOG_STRING("error", error->text));
     else if (server->initial_check.is_published)
-        server->published.run(server->control, &server->published);
+        loop_post(server->control, &server->published);
     return error;
 }
 
@@ -507,7 +507,8 @@ struct error *server_run(const struct options *options, const struct logger *log
         .revisions = options->auto_compaction_revisions,
         .logger = logger,
     });
-    loop_run(server->control);
+    /* The initial check also runs the loop, and may have used up its loop_stop. */
+    if (!server->is_stopping) loop_run(server->control);
     error = server_stop(server);
     *signal_number = server->signal_number;
     cluster_urls_deinit(&server->client_urls);

@@ -119,6 +119,7 @@ struct server {
         struct error *error;
     } initial_check;
     int signal_number;
+    bool is_stopping; /* control loop: a signal has arrived, or the member was removed */
     bool keeping_up;
     atomic_bool was_told_removed;
     atomic_int still_closing; /* number of servers on I/O loops that still have connections */

@@ -13,6 +13,7 @@ sys.dont_write_bytecode = True
 
 import json
 import os
+import signal
 import subprocess
 import time
 import urllib.error
@@ -199,6 +200,14 @@ def like_real_etcd(scratch):
 
 # ---- the checks ----
 
+def publish_during_check(server, follower):
+    """The check waits for the frozen follower's hash."""
+    follower.process.send_signal(signal.SIGSTOP)
+    server.spawn(["--feature-gates=InitialCorruptCheck=true"])
+    wait_for("it is published", lambda: logged(server, "published local member") or server.process.poll())
+    follower.process.send_signal(signal.SIGCONT)
+
+
 def refused_at_start(scratch):
     """First the initial check, then, with that turned off, the leader's check."""
     servers = make_cluster(scratch, "periodic", ["--corrupt-check-time=400ms"])
@@ -216,12 +225,14 @@ def refused_at_start(scratch):
     expect(logged(victim, "initial corruption checking passed; no corruption"), "no initial check")
     victim.stop()
     damage(victim)
-    victim.spawn(["--feature-gates=InitialCorruptCheck=true"])
+    os.truncate(victim.log_path, 0)
+    publish_during_check(victim, next(server for server in servers if server not in (leader, victim)))
     code = victim.process.wait(LIMIT)
     expect(code == 1, f"exit {code}:\n{victim.log_tail()}")
     victim.process = None
     expect(logged(victim, f"checkInitialHashKV failed") and
            logged(victim, f"{identity:x} found data inconsistency with peers"), f"log:\n{victim.log_tail()}")
+    expect(not logged(victim, "ready to serve client requests"), "clients were served during the check")
     print("refused to serve with data that differ", flush=True)
     victim.start()
     wait_for("an alarm", lambda: alarms(leader))
