@@ -30,8 +30,9 @@ static void upkeep_run(uv_work_t *work)
 {
     struct server *server = work->data;
     int64_t applied = metric_gauge_read(&server->metrics.node->proposals_applied);
+    int64_t saved = metric_gauge_read(&server->metrics.node->saved_snapshot);
     struct error *error = member_purge(&server->member, server->options->max_wals,
-                                       server->options->max_snapshots, (uint64_t)applied);
+                                       server->options->max_snapshots, (uint64_t)saved, (uint64_t)applied);
     if (error != NULL)
         log_warn(server->logger, "failed to remove old files", LOG_STRING("error", error->text));
     error_free(error);

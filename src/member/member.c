@@ -372,12 +372,14 @@ struct error *member_open(const struct member_options *options, struct member *m
 }
 
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,
-                           uint64_t applied)
+                           uint64_t saved_snapshot, uint64_t applied)
 {
     struct snap_options snap = {.fs = member->wal_options.fs, .logger = member->wal_options.logger};
     size_t removed = 0;
+    uint64_t loaded = member->recovery.snapshot_index;
+    uint64_t needed = saved_snapshot > loaded ? saved_snapshot : loaded;
     TRY(wal_purge(&member->wal_options, member->directory.wal, max_wals, &removed));
-    TRY(snap_purge(&snap, member->directory.snap, max_snapshots, &removed));
+    TRY(snap_purge(&snap, member->directory.snap, max_snapshots, needed, &removed));
     return release_databases(member, applied);
 }
 

@@ -72,9 +72,11 @@ struct error *member_open(const struct member_options *options, struct member *m
     __attribute__((warn_unused_result));
 /* Removes the oldest unused log segments and snapshot files until these numbers are left; 0 keeps all. Also
  * removes received databases below `applied`, the node's applied index: one that is yet to be installed is
- * above it. May be called on any thread while the member is open, but only once at a time. */
+ * above it. The snapshot that a restart would use stays: that with the index `saved_snapshot`, or the one
+ * loaded at the start if it is newer. May be called on any thread while the member is open, but only once
+ * at a time. */
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,
-                           uint64_t applied) __attribute__((warn_unused_result));
+                           uint64_t saved_snapshot, uint64_t applied) __attribute__((warn_unused_result));
 /* Closes the backend, and log and recovery unless another owner has taken them. */
 struct error *member_close(struct member *member) __attribute__((warn_unused_result));
 

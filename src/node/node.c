@@ -499,6 +499,7 @@ static void update_gauges(struct node *node)
     metric_set(&metrics->proposals_committed, (int64_t)status.committed);
     metric_set(&metrics->proposals_applied, (int64_t)status.applied);
     metric_set(&metrics->proposals_pending, (int64_t)status.proposals_pending);
+    metric_set(&metrics->saved_snapshot, (int64_t)node->snapshot_index);
     metric_set(&metrics->keys, (int64_t)status.keys);
     metric_set(&metrics->watchers, (int64_t)status.watchers);
     metric_set(&metrics->slow_watchers, (int64_t)status.slow_watchers);

@@ -418,6 +418,7 @@ struct node_metrics {
     metric_counter learner_promotes, learner_promote_failures[API_ERROR_COUNT];
     metric_counter heartbeat_send_failures;
     metric_gauge applying_snapshot;
+    metric_gauge saved_snapshot; /* index of the newest one that is durable and recorded in the log */
     /* Nanoseconds since the log's disk last finished a write, while others wait; 0: none waits. */
     metric_gauge log_waits;
     metric_gauge auth_enabled, auth_revision;

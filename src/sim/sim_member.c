@@ -608,7 +608,8 @@ struct error *sim_member_purge(struct sim_member *member)
     enum { MAX_WALS = 2, MAX_SNAPSHOTS = 2 };
     struct node_status status;
     node_status(member->node, &status);
-    return member_purge(&member->member, MAX_WALS, MAX_SNAPSHOTS, status.applied);
+    int64_t saved = metric_gauge_read(&node_metrics(member->node)->saved_snapshot);
+    return member_purge(&member->member, MAX_WALS, MAX_SNAPSHOTS, (uint64_t)saved, status.applied);
 }
 
 /* ---- stopping and crashing ---- */

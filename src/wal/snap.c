@@ -245,7 +245,7 @@ struct error *snap_find_broken(const struct snap_options *options, const char *d
 /* --- purging --- */
 
 struct error *snap_purge(const struct snap_options *options, const char *directory, size_t keep,
-                         size_t *removed)
+                         uint64_t needed, size_t *removed)
 {
     *removed = 0;
     if (keep == 0) return NULL;
@@ -254,6 +254,8 @@ struct error *snap_purge(const struct snap_options *options, const char *directo
     TRY(list_snapshots(options, directory, ".snap", &names, &count));
     struct error *error = NULL;
     for (size_t i = 0; error == NULL && count - i > keep; i++) {
+        uint64_t term, index;
+        if (snap_parse_name(names[i], &term, &index) && index >= needed) break;
         char *path = mem_printf("%s/%s", directory, names[i]);
         error = fs_remove(options->fs, path);
         if (error == NULL) {

@@ -76,9 +76,10 @@ struct error *snap_find_broken(const struct snap_options *options, const char *d
 struct error *snap_newest_index(const struct snap_options *options, const char *directory, uint64_t *index)
     __attribute__((warn_unused_result));
 
-/* Removes the oldest files until `keep` are left; 0 removes nothing. */
+/* Removes the oldest files until `keep` are left; 0 removes nothing. Files from index `needed` on stay:
+ * the log may have no record of the newer ones, and then a restart cannot use them. */
 struct error *snap_purge(const struct snap_options *options, const char *directory, size_t keep,
-                         size_t *removed) __attribute__((warn_unused_result));
+                         uint64_t needed, size_t *removed) __attribute__((warn_unused_result));
 /* Makes the complete image at `path`, in the same folder, the image for `index`. Content and name are durable
  * on return, and `path` no longer exists. If there already is an image for this index, that one stays,
  * because it may be in use. */

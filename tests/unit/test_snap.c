@@ -273,10 +273,12 @@ static void the_oldest_are_purged(void **state)
         free(path);
     }
     size_t removed = 0;
-    must(snap_purge(&options, directory, 0, &removed));
+    must(snap_purge(&options, directory, 0, 7, &removed));
     assert_int_equal(removed, 0);
-    must(snap_purge(&options, directory, 5, &removed));
+    must(snap_purge(&options, directory, 5, 7, &removed));
     assert_int_equal(removed, 2);
+    must(snap_purge(&options, directory, 1, 3, &removed));
+    assert_int_equal(removed, 0);
     assert_false(exists(options.fs, "0000000000000001-0000000000000002.snap"));
     assert_true(exists(options.fs, "0000000000000001-0000000000000003.snap"));
     assert_true(exists(options.fs, "0000000000000001.snap.db"));
