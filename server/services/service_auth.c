@@ -25,6 +25,7 @@
 
 #include <assert.h>
 #include <openssl/crypto.h>
+#include <stdatomic.h>
 
 #include "raft_internal.pb-c.h"
 #include "rpc.pb-c.h"
@@ -38,11 +39,12 @@ struct auth_call {
     struct rpc rpc;
     bool asking; /* the node is processing `rpc` */
     struct helper_job job;
-    char *password;    /* erased as soon as possible */
-    struct buf hash;   /* the new hash, or the one to compare with */
-    bool is_good;      /* result of the helper */
-    bool is_decoy;     /* the user does not exist; the time of the response must not reveal that */
-    uint64_t revision; /* revision of users and roles when the hash was read */
+    atomic_bool is_canceled; /* a job that has not begun is skipped */
+    char *password;          /* erased as soon as possible */
+    struct buf hash;         /* the new hash, or the one to compare with */
+    bool is_good;            /* result of the helper */
+    bool is_decoy;           /* the user does not exist; the time of the response must not reveal that */
+    uint64_t revision;       /* revision of users and roles when the hash was read */
     struct blob *response;
     struct buf token; /* the signed token */
     union {
@@ -131,7 +133,7 @@ static void ask(struct auth_call *auth, enum node_operation operation, const Pro
 static void run_job(struct helper_job *job)
 {
     struct auth_call *auth = CONTAINER(job, struct auth_call, job);
-    auth->run(auth);
+    if (!atomic_load(&auth->is_canceled)) auth->run(auth);
 }
 
 static void on_job_done(struct helper_job *job)
@@ -156,7 +158,9 @@ static void help(struct auth_call *auth, void (*run)(struct auth_call *auth),
 static void on_cancel(struct grpc_call *call)
 {
     struct auth_call *auth = grpc_call_context(call);
-    if (auth != NULL && auth->asking && !auth->rpc.delivered) rpc_cancel(&auth->rpc);
+    if (auth == NULL) return;
+    atomic_store(&auth->is_canceled, true);
+    if (auth->asking && !auth->rpc.delivered) rpc_cancel(&auth->rpc);
 }
 
 static void reply(struct auth_call *auth)
