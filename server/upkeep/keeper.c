@@ -301,6 +301,7 @@ void keeper_close(struct keeper *keeper, void (*closed)(void *context), void *co
     keeper->is_closed = true;
     keeper->closed = closed;
     keeper->closed_context = context;
+    if (keeper->is_disarming) rpc_cancel(&keeper->rpc);
     close_when_idle(keeper);
 }
 
