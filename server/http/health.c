@@ -155,6 +155,13 @@ static const bool checks_of[HEALTH_KINDS][HEALTH_CHECKS] = {
     [HEALTH_READYZ] = {true, true, true, true},
 };
 
+static void free_probe(struct probe *probe)
+{
+    buf_deinit(&probe->report);
+    http_exchange_unref(probe->exchange);
+    free(probe);
+}
+
 static void answer_probe(struct probe *probe)
 {
     struct http_exchange *exchange = probe->exchange;
@@ -170,9 +177,7 @@ static void answer_probe(struct probe *probe)
     if (!probe->failed) buf_append_string(&probe->report, "ok\n");
     http_add_header(exchange, "X-Content-Type-Options", "nosniff");
     http_respond(exchange, probe->failed ? 503 : 200, TEXT_PLAIN, buf_bytes(&probe->report));
-    buf_deinit(&probe->report);
-    http_exchange_unref(exchange);
-    free(probe);
+    free_probe(probe);
 }
 
 static void note_result(struct probe *probe, const char *reason)
@@ -213,7 +218,11 @@ static void run_probe(struct probe *probe)
             note_result(probe, metric_gauge_read(&node->is_learner) != 0 ? "not supported for learner" : "");
             break;
         default:
-            start_read(probe->exchange, probe->at == HEALTH_SERIALIZABLE_READ, probe_read, probe);
+            /* A stop waits only for connections, so without one the engine may have ended. */
+            if (http_exchange_is_live(probe->exchange))
+                start_read(probe->exchange, probe->at == HEALTH_SERIALIZABLE_READ, probe_read, probe);
+            else
+                free_probe(probe);
             return;
         }
     }
