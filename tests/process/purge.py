@@ -2,7 +2,10 @@
 """A member that is stopped while it removes old segments of its log must keep those that it still needs.
 
 Only their locks protect these segments, and the locks end when the log is closed. The test holds a lease
-(fcntl(2)) on the oldest segment, which makes the removal wait there.
+(fcntl(2)) on the oldest segment, which makes the removal wait there. It also holds up the stop, so that the
+member is published after its listeners were closed.
+
+The snapshot that a restart needs must stay as well.
 """
 import sys
 
@@ -11,6 +14,8 @@ sys.dont_write_bytecode = True
 import contextlib
 import fcntl
 import glob
+import pathlib
+import shutil
 import signal
 
 import etcd
@@ -27,12 +32,26 @@ def write_log(server):
     with etcd.Client(server) as client:
         for _ in range(PUTS):
             client.put(b"key", VALUE)
+        # A member that is not alone waits for an election timeout before it is published.
+        client.member_add(f"http://{server.host}:{etcd.free_ports(1)[0]}", learner=True)
     wait_for("a snapshot", lambda: "saved snapshot to disk" in server.log_tail(1 << 20))
     server.stop()
 
 
 def segments_of(server):
     return sorted(glob.glob(f"{server.data}/member/wal/*.wal"))
+
+
+def snapshots_of(server):
+    return sorted(glob.glob(f"{server.data}/member/snap/*.snap"))
+
+
+def make_snapshots(server):
+    wanted = len(snapshots_of(server)) + 3
+    with etcd.Client(server.start()) as client:
+        wait_for("snapshots", lambda: client.put(b"key", b"value") and len(snapshots_of(server)) >= wanted)
+    server.stop()
+    return snapshots_of(server)
 
 
 def is_unlocked(path):
@@ -42,16 +61,18 @@ def is_unlocked(path):
     return False
 
 
-def run(scratch):
+def stop_during_removal(scratch):
     signal.signal(signal.SIGIO, signal.SIG_IGN)  # it announces that somebody waits for the lease
     server = scratch.server(flags=[f"--snapshot-count={SNAPSHOT_COUNT}", "--unsafe-no-fsync"])
     write_log(server)
     oldest, *_, newest = segments_of(server)
     with open(oldest, "rb") as held:
         fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_RDLCK)
-        server.start(["--max-wals=1"])
+        pathlib.Path(server.log_path).write_bytes(b"")
+        server.spawn(["--max-wals=1", "--initial-election-tick-advance=false"])
         wait_for("the removal begins", lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) == fcntl.F_UNLCK)
         server.process.terminate()
+        wait_for("it is published", lambda: "published local member" in server.log_tail(1 << 20))
         with contextlib.suppress(etcd.Failure):
             wait_for("the log is closed", lambda: is_unlocked(newest), limit=2)
     server.process.wait(30)
@@ -61,6 +82,26 @@ def run(scratch):
     with etcd.Client(server) as client:
         expect(client.get(b"key").kvs[0].version == PUTS, "puts are lost")
     server.stop()
+
+
+def unrecorded_snapshot(scratch):
+    """A crash can leave a snapshot file of which the log has no record. An older copy of the data directory
+    with a newer file looks the same."""
+    server = scratch.server("orphan", flags=["--snapshot-count=1", "--max-snapshots=0"])
+    oldest, *_, needed = make_snapshots(server)
+    shutil.copytree(server.data, scratch.path("before"))
+    shutil.copy(make_snapshots(server)[-1], scratch.path("before/member/snap"))
+    shutil.rmtree(server.data)
+    shutil.move(scratch.path("before"), server.data)
+    server.start(["--snapshot-count=1000", "--max-snapshots=1"])
+    wait_for("the removal begins", lambda: oldest not in snapshots_of(server))
+    server.stop()
+    expect(needed in snapshots_of(server), "the only usable snapshot was removed")
+
+
+def run(scratch):
+    stop_during_removal(scratch)
+    unrecorded_snapshot(scratch)
 
 
 etcd.main(run)
