@@ -69,6 +69,7 @@ struct http1_connection {
     struct bytes rest; /* input after the headers, valid during on_request */
     struct buf held;
     struct loop_deferred work;
+    struct loop_deferred refill; /* asks the handler for more output */
     struct loop_timer timer;
 };
 
@@ -466,6 +467,7 @@ static void connection_free(struct http1_connection *connection)
     assert(connection->exchange == NULL);
     loop_timer_clear(server->loop, &connection->timer);
     loop_defer_cancel(server->loop, &connection->work);
+    loop_defer_cancel(server->loop, &connection->refill);
     LIST_REMOVE(connection, link);
     server->connection_count--;
     buf_deinit(&connection->text);
@@ -570,9 +572,18 @@ static void exchange_complete(struct http1_connection *connection)
     }
 }
 
-static void on_work(struct loop *loop, struct loop_deferred *deferred)
+static void on_refill(struct loop *loop, struct loop_deferred *deferred)
 {
     (void)loop;
+    struct http1_connection *connection = CONTAINER(deferred, struct http1_connection, refill);
+    if (connection->closing || connection->exchange == NULL) return;
+    /* Flush first, because the transport reports drained output only after it was blocked. */
+    transport_flush(connection->transport);
+    if (transport_pending(connection->transport) < HTTP_SEND_LOW) exchange_writable(connection->exchange);
+}
+
+static void on_work(struct loop *loop, struct loop_deferred *deferred)
+{
     struct http1_connection *connection = CONTAINER(deferred, struct http1_connection, work);
     struct http_exchange *exchange = connection->exchange;
     if (connection->closing) return;
@@ -580,9 +591,8 @@ static void on_work(struct loop *loop, struct loop_deferred *deferred)
         if (connection->request_over || connection->last || !connection->keep_alive)
             exchange_complete(connection);
     } else if (exchange != NULL && exchange->high) {
-        /* Flush first, because the transport reports drained output only after it was blocked. */
-        transport_flush(connection->transport);
-        if (transport_pending(connection->transport) < HTTP_SEND_LOW) exchange_writable(exchange);
+        /* In this turn, a long response to a fast reader would keep the loop from all other events. */
+        loop_defer_to_next_turn(loop, &connection->refill);
     }
     if (connection->closing || is_blocked(connection)) return;
     struct buf held = connection->held;
@@ -646,6 +656,7 @@ void http1_server_accept(struct http1_server *server, struct transport *transpor
     connection->transport = transport;
     connection->router = router;
     connection->work.run = on_work;
+    connection->refill.run = on_refill;
     connection->timer.run = on_timeout;
     llhttp_init(&connection->parser, HTTP_REQUEST, &server->settings);
     connection->parser.data = connection;

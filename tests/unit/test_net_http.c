@@ -534,6 +534,23 @@ static void a_reader_that_stops_stops_the_response(void **state)
     stop(&f);
 }
 
+static void a_long_response_lets_the_loop_poll(void **state)
+{
+    (void)state;
+    struct fixture f = {0};
+    start(&f);
+    connect_memory(&f);
+    transport_memory_feed(f.transport, BYTES_LITERAL(GET("/flood")));
+    while (site.flood_sent < FLOOD_PIECES) {
+        size_t before = site.flood_sent;
+        loop_run_once(f.loop, 0);
+        assert_in_range(site.flood_sent - before, 1, HTTP_SEND_HIGH / FLOOD_SIZE + 1);
+        assert_int_equal(transport_pending(f.transport), 0); /* what was sent does not wait for a turn */
+    }
+    assert_true(ends_with(&f, "0\r\n\r\n"));
+    stop(&f);
+}
+
 static void a_broken_connection_notifies_the_handler(void **state)
 {
     (void)state;
@@ -952,6 +969,7 @@ int main(void)
         cmocka_unit_test(a_streamed_body_waits_for_its_handler),
         cmocka_unit_test(a_streamed_body_may_wait_between_two_pieces),
         cmocka_unit_test(a_reader_that_stops_stops_the_response),
+        cmocka_unit_test(a_long_response_lets_the_loop_poll),
         cmocka_unit_test(a_broken_connection_notifies_the_handler),
         cmocka_unit_test(paths_and_queries_are_decoded),
         cmocka_unit_test(guards_and_unknown_paths_answer_like_go),
