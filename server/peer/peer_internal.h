@@ -63,8 +63,6 @@ struct peer_writer {
     struct http_exchange *exchange; /* NULL: not open */
     struct peer_codec codec;
     struct peer_queue queue;
-    size_t pending_before; /* unsent bytes at the last keepalive */
-    int64_t moved_at;      /* time of the last progress */
 };
 
 /* A stream that we have opened with a GET, for receiving from the member. */

@@ -45,8 +45,6 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
     writer->exchange = http_exchange_ref(exchange);
     http_exchange_set_context(exchange, writer);
     peer_codec_init(&writer->codec, writer->stream, peers->config.member_id, peer->id);
-    writer->pending_before = 0;
-    writer->moved_at = loop_now(peers->config.loop);
     http_begin(exchange, 200, NULL);
     peer_became_active(peer, stream_names[writer->stream]);
     peer_streams_hurry(peer);
@@ -127,9 +125,8 @@ bool peer_writer_put(struct peer_writer *writer, struct node_peer_message *messa
 static void writer_tick(struct peer_writer *writer, int64_t now)
 {
     if (writer->exchange == NULL) return;
-    size_t pending = http_pending(writer->exchange);
-    if (pending == 0 || pending < writer->pending_before) writer->moved_at = now;
-    if (now - writer->moved_at > writer->peer->peers->config.write_timeout) {
+    struct transport *transport = http_exchange_transport(writer->exchange);
+    if (transport_stalled_for(transport, now) > writer->peer->peers->config.write_timeout) {
         http_abort(writer->exchange);
         writer_lost(writer, "the other member does not read");
         return;
@@ -137,11 +134,10 @@ static void writer_tick(struct peer_writer *writer, int64_t now)
     struct buf *scratch = &writer->peer->peers->scratch;
     buf_clear(scratch);
     /* If output is stuck, no keepalive is needed, and waiting messages go first. */
-    if (pending < HTTP_SEND_HIGH) {
+    if (http_pending(writer->exchange) < HTTP_SEND_HIGH) {
         peer_codec_encode_alive(&writer->codec, scratch);
         send_scratch(writer);
     }
-    writer->pending_before = http_pending(writer->exchange);
 }
 
 /* ---- readers ---- */

@@ -11,7 +11,6 @@
 
 #include "base/buf.h"
 #include "base/container.h"
-#include "base/duration.h"
 #include "base/memory.h"
 #include "net/tls_names.h"
 
@@ -29,8 +28,6 @@ enum {
     RECORD_ALERT = 21,
     VECTORS = 64,
 };
-/* When closing, give up if the peer accepts no data for this time. */
-#define FINISH_STALL_LIMIT (10 * SECOND)
 
 struct secure {
     struct transport transport;
@@ -41,7 +38,7 @@ struct secure {
     struct bytes input; /* input for OpenSSL; valid during a call */
     struct buf held;    /* input that waits for its turn in a handshake, or for a paused user */
     struct loop_deferred work;
-    struct loop_timer timer; /* limits the handshake, later the closing */
+    struct loop_timer timer; /* limits the handshake */
     struct tls_address_check *check;
     char *common_name;
     bool opened;
@@ -275,12 +272,8 @@ static void encrypt(struct secure *secure)
 /* When everything is written, sends close_notify and lets the inner transport finish. */
 static void finish_step(struct secure *secure)
 {
-    struct loop *loop = secure->transport.loop;
-    if (secure->transport.output.size > 0) {
-        loop_timer_set(loop, &secure->timer, loop_now(loop) + FINISH_STALL_LIMIT);
-    } else if (!secure->notified) {
+    if (secure->transport.output.size == 0 && !secure->notified) {
         secure->notified = true;
-        loop_timer_clear(loop, &secure->timer);
         ERR_clear_error();
         (void)SSL_shutdown(secure->ssl);
         ERR_clear_error();
@@ -488,8 +481,7 @@ static void on_timeout(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
     struct secure *secure = CONTAINER(timer, struct secure, timer);
-    bool late = secure->transport.state == TRANSPORT_HANDSHAKE;
-    transport_close(&secure->transport, late ? error_new(ERROR_TIMEOUT, "tls: handshake timed out") : NULL);
+    transport_close(&secure->transport, error_new(ERROR_TIMEOUT, "tls: handshake timed out"));
 }
 
 static void secure_start(struct transport *transport)
@@ -546,6 +538,12 @@ static void secure_free(struct transport *transport)
     free(secure);
 }
 
+static uint64_t secure_accepted(struct transport *transport)
+{
+    struct transport *inner = secure_of(transport)->inner;
+    return inner == NULL ? transport->accepted : transport_accepted(inner);
+}
+
 static struct bytes secure_alpn(struct transport *transport)
 {
     const unsigned char *protocol = NULL;
@@ -575,6 +573,7 @@ static const struct transport_operations operations = {
     .flush = secure_flush,
     .close = secure_close,
     .free = secure_free,
+    .accepted = secure_accepted,
     .alpn = secure_alpn,
     .peer_common_name = secure_peer_common_name,
     .peer_certificate_end = secure_peer_certificate_end,

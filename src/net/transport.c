@@ -1,9 +1,23 @@
 #include "net/transport.h"
 
 #include "base/container.h"
+#include "base/duration.h"
 
 #include <assert.h>
 #include <stdlib.h>
+
+/* When finishing, give up if the peer accepts no data for this time. */
+#define FINISH_STALL_LIMIT   (10 * SECOND)
+#define STALL_CHECK_INTERVAL SECOND
+
+static void check_stall(struct loop *loop, struct loop_timer *timer)
+{
+    struct transport *transport = CONTAINER(timer, struct transport, stall);
+    if (transport_stalled_for(transport, loop_now(loop)) >= FINISH_STALL_LIMIT)
+        transport_close(transport, NULL);
+    else
+        loop_timer_set(loop, timer, loop_now(loop) + STALL_CHECK_INTERVAL);
+}
 
 static void on_flush_time(struct loop *loop, struct loop_deferred *deferred)
 {
@@ -20,6 +34,7 @@ void transport_init(struct transport *transport, const struct transport_operatio
         .loop = loop,
         .reading = true,
         .flush.run = on_flush_time,
+        .stall.run = check_stall,
     };
 }
 
@@ -69,6 +84,21 @@ void transport_flush_later(struct transport *transport)
     if (transport->state < TRANSPORT_CLOSING) loop_defer(transport->loop, &transport->flush);
 }
 
+uint64_t transport_accepted(struct transport *transport)
+{
+    if (transport->operations->accepted == NULL) return transport->bytes_written;
+    return transport->operations->accepted(transport);
+}
+
+int64_t transport_stalled_for(struct transport *transport, int64_t now)
+{
+    uint64_t accepted = transport_accepted(transport);
+    if (transport->moved_at == 0 || accepted != transport->accepted || transport_pending(transport) == 0)
+        transport->moved_at = now;
+    transport->accepted = accepted;
+    return now - transport->moved_at;
+}
+
 void transport_finish(struct transport *transport)
 {
     if (transport->state >= TRANSPORT_FINISHING) return;
@@ -77,6 +107,7 @@ void transport_finish(struct transport *transport)
         return;
     }
     transport->state = TRANSPORT_FINISHING;
+    loop_timer_set(transport->loop, &transport->stall, loop_now(transport->loop) + STALL_CHECK_INTERVAL);
     /* Keep reading until the peer closes, because closing with unread input would discard what we have
      * sent. */
     if (!transport->reading) transport->operations->read_enable(transport, true);
@@ -91,6 +122,7 @@ void transport_close(struct transport *transport, struct error *error)
     }
     transport->state = TRANSPORT_CLOSING;
     transport->error = error;
+    loop_timer_clear(transport->loop, &transport->stall);
     loop_defer_cancel(transport->loop, &transport->flush);
     transport->operations->close(transport);
 }

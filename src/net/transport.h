@@ -46,6 +46,8 @@ struct transport_operations {
     /* Starts closing, and calls transport_closed() later, never before returning. */
     void (*close)(struct transport *transport);
     void (*free)(struct transport *transport);
+    /* The number of bytes that the kernel has accepted. NULL: it is bytes_written. */
+    uint64_t (*accepted)(struct transport *transport);
     /* These may be NULL for a transport without TLS. */
     struct bytes (*alpn)(struct transport *transport);
     const char *(*peer_common_name)(struct transport *transport);
@@ -72,7 +74,10 @@ struct transport {
     bool stuck; /* the last flush could not write everything */
     struct chain output;
     struct loop_deferred flush;
-    struct error *error; /* why the transport closes */
+    uint64_t accepted;       /* as transport_stalled_for last saw it */
+    int64_t moved_at;        /* when that function last saw progress; 0: it was never called */
+    struct loop_timer stall; /* watches the output while the transport is finishing */
+    struct error *error;     /* why the transport closes */
     uint64_t bytes_read, bytes_written;
     char *local_address,
         *peer_address; /* as Go prints them: "127.0.0.1:2379", "[::1]:80", "@", a path; NULL: unknown */
@@ -98,6 +103,11 @@ static inline size_t transport_pending(const struct transport *transport)
 {
     return transport->output.size;
 }
+/* The number of bytes that the kernel has accepted, including parts of a write and the overhead of TLS. */
+uint64_t transport_accepted(struct transport *transport);
+/* For how long output has been waiting without the kernel accepting a byte. Call it at intervals: the time
+ * counts from the first call, or from the last one that saw progress. */
+int64_t transport_stalled_for(struct transport *transport, int64_t now);
 void transport_finish(struct transport *transport);
 /* Closes at once. Takes over `error`, which may be NULL, and passes it to on_close. */
 void transport_close(struct transport *transport, struct error *error);

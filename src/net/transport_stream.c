@@ -16,10 +16,8 @@ enum {
     VECTORS_PER_WRITE = 64,
     KEEPALIVE_SECONDS = 15, /* Go's default */
 };
-/* When closing, give up if the peer accepts no data for FINISH_STALL_LIMIT, or does not close within
- * LINGER_LIMIT after the last byte. */
-#define FINISH_STALL_LIMIT (10 * SECOND)
-#define LINGER_LIMIT       (SECOND / 2)
+/* When closing, give up if the peer does not close within this time after the last byte. */
+#define LINGER_LIMIT (SECOND / 2)
 
 struct stream {
     struct transport transport;
@@ -106,9 +104,7 @@ static void on_linger_over(struct loop *loop, struct loop_timer *timer)
 static void finish_step(struct stream *stream)
 {
     struct loop *loop = stream->transport.loop;
-    if (stream->transport.output.size > 0) {
-        loop_timer_set(loop, &stream->linger, loop_now(loop) + FINISH_STALL_LIMIT);
-    } else if (!stream->shut) {
+    if (stream->transport.output.size == 0 && !stream->shut) {
         stream->shut = true;
         uv_os_fd_t descriptor;
         if (uv_fileno(&stream->handle, &descriptor) == 0) shutdown(descriptor, SHUT_WR);
@@ -174,6 +170,13 @@ static void stream_flush(struct transport *transport)
     if (transport->state == TRANSPORT_FINISHING) finish_step(stream);
 }
 
+static uint64_t stream_accepted(struct transport *transport)
+{
+    const struct stream *stream = stream_of(transport);
+    if (!stream->writing) return transport->bytes_written;
+    return transport->bytes_written + stream->write_size - uv_stream_get_write_queue_size(&stream->stream);
+}
+
 static void on_handle_closed(uv_handle_t *handle)
 {
     struct stream *stream = handle->data;
@@ -198,6 +201,7 @@ static const struct transport_operations stream_operations = {
     .flush = stream_flush,
     .close = stream_close,
     .free = stream_free,
+    .accepted = stream_accepted,
 };
 
 static void set_option(int descriptor, int level, int option, int value)

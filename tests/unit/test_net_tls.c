@@ -327,6 +327,24 @@ static void test_large(void **state)
     pair_stop(&pair);
 }
 
+static void test_part_of_a_record_is_progress(void **state)
+{
+    (void)state;
+    static const uint8_t zeros[512 << 10];
+    struct pair pair;
+    struct tls_config server = server_config(), client = client_config();
+    pair_start(&pair, &server, &client, "server.test");
+    transport_memory_limit(pair.client.inner, 0);
+    chain_append(transport_output(pair.client.outer), bytes_of(zeros, sizeof(zeros)));
+    transport_flush(pair.client.outer);
+    assert_int_equal(transport_stalled_for(pair.client.outer, 10), 0);
+    assert_int_equal(transport_stalled_for(pair.client.outer, 30), 20);
+    transport_memory_limit(pair.client.inner, 1);
+    transport_flush(pair.client.inner);
+    assert_int_equal(transport_stalled_for(pair.client.outer, 40), 0);
+    pair_stop(&pair);
+}
+
 static void test_reading_stops(void **state)
 {
     (void)state;
@@ -944,6 +962,7 @@ int main(void)
         cmocka_unit_test(test_both_ways),
         cmocka_unit_test(test_versions),
         cmocka_unit_test(test_large),
+        cmocka_unit_test(test_part_of_a_record_is_progress),
         cmocka_unit_test(test_random_traffic),
         cmocka_unit_test(test_reading_stops),
         cmocka_unit_test(test_one_name_for_all),
