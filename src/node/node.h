@@ -156,8 +156,8 @@ struct node_limits {
     uint64_t log_compact_step;  /* applied entries between two compactions of the in-memory log */
     uint64_t max_message_bytes; /* size of the entries in one message to a peer; 0: one entry per message */
     uint64_t backend_memory_bytes; /* applying pauses while uncommitted batches hold more than this */
-    uint64_t compaction_rows;      /* rows examined per slice */
-    int64_t compaction_pause;      /* nanoseconds between slices */
+    uint64_t compaction_rows;      /* rows examined per batch */
+    int64_t compaction_pause;      /* nanoseconds between batches */
     uint64_t max_range_keys, max_range_bytes; /* limits for the response to one read; 0: none */
     uint64_t range_slice;        /* keys read per run; a large one counts as several (mvcc_row_work) */
     uint64_t watch_window_bytes; /* a watch stream with more undelivered bytes than this is not sent more */

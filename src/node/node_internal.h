@@ -248,6 +248,7 @@ struct node {
     uint64_t batches_sealed, batches_committed; /* number so far */
     bool seal_now;
     int64_t seal_at;
+    size_t compaction_rows;    /* visited in the current batch */
     uint64_t compaction_began; /* by node_clock; 0: no compaction is running */
     int64_t compaction_next;
     int64_t expiry_next;

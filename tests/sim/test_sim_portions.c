@@ -171,6 +171,25 @@ static void a_canceled_range_is_freed_in_small_portions(void **state)
     buf_deinit(&large.raw);
 }
 
+static void a_compaction_removes_small_portions(void **state)
+{
+    struct world *world = *state;
+    struct call call = {0};
+    Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    put_keys(world);
+    const struct mvcc_store *store = sim_member_node(world->member)->store;
+    compaction.revision = mvcc_revision(store);
+    compaction.physical = true;
+    submit(world, &call, NODE_COMPACT, &compaction.base);
+    while (!call.answered) {
+        uint64_t before = mvcc_compacted_rows(store);
+        run_once(world);
+        assert_in_range(mvcc_compacted_rows(store) - before, 0, PORTION_MAX);
+    }
+    assert_int_equal(mvcc_compacted_rows(store), KEYS);
+    buf_deinit(&call.raw);
+}
+
 /* Each commit takes longer than the pause between two portions, so something is always left to commit. */
 static void a_stop_does_not_wait_for_a_compaction(void **state)
 {
@@ -179,6 +198,7 @@ static void a_stop_does_not_wait_for_a_compaction(void **state)
     Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     put_keys(world);
     struct node *node = sim_member_node(world->member);
+    uint64_t before = mvcc_compacted_rows(node->store);
     node->config.limits.compaction_rows = 1;
     node->config.limits.compaction_pause = MILLISECOND;
     sim_member_set_write_time(world->member, 20 * MILLISECOND);
@@ -187,7 +207,7 @@ static void a_stop_does_not_wait_for_a_compaction(void **state)
     while (!call.answered) run_once(world);
     sim_member_begin_stop(world->member);
     while (!sim_member_is_settled(world->member)) run_once(world);
-    assert_in_range(mvcc_compacted_rows(node->store), 0, 10);
+    assert_in_range(mvcc_compacted_rows(node->store) - before, 0, 10);
     buf_deinit(&call.raw);
 }
 
@@ -197,6 +217,7 @@ int main(void)
         cmocka_unit_test(a_large_range_is_read_in_small_portions),
         cmocka_unit_test(a_get_is_answered_before_the_next_portion),
         cmocka_unit_test(a_canceled_range_is_freed_in_small_portions),
+        cmocka_unit_test(a_compaction_removes_small_portions),
         cmocka_unit_test(a_stop_does_not_wait_for_a_compaction),
     };
     return cmocka_run_group_tests(tests, begin, end);
