@@ -1,6 +1,7 @@
 /* bench_load ADDRESS COUNT [SIZE [SECONDS]]: puts COUNT different keys of 16 bytes with values of SIZE
- * (default 256) bytes, with many requests in flight. With SECONDS, each key gets its own lease of that time.
- * For bench.py, tail.py and defragment.py. */
+ * (default 256) bytes, with many requests in flight. With SECONDS, each key gets its own lease, and all of
+ * them end in the same second, that long after the start. For the benchmarks and the process tests. */
+#include "base/duration.h"
 #include "base/wire.h"
 #include "net/grpc_client.h"
 
@@ -9,11 +10,14 @@
 
 enum { UNDER_WAY = 500, KEY_SIZE = 16, VALUE_SIZE = 256, VALUE_SIZE_MAX = 1 << 20 };
 
+enum { TTL_MIN = 5 }; /* seconds; a lease must last until its key is put */
+
 static struct {
     struct loop *loop;
     struct grpc_channel *channel;
     uint64_t next, done, count;
     uint64_t lease_seconds; /* 0: no leases */
+    int64_t began_at;
     size_t value_size;
     uint8_t value[VALUE_SIZE_MAX];
 } load;
@@ -90,7 +94,8 @@ static void put_next(void)
         return;
     }
     struct buf message = {0};
-    wire_uint_field_nonzero(&message, 1, load.lease_seconds);
+    int64_t left = (int64_t)load.lease_seconds - (clock_monotonic() - load.began_at) / SECOND;
+    wire_uint_field_nonzero(&message, 1, (uint64_t)(left > TTL_MIN ? left : TTL_MIN));
     wire_uint_field_nonzero(&message, 2, number + 1);
     request("/etcdserverpb.Lease/LeaseGrant", &grant_handler, number, &message);
 }
@@ -104,6 +109,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: bench_load HOST:PORT COUNT [SIZE [SECONDS]]\n");
         return 2;
     }
+    load.began_at = clock_monotonic();
     load.loop = loop_new();
     load.channel = grpc_channel_new(load.loop, &(const struct grpc_channel_config){.address = argv[1]});
     for (int i = 0; i < UNDER_WAY; i++) put_next();

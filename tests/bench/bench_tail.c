@@ -3,8 +3,10 @@
  *
  * A request is sent when it is due, even if earlier ones have no response yet, and its time counts from that
  * moment. If a member is blocked for a second, that affects all requests of this second, not just one.
- * Requests that an overloaded server refuses are repeated until they succeed. Each put is followed by one
- * event, because the first request is sent once the watch is created.
+ * Requests that an overloaded server refuses or gives up are repeated until they succeed. Each put is followed
+ * by an event, because the first request is sent once the watch is created.
+ *
+ * With RATE 0 the same requests are sent as fast as they are answered, to find out what the member can do.
  *
  * tail.py writes a line to standard input at the end of each phase, and then reads:
  *
@@ -29,17 +31,27 @@ enum {
     KEY_SIZE = 12,
     VALUE_SIZE = 256,
     CHANNELS = 4,
+    UNDER_WAY = 1000, /* with RATE 0 */
     WATCH_CREATED = 3,
     WATCH_EVENTS = 11,
     EVENT_KV = 2,
     KV_VALUE = 5
 };
 
+#define REPEAT_PAUSE (25 * MILLISECOND) /* as in etcd's client */
+#define TICK_MIN     (500 * MICROSECOND)
+
 enum kind { PUTS, RANGES, EVENTS, KINDS };
 
 struct samples {
     uint32_t *took; /* in microseconds */
     size_t count, capacity;
+};
+
+/* The beginning of a value, from which the watcher calculates the delay. */
+struct stamp {
+    int64_t due;
+    uint64_t number; /* of the request */
 };
 
 static struct {
@@ -49,15 +61,18 @@ static struct {
     struct rng rng;
     uint64_t keys;
     int64_t interval, next; /* the time between two requests, and when the next one is due */
+    int64_t began_at;
     uint64_t begun, sent;
-    uint64_t under_way; /* requests without a response, and puts without an event */
+    uint64_t under_way;   /* requests without a response, and puts without an event */
+    struct buf has_event; /* a byte for each request, because a repeated put may be applied twice */
     struct samples samples[KINDS];
     /* When a phase ends, its open requests and missing events are still counted in it. Otherwise a stall at
      * the end would be lost, or counted in the next phase. */
     struct samples ending[KINDS];
     uint64_t ending_under_way;
     int64_t ends_at;
-    struct request *refused; /* requests to repeat at the next tick */
+    struct request *refused; /* requests to repeat at `repeat_at` */
+    int64_t repeat_at;
     struct loop_task tick, phase;
     atomic_bool is_ticking;
 } load;
@@ -94,7 +109,7 @@ static void fail(const struct grpc_client_status *status)
 
 struct request {
     enum kind kind;
-    int64_t due;
+    struct stamp stamp;
     struct request *next;
 };
 
@@ -107,13 +122,14 @@ static void ignore_message(struct grpc_client_call *call, struct bytes message)
 static void on_close(struct grpc_client_call *call, const struct grpc_client_status *status)
 {
     struct request *request = grpc_client_call_context(call);
-    if (bytes_equal(status->text, BYTES_LITERAL("etcdserver: too many requests"))) {
+    if (bytes_equal(status->text, BYTES_LITERAL("etcdserver: too many requests")) ||
+        bytes_starts_with(status->text, BYTES_LITERAL("etcdserver: request timed out"))) {
         request->next = load.refused;
         load.refused = request;
         return;
     }
     if (status->code != GRPC_OK) fail(status);
-    arrived(request->kind, request->due);
+    arrived(request->kind, request->stamp.due);
     free(request);
 }
 
@@ -135,7 +151,7 @@ static void send_request(struct request *request)
     char key[KEY_SIZE + 1];
     uint8_t value[VALUE_SIZE] = {0};
     struct buf message = {0};
-    memcpy(value, &request->due, sizeof(request->due)); /* the watcher calculates the delay from it */
+    memcpy(value, &request->stamp, sizeof(request->stamp));
     snprintf(key, sizeof(key), "tail%08llu", (unsigned long long)rng_below(&load.rng, load.keys));
     wire_bytes_field(&message, 1, bytes_of(key, KEY_SIZE));
     if (request->kind == PUTS) wire_bytes_field(&message, 2, bytes_of(value, sizeof(value)));
@@ -150,13 +166,17 @@ static void send_request(struct request *request)
 static void begin_request(int64_t due)
 {
     struct request *request = mem_zalloc(1, sizeof(*request));
-    *request = (struct request){.kind = load.begun++ % 2, .due = due};
+    *request = (struct request){.kind = load.begun % 2, .stamp = {due, load.begun}};
+    load.begun++;
+    buf_append_byte(&load.has_event, false);
     load.under_way += request->kind == PUTS ? 2 : 1;
     send_request(request);
 }
 
-static void repeat_refused(void)
+static void repeat_refused(int64_t now)
 {
+    if (now < load.repeat_at) return;
+    load.repeat_at = now + REPEAT_PAUSE;
     struct request *refused = load.refused;
     load.refused = NULL;
     while (refused != NULL) {
@@ -171,15 +191,20 @@ static void begin_due_requests(struct loop *loop, struct loop_task *task)
     (void)loop;
     (void)task;
     atomic_store(&load.is_ticking, false);
-    repeat_refused();
-    for (int64_t now = clock_monotonic(); load.next <= now; load.next += load.interval)
-        begin_request(load.next);
+    int64_t now = clock_monotonic();
+    repeat_refused(now);
+    if (load.interval == 0) {
+        while (load.under_way < UNDER_WAY) begin_request(now);
+        load.next = now + 1;
+    }
+    for (; load.next <= now; load.next += load.interval) begin_request(load.next);
 }
 
-/* The timers of the event loop are not precise enough. */
+/* The timers of the event loop are not precise enough. At high rates a tick sends several requests, so that
+ * waking up does not take the processors from the server. */
 static void *tick(void *argument)
 {
-    const struct timespec pause = {.tv_nsec = load.interval};
+    const struct timespec pause = {.tv_nsec = load.interval > TICK_MIN ? load.interval : TICK_MIN};
     (void)argument;
     while (nanosleep(&pause, NULL) == 0)
         if (!atomic_exchange(&load.is_ticking, true)) loop_post(load.loop, &load.tick);
@@ -201,7 +226,7 @@ static struct bytes inner(struct bytes message, uint32_t number)
 static void begin_load(void)
 {
     pthread_t ticking;
-    load.next = clock_monotonic();
+    load.next = load.began_at = clock_monotonic();
     if (pthread_create(&ticking, NULL, tick, NULL) != 0) abort();
 }
 
@@ -214,10 +239,13 @@ static void on_watch_message(struct grpc_client_call *call, struct bytes message
         if (field.number == WATCH_CREATED) begin_load();
         if (field.number != WATCH_EVENTS) continue;
         struct bytes value = inner(inner(field.bytes, EVENT_KV), KV_VALUE);
-        int64_t due;
+        struct stamp stamp;
         if (value.size != VALUE_SIZE) continue;
-        memcpy(&due, value.data, sizeof(due));
-        arrived(EVENTS, due);
+        memcpy(&stamp, value.data, sizeof(stamp));
+        bool is_ours = stamp.due >= load.began_at; /* and not left over from an earlier run */
+        if (!is_ours || load.has_event.data[stamp.number]) continue;
+        load.has_event.data[stamp.number] = true;
+        arrived(EVENTS, stamp.due);
     }
 }
 
@@ -299,14 +327,15 @@ static void *read_lines(void *argument)
 
 int main(int argc, char **argv)
 {
-    long rate = argc >= 4 ? strtol(argv[2], NULL, 10) : 0;
+    long rate = argc >= 4 ? strtol(argv[2], NULL, 10) : -1;
     pthread_t reading;
-    if (argc > 5 || rate < 2 || rate > 1000000 || (load.keys = strtoull(argv[3], NULL, 10)) == 0) {
+    if (argc > 5 || rate < 0 || rate == 1 || rate > 1000000 ||
+        (load.keys = strtoull(argv[3], NULL, 10)) == 0) {
         fprintf(stderr, "usage: bench_tail HOST:PORT RATE KEYS [TOKEN]\n");
         return 2;
     }
     if (argc == 5) load.token = (struct grpc_metadata){BYTES_LITERAL("token"), bytes_from_string(argv[4])};
-    load.interval = SECOND / rate;
+    load.interval = rate == 0 ? 0 : SECOND / rate;
     load.tick.run = begin_due_requests;
     load.phase.run = end_phase;
     rng_init(&load.rng, 1);

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Measures the slowest requests: how long small puts, gets and events take during other work, with our etcd and a real one.
 
-usage: tail.py --ours DIR/etcd [--peer etcd] [--megabytes M] [--rate R] [--seconds S] [--only WORD,...] [--elsewhere FOLDER]
+usage: tail.py --ours DIR/etcd [--peer etcd] [--megabytes M] [--rate R] [--seconds S] [--only WORD,...]
+               [--data FOLDER] [--elsewhere FOLDER] [--settle S]
 
-bench_tail.c sends requests at a constant rate. Meanwhile, the disturbances run one after the other. The database has
-M megabytes, of which half is free after the compaction.
+bench_tail.c sends requests at a constant rate, by default 30 % of what each server can do. Meanwhile a disturbance runs,
+first on one server and then on the other. The database has M megabytes, of which half is free after the compaction.
 
 The output contains the median, 99 %, 99.9 % and the longest time of each kind in milliseconds, and the ratios ours / peer of
 the last two. "floor" is the time that the machine itself needs: for an fdatasync of a few hundred bytes in the data folder,
@@ -31,6 +32,8 @@ LEASES, LEASE_SECONDS = 100000, 20
 WATCHERS = 10000
 READ_BYTES, READ_RATE = 20 * 10**6, 300 * 10**6
 LOG_VALUE, LOG_RATE = 100 * 1000, 20 * 10**6  # fills the log, whose segments have 64 MB
+SHARE = 0.3  # of the highest rate
+MUCH_WRITTEN = 10**9  # bytes
 KINDS = ("puts", "ranges", "events")
 
 
@@ -39,10 +42,10 @@ def program(name, *words, **options):
 
 
 class Load:
-    """A running bench_tail. figures() returns the times since its last call."""
+    """A running bench_tail. figures() returns the count and the times since its last call."""
 
-    def __init__(self, server, options, token=None):
-        words = [os.path.join(PROGRAMS, "bench_tail"), server.address, str(options.rate), str(KEYS)]
+    def __init__(self, server, rate, token=None):
+        words = [os.path.join(PROGRAMS, "bench_tail"), server.address, str(rate), str(KEYS)]
         self.process = subprocess.Popen(words + ([token] if token else []), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         stderr=subprocess.PIPE, text=True)
 
@@ -55,11 +58,41 @@ class Load:
         rows = [self.process.stdout.readline().split() for _ in KINDS]
         if not all(rows):
             raise Failure(f"the load ended: {self.process.stderr.read().strip()}")
-        return {row[0]: [float(number) for number in row[2:]] for row in rows}
+        return {row[0]: [float(number) for number in row[1:]] for row in rows}
 
-    def stop(self):
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
         self.process.kill()
         self.process.wait()
+
+    def during(self, work):
+        """Returns the figures of the time that work() takes, after a second to warm up."""
+        time.sleep(1)
+        self.figures()
+        work()
+        return self.figures()
+
+
+class Disk:
+    """Virtual disks and SSDs go on working after gigabytes were written, and stall now and then while they do. This must not
+    count for the next step. `longest` has the slowest fdatasync of each rest, during which the servers have no load."""
+
+    def __init__(self, folder, seconds):
+        self.folder, self.seconds = folder, seconds
+        self.before, self.longest = self.written(), []
+
+    @staticmethod
+    def written():
+        with open("/proc/vmstat") as counters:
+            return 1024 * int(dict(line.split() for line in counters)["pgpgout"])
+
+    def settle(self):
+        os.sync()
+        if self.written() - self.before > MUCH_WRITTEN and self.seconds:
+            self.longest.append(max(fdatasync_times(self.folder, 100 * self.seconds, pause=0.01)))
+        self.before = self.written()
 
 
 class Side:
@@ -70,19 +103,20 @@ class Side:
         self.etcdctl = os.path.join(os.path.dirname(os.path.abspath(path)), "etcdctl")
         self.work, self.options = work, options
         self.keys = options.megabytes * 10**6 // VALUE // 2
-        self.load = self.learner = self.leases_granted = None
+        self.learner = self.token = self.rate = self.single_put = None
         self.files = []
 
     def fill(self):
         """Puts each key twice, so that compaction frees half of the file."""
         for _ in range(2):
             program("bench_load", self.server.address, self.keys, VALUE)
-        self.load = Load(self.server, self.options)
-        time.sleep(2)
+
+    def highest_rate(self, seconds=3):
+        with Load(self.server, 0) as load:
+            figures = load.during(lambda: time.sleep(seconds))
+        return (figures["puts"][0] + figures["ranges"][0]) / seconds
 
     def stop(self):
-        if self.load:
-            self.load.stop()
         for server in (self.learner, self.server):
             if server:
                 server.kill()
@@ -130,11 +164,11 @@ def snapshot_elsewhere(side):
 
 
 def applied(server):
-    return int(server.post("/v3/maintenance/status", {}).get("raftAppliedIndex", 0))
+    return int(server.post("/v3/maintenance/status", {}, timeout=10).get("raftAppliedIndex", 0))
 
 
 def has_caught_up(side):
-    return applied(side.learner) + side.options.rate >= applied(side.server)
+    return applied(side.learner) + side.rate >= applied(side.server)
 
 
 def member_joins(side):
@@ -158,14 +192,11 @@ def member_rejoins(side):
     side.learner.stop()
 
 
-def leases_end(side):
-    time.sleep(max(0, side.leases_granted + LEASE_SECONDS - time.monotonic()) + 2)
-
-
 def grant_leases(side):
-    """Grants the leases. They expire as quickly as they were granted."""
+    """Returns shortly before all of them end."""
+    end = time.monotonic() + LEASE_SECONDS
     program("bench_load", side.server.address, LEASES, 1, LEASE_SECONDS)
-    side.leases_granted = time.monotonic()
+    time.sleep(max(0, end - 1.5 - time.monotonic()))
 
 
 def watchers_join(side):
@@ -186,13 +217,11 @@ def defragmentation(side):
 
 
 def switch_auth_on(side):
-    """Enables authentication and restarts the load as root."""
-    side.load.stop()
+    """Enables authentication and lets the load run as root."""
     for path, fields in (("user/add", {"name": "root", "password": "secret"}), ("role/add", {"name": "root"}),
                          ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
         side.server.post("/v3/auth/" + path, fields)
-    side.load = Load(side.server, side.options, log_in(side))
-    time.sleep(1)
+    side.token = log_in(side)
 
 
 def log_in(side):
@@ -217,7 +246,7 @@ DISTURBANCES = [
     ("snapshot to elsewhere", snapshot_elsewhere, None),
     ("a member joins, by snapshot", member_joins, None),
     ("a member rejoins", member_rejoins, None),
-    ("100 000 leases end", leases_end, grant_leases),
+    ("100 000 leases end", nothing, grant_leases),
     ("10 000 watchers join", watchers_join, None),
     ("log segments change", log_segments, None),
     ("compaction", compaction, None),
@@ -228,25 +257,23 @@ DISTURBANCES = [
 
 def wait_for_the_leases(side):
     """etcd revokes 100 000 leases for more than a minute, which would be counted for the next disturbance."""
-    while side.leases_granted and side.server.post("/v3/lease/leases", {}).get("leases"):
+    while side.server.post("/v3/kv/range", {"key": b"held", "range_end": b"hele", "count_only": True}).get("count"):
         time.sleep(1)
-    side.leases_granted = None
 
 
 def measure(side, disturb, prepare):
-    wait_for_the_leases(side)
     if prepare:
         prepare(side)
-        side.load.figures()
-    time.sleep(1)
-    side.load.figures()
-    disturb(side)
-    return side.load.figures()
+    with Load(side.server, side.rate, side.token) as load:
+        figures = load.during(lambda: disturb(side))
+    if prepare is grant_leases:
+        wait_for_the_leases(side)
+    return figures
 
 
 def print_rows(title, results):
     for kind in KINDS:
-        numbers = [result[kind] if result else None for result in results]
+        numbers = [result[kind][1:] if result else None for result in results]
         text = f"{title:30} {kind:7}"
         for figures in numbers:
             text += " " + ("".join(f"{number:9.2f}" for number in figures) if figures else f"{'-':>36}")
@@ -258,18 +285,20 @@ def print_rows(title, results):
 
 # ---- the floor ----
 
-def fdatasync_time(folder):
+def fdatasync_times(folder, count, pause=0):
     """Writes like the log, which overwrites existing blocks of the file."""
     took = []
     with tempfile.TemporaryFile(dir=folder, buffering=0) as file:
         file.write(b"\0" * (1 << 20))
         os.fsync(file.fileno())
-        for i in range(500):
+        for i in range(count):
             began = time.perf_counter()
-            os.pwrite(file.fileno(), b"x" * 400, i * 400)
+            os.pwrite(file.fileno(), b"x" * 400, i % 2000 * 400)
             os.fdatasync(file.fileno())
-            took.append(time.perf_counter() - began)
-    return statistics.median(took) * 1e3
+            took.append((time.perf_counter() - began) * 1e3)
+            if pause:
+                time.sleep(pause)
+    return took
 
 
 def round_trip_time():
@@ -307,40 +336,43 @@ def single_put_time(side):
 
 # ---- all of it ----
 
-def measure_side(side, options, steps):
-    """Returns {title: figures}. The figures are None if a step failed."""
-    results = {}
+def start(side):
     side.server.start()
-    results["single put"] = steps.attempt(f"{side.server.name}: single put", single_put_time, side)
-    print(f"{side.server.name}: filling {options.megabytes} MB", file=sys.stderr, flush=True)
-    side.fill()
-    wanted = [word for word in options.only.split(",") if word]
-    for title, disturb, prepare in DISTURBANCES:
-        if wanted and disturb is not nothing and not any(word in title for word in wanted):
-            continue
-        print(f"{side.server.name}: {title}", file=sys.stderr, flush=True)
-        results[title] = steps.attempt(f"{side.server.name}: {title}", measure, side, disturb, prepare)
-    return results
+    side.single_put = single_put_time(side)
+    return side
+
+
+def print_head(sides, options, floor):
+    print("floor: fdatasync %.3f ms and a round trip %.3f ms; a single put takes " % floor
+          + ", ".join(f"{side.server.name} {side.single_put:.3f} ms ({side.single_put / sum(floor):.2f} x)" for side in sides))
+    print(f"{options.megabytes} MB; milliseconds\n")
+    print(" " * 39 + "".join(f"{side.server.name}, {side.rate} requests a second".center(37) for side in sides)
+          + "    ours / peer" * (len(sides) - 1))
+    print(" " * 38 + f" {'50 %':>9}{'99 %':>9}{'99.9 %':>9}{'longest':>9}" * len(sides)
+          + f"{'99.9 %':>11}{'longest':>9}" * (len(sides) - 1), flush=True)
 
 
 def run(sides, options, steps):
-    floor = fdatasync_time(options.data), round_trip_time()
-    results = []
-    for side in sides:
-        results.append(steps.attempt(side.server.name, measure_side, side, options, steps) or {})
-        side.stop()
-    if not any(results):
+    floor = statistics.median(fdatasync_times(options.data, 500)), round_trip_time()
+    sides = [side for side in sides if steps.attempt(side.server.name, start, side)]
+    if not sides:
         return
-    print("floor: fdatasync %.3f ms and a round trip %.3f ms; a single put takes " % floor
-          + ", ".join(f"{side.server.name} {result['single put']:.3f} ms ({result['single put'] / sum(floor):.2f} x)"
-                      for side, result in zip(sides, results, strict=True) if result.get("single put")))
-    print(f"{options.megabytes} MB, {options.rate} requests a second; milliseconds\n")
-    print(" " * 39 + "".join(f"{side.server.name:^36}" for side in sides) + "    ours / peer" * (len(sides) - 1))
-    print(" " * 39 + f"{'50 %':>9}{'99 %':>9}{'99.9 %':>9}{'longest':>9}" * len(sides)
-          + f"{'99.9 %':>11}{'longest':>9}" * (len(sides) - 1))
-    for title, _, _ in DISTURBANCES:
-        if any(result.get(title) for result in results):
-            print_rows(title, [result.get(title) for result in results])
+    for side in sides:
+        side.rate = options.rate or round(SHARE * side.highest_rate())
+    print_head(sides, options, floor)
+    disk = Disk(options.data, options.settle)
+    for side in sides:
+        side.fill()
+    for title, disturb, prepare in DISTURBANCES:
+        if not any(word in title for word in ["undisturbed", *options.only.split(",")]):
+            continue
+        results = []
+        for side in sides:
+            disk.settle()
+            results.append(steps.attempt(f"{side.server.name}: {title}", measure, side, disturb, prepare))
+        print_rows(title, results)
+    if disk.longest:
+        print("the disk without load, longest fdatasync of each rest:", *(f"{took:.0f}" for took in disk.longest))
 
 
 def main():
@@ -348,7 +380,8 @@ def main():
     parser.add_argument("--ours", required=True)
     parser.add_argument("--peer", default=os.environ.get("BENCH_PEER"))
     parser.add_argument("--megabytes", type=int, default=2048, help="size of the database")
-    parser.add_argument("--rate", type=int, default=2000, help="requests a second")
+    parser.add_argument("--rate", type=int, default=0, help="requests a second; default: 30 %% of what each server can do")
+    parser.add_argument("--settle", type=int, default=40, help="seconds of rest for the disk after a gigabyte was written")
     parser.add_argument("--seconds", type=int, default=10, help="how long a disturbance goes on that has no end of its own")
     parser.add_argument("--only", default="", help="words of the disturbances to measure, with commas between them")
     parser.add_argument("--data", help="where the data lie; default: a new folder in $TMPDIR")
@@ -362,7 +395,7 @@ def main():
     steps = Steps("bench-tail")
     sides = [Side(name, path, work, options) for name, path in (("ours", options.ours), ("peer", options.peer)) if path]
     try:
-        run(sides, options, steps)
+        steps.attempt("the rest", run, sides, options, steps)
     finally:
         for side in sides:
             side.stop()
