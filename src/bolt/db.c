@@ -259,6 +259,7 @@ struct error *bolt_close(struct bolt *db)
 
 struct error *bolt_discard(struct bolt *db)
 {
+    bolt_forget_pages(db); /* unmapping would release all of them at once */
     return close_with(db, fs_file_discard);
 }
 
@@ -291,9 +292,16 @@ void bolt_stats(struct bolt *db, struct bolt_stats *stats)
     pthread_mutex_unlock(&db->mutex);
 }
 
+/* This takes tens of milliseconds for a gigabyte, so it must not hold the mutex, which readers need. */
 void bolt_forget_pages(struct bolt *db)
 {
     pthread_mutex_lock(&db->mutex);
-    fs_file_forget(db->file, db->map->data, db->map->length);
+    struct bolt_map *map = db->map;
+    uint64_t used = db->file_size < map->length ? db->file_size : map->length;
+    map->references++;
+    pthread_mutex_unlock(&db->mutex);
+    fs_file_forget(db->file, map->data, used);
+    pthread_mutex_lock(&db->mutex);
+    bolt_map_release(db, map);
     pthread_mutex_unlock(&db->mutex);
 }

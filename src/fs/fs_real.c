@@ -26,6 +26,7 @@ enum {
     UMASK_FILE_MODE = 0666,
     REMOVE_TREE_DESCRIPTORS = 16, /* folders that nftw() keeps open at a time */
     DISCARD_BYTES = 8 << 20,      /* freed at a time */
+    FORGET_BYTES = 8 << 20,       /* of a map, released at a time */
 };
 
 #define DISCARD_PAUSE MILLISECOND /* between two steps, so that others can use the journal */
@@ -207,11 +208,15 @@ static void real_unmap(struct fs_file *file, const uint8_t *data, uint64_t lengt
     (void)result;
 }
 
-/* The map is shared and read-only, so this only drops page table entries. The page cache is not affected. */
+/* The map is shared and read-only, so this only drops page table entries. The page cache is not affected.
+ * It works in portions, because threads that allocate memory may have to wait for each. */
 static void real_forget(struct fs_file *file, const uint8_t *data, uint64_t length)
 {
     (void)file;
-    (void)madvise((void *)(uintptr_t)data, (size_t)length, MADV_DONTNEED); /* a failure only costs memory */
+    for (uint64_t at = 0; at < length; at += FORGET_BYTES) {
+        size_t size = length - at < FORGET_BYTES ? (size_t)(length - at) : FORGET_BYTES;
+        (void)madvise((void *)(uintptr_t)(data + at), size, MADV_DONTNEED); /* a failure only costs memory */
+    }
 }
 
 static const struct fs_file_vtable real_file_vtable = {

@@ -1,5 +1,6 @@
 /* The API of the storage engine, on a simulated disk. */
 #include "base/buf.h"
+#include "bolt/db.h"
 #include "bolt/page.h"
 #include "tests/bolt/support.h"
 
@@ -901,6 +902,31 @@ static void forgotten_pages_leave_memory_and_come_back(void **state)
     must(fs_remove_tree(fs_real(), folder));
 }
 
+static struct bolt *forgetting;
+
+static void expect_unlocked(struct fs_file *file, const uint8_t *data, uint64_t length)
+{
+    (void)file;
+    (void)data;
+    (void)length;
+    assert_int_equal(pthread_mutex_trylock(&forgetting->mutex), 0);
+    pthread_mutex_unlock(&forgetting->mutex);
+    function_called();
+}
+
+static void readers_do_not_wait_while_pages_are_forgotten(void **state)
+{
+    must(bolt_open(fs_sim_fs(*state), path, NULL, &forgetting));
+    const struct fs_file_vtable *usual = forgetting->file->vtable;
+    struct fs_file_vtable watched = *usual;
+    watched.forget = expect_unlocked;
+    forgetting->file->vtable = &watched;
+    expect_function_call(expect_unlocked);
+    bolt_forget_pages(forgetting);
+    forgetting->file->vtable = usual;
+    must(bolt_close(forgetting));
+}
+
 int main(void)
 {
 #define test(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -932,6 +958,7 @@ int main(void)
         test(a_full_disk_fails_the_commit_and_keeps_the_state),
         test(after_a_failed_sync_nothing_is_written_any_more),
         test(forgotten_pages_leave_memory_and_come_back),
+        test(readers_do_not_wait_while_pages_are_forgotten),
     };
     return cmocka_run_group_tests_name("bolt", tests, NULL, NULL);
 }
