@@ -1,9 +1,9 @@
 /* Decides how much of the log stays in memory. A member that needs older entries is sent a snapshot.
  *
- *     situation                                 entries that stay          at most
- *     usually                                   the last catch_up_entries  log_memory_bytes
- *     a member is behind, the database is large all that it lacks          log_memory_bytes
- *     a member catches up by snapshot           all                        half of a large database
+ *     situation                                      entries that stay           at most
+ *     always                                         the last catch_up_entries   log_memory_bytes
+ *     a member is behind and the database is large   all that it lacks           log_memory_bytes
+ *     a member catches up by snapshot                all that it may lack        half of a large database
  *
  * Sending a large database takes long. If the entries of that time were dropped, the member would need one
  * snapshot after the other for as long as clients write.
@@ -15,12 +15,18 @@
 /* How long the log is kept for a member that has received a snapshot, counted from its last progress. */
 #define KEPT_AFTER_SNAPSHOT (30 * SECOND)
 
-enum { DROPPED_PER_RUN = 4096 }; /* entries */
+enum { ENTRIES_PER_RUN = 4096, BYTES_PER_RUN = 8 << 20 }; /* dropped at most */
 
+/* The entries after index `after` stay, as far as their data fits into `bytes`. */
 struct retention {
-    uint64_t after; /* later entries stay... */
-    uint64_t bytes; /* ...as far as their data fits */
+    uint64_t after, bytes;
 };
+
+/* `bytes` is the data of this entry and all later ones. */
+static bool retains(struct retention retention, uint64_t index, uint64_t bytes)
+{
+    return index > retention.after && bytes <= retention.bytes;
+}
 
 void node_keep_log(struct node *node)
 {
@@ -40,18 +46,28 @@ static uint64_t slowest_member_has(const struct node *node)
     return least;
 }
 
-static struct retention choose_retention(struct node *node)
+static struct retention usual_retention(const struct node *node)
 {
-    uint64_t count = node->config.catch_up_entries, bytes = node->config.limits.log_memory_bytes;
-    uint64_t usual = node->applied > count ? node->applied - count : 0;
-    uint64_t half = node_backend_size(node) / 2, slowest = slowest_member_has(node);
-    bool is_large = half > bytes, is_behind = is_large && slowest < usual;
-    bool follows_snapshot = node->now < node->log_kept_until;
-    if (follows_snapshot && is_behind && slowest > node->slowest_had) node_keep_log(node);
+    uint64_t count = node->config.catch_up_entries;
+    return (struct retention){node->applied > count ? node->applied - count : 0,
+                              node->config.limits.log_memory_bytes};
+}
+
+static struct retention retention_for_members(const struct node *node, uint64_t slowest)
+{
+    uint64_t bytes = node->config.limits.log_memory_bytes, half = node_backend_size(node) / 2;
+    bool is_sending = node_is_sending_snapshot(node);
+    bool by_snapshot = is_sending || node->now < node->log_kept_until;
+    if (half <= bytes) return (struct retention){by_snapshot ? 0 : UINT64_MAX, bytes};
+    return (struct retention){is_sending ? 0 : slowest, by_snapshot ? half : bytes};
+}
+
+/* A member may take as long as it needs for the entries after its snapshot, if it gets on. */
+static void extend_for_progress(struct node *node, uint64_t slowest)
+{
+    bool is_far_behind = node->log->payload > node->config.limits.log_memory_bytes;
+    if (node->now < node->log_kept_until && is_far_behind && slowest > node->slowest_had) node_keep_log(node);
     node->slowest_had = slowest;
-    if (follows_snapshot || node_is_sending_snapshot(node))
-        return (struct retention){0, is_large ? half : bytes};
-    return (struct retention){is_behind ? slowest : usual, bytes};
 }
 
 /* Members that need compacted entries are sent a snapshot instead. Only the index matters here, as the
@@ -65,26 +81,36 @@ static void note_snapshot(struct node *node, uint64_t index)
     raft_conf_state_deinit(&conf_state);
 }
 
+/* Drops the oldest entries, up to the first that is retained. Returns true if it stopped before that one. */
+static bool drop_some(struct node *node, struct retention usual, struct retention for_members)
+{
+    uint64_t first = raft_memory_storage_first_index(node->log);
+    uint64_t durable = raft_memory_storage_last_index(node->log);
+    uint64_t most = node->applied < durable ? node->applied : durable;
+    uint64_t bytes = node->log->payload, index = first;
+    bool is_enough = false;
+    while (!is_enough && index <= most && !retains(usual, index, bytes) &&
+           !retains(for_members, index, bytes)) {
+        bytes -= blob_bytes(node->log->entries.items[index++ - first].data).size;
+        is_enough = index - first == ENTRIES_PER_RUN || node->log->payload - bytes >= BYTES_PER_RUN;
+    }
+    if (index == first) return false;
+    note_snapshot(node, most);
+    enum raft_result result = raft_memory_storage_compact(node->log, index - 1);
+    assert(result == RAFT_OK);
+    log_debug(node->logger, "compacted Raft logs", LOG_UINT("compact-index", index - 1));
+    return is_enough;
+}
+
 void node_compact_log(struct node *node)
 {
     const struct node_limits *limits = &node->config.limits;
     bool is_due = node->applied >= node->log_compacted_at + limits->log_compact_step ||
                   node->log_has_surplus || node->log->payload > limits->log_memory_bytes;
     if (node_is_installing(node) || !is_due) return;
+    uint64_t slowest = slowest_member_has(node);
     node->log_compacted_at = node->applied;
-    struct retention keep = choose_retention(node);
-    uint64_t first = raft_memory_storage_first_index(node->log);
-    uint64_t durable = raft_memory_storage_last_index(node->log);
-    uint64_t most = node->applied < durable ? node->applied : durable;
-    uint64_t bytes = node->log->payload, index = first;
-    for (; index <= most && index - first < DROPPED_PER_RUN; index++) {
-        if (index > keep.after && bytes <= keep.bytes) break;
-        bytes -= blob_bytes(node->log->entries.items[index - first].data).size;
-    }
-    node->log_has_surplus = index - first == DROPPED_PER_RUN;
-    if (index == first) return;
-    note_snapshot(node, most);
-    enum raft_result result = raft_memory_storage_compact(node->log, index - 1);
-    assert(result == RAFT_OK);
-    log_debug(node->logger, "compacted Raft logs", LOG_UINT("compact-index", index - 1));
+    node->log_has_surplus = drop_some(node, usual_retention(node), retention_for_members(node, slowest));
+    node->more = node->more || node->log_has_surplus;
+    extend_for_progress(node, slowest);
 }

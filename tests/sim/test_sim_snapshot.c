@@ -748,7 +748,7 @@ static void it_recovers_from_a_power_cut_at_any_point(void **state)
 
 /* ---- a database that is much larger than the log in memory ---- */
 
-static struct absence begin_with_large_database(uint64_t seed)
+static struct absence begin_with_large_database(uint64_t seed, uint64_t catch_up)
 {
     static struct node_limits limits;
     limits = node_limits_default();
@@ -758,7 +758,7 @@ static struct absence begin_with_large_database(uint64_t seed)
         .story = story_of(&(const struct sim_cluster_options){.seed = seed,
                                                               .members = 3,
                                                               .snapshot_count = SNAPSHOT_NEVER,
-                                                              .catch_up_entries = 1,
+                                                              .catch_up_entries = catch_up,
                                                               .limits = &limits})};
     for (int i = 0; i < 5; i++) write_much(&absence);
     absence.away = (absence.leader + 1) % 3;
@@ -769,7 +769,7 @@ static struct absence begin_with_large_database(uint64_t seed)
 static void a_short_absence_needs_no_large_snapshot(void **state)
 {
     (void)state;
-    struct absence absence = begin_with_large_database(41);
+    struct absence absence = begin_with_large_database(41, 1);
     uint64_t before = installs(&absence);
     go_away(&absence);
     story_fill(absence.story, absence.leader, 0, 10);
@@ -782,7 +782,7 @@ static void a_short_absence_needs_no_large_snapshot(void **state)
 static void one_large_snapshot_is_enough_while_clients_write(void **state)
 {
     (void)state;
-    struct absence absence = begin_with_large_database(42);
+    struct absence absence = begin_with_large_database(42, 1);
     uint64_t before = installs(&absence);
     go_away(&absence);
     write_much(&absence);
@@ -792,6 +792,32 @@ static void one_large_snapshot_is_enough_while_clients_write(void **state)
     assert_int_equal(first_index(&absence), first);
     wait_equal(&absence);
     assert_int_equal(installs(&absence), before + 1);
+    end(&absence);
+}
+
+static bool was_received(struct story *story, void *context)
+{
+    return story->received > *(const uint64_t *)context;
+}
+
+/* It lacks fewer entries than catch_up_entries, but more bytes than the log usually holds. */
+static void the_log_is_kept_for_as_long_as_a_slow_member_gets_on(void **state)
+{
+    (void)state;
+    struct absence absence = begin_with_large_database(43, 5000);
+    struct story *story = absence.story;
+    uint64_t received = story->received;
+    go_away(&absence);
+    write_much(&absence);
+    story_isolate(story, absence.away, false);
+    story_until(story, was_received, &received);
+    wait_equal(&absence);
+    sim_network_link(sim_cluster_network(story->cluster), absence.away, absence.leader)->delay = 10 * SECOND;
+    for (int second = 0; second < 60; second++) {
+        story_fill(story, absence.leader, 0, 10);
+        story_run(story, SECOND);
+    }
+    assert_in_range(story_status(story, absence.leader).applied - first_index(&absence), 70, 120);
     end(&absence);
 }
 
@@ -823,6 +849,7 @@ int main(void)
         cmocka_unit_test(it_recovers_from_a_power_cut_at_any_point),
         cmocka_unit_test(a_short_absence_needs_no_large_snapshot),
         cmocka_unit_test(one_large_snapshot_is_enough_while_clients_write),
+        cmocka_unit_test(the_log_is_kept_for_as_long_as_a_slow_member_gets_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
