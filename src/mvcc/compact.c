@@ -100,11 +100,14 @@ bool mvcc_compact_pending(const struct mvcc_store *store)
     return true;
 }
 
+enum { SLICE_BYTES = 1 << 20 }; /* all of them are read for the hash */
+
 /* One slice of the scan. Rows to remove are collected first, because the scan does not allow changes. */
 struct slice {
     struct mvcc_store *store;
     struct compaction *compaction;
     size_t left;
+    size_t bytes; /* of the visited rows */
     struct mvcc_row_key *removed;
     size_t removed_count;
 };
@@ -117,7 +120,9 @@ static bool visit_compacted(void *context, const struct mvcc_row *row)
     row_hasher_add(&compaction->hasher, row, kept);
     if (!kept) slice->removed[slice->removed_count++] = mvcc_row_key_of(row->revision, row->deleted);
     compaction->next = (struct mvcc_revision){row->revision.main, row->revision.sub + 1};
-    return --slice->left > 0;
+    slice->bytes += row->key_value.size;
+    slice->left = slice->bytes < SLICE_BYTES ? slice->left - 1 : 0;
+    return slice->left > 0;
 }
 
 static void finish(struct mvcc_store *store, struct compaction *compaction)
@@ -140,7 +145,7 @@ struct error *mvcc_compact_step(struct mvcc_store *store, size_t max_rows, int64
     struct compaction *compaction = store->compactions;
     if (!mvcc_compact_pending(store) || !row_hasher_ready(&compaction->hasher, store->index, max_rows))
         return NULL;
-    struct slice slice = {store, compaction, max_rows, NULL, 0};
+    struct slice slice = {store, compaction, max_rows, 0, NULL, 0};
     slice.removed = mem_alloc(max_rows * sizeof(slice.removed[0]));
     struct error *error = mvcc_scan(store, compaction->next, compaction->revision, visit_compacted, &slice);
     for (size_t i = 0; error == NULL && i < slice.removed_count; i++)

@@ -13,6 +13,7 @@
 enum {
     KEYS = 3000,
     VALUE_SIZE = 1000,
+    LARGE_SIZE = 300000,
     PORTION_MAX = 400, /* rows and kilobytes that a run may read for one range */
     FREED_MAX = 4,     /* pieces of a cancelled response that a run may free */
 };
@@ -57,16 +58,17 @@ static void submit(struct world *world, struct call *call, enum node_operation o
     sim_member_submit(world->member, &call->request);
 }
 
-static void put_keys(struct world *world)
+static void put_keys(struct world *world, unsigned count, size_t size)
 {
-    char key[16], value[VALUE_SIZE];
+    static char value[LARGE_SIZE];
+    char key[16];
     struct call call = {0};
     memset(value, 'v', sizeof(value));
-    for (unsigned i = 0; i < KEYS; i++) {
+    for (unsigned i = 0; i < count; i++) {
         Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
         snprintf(key, sizeof(key), "key%05u", i);
         put.key = message_binary(bytes_from_string(key));
-        put.value = message_binary(bytes_of(value, sizeof(value)));
+        put.value = message_binary(bytes_of(value, size));
         submit(world, &call, NODE_PUT, &put.base);
         while (!call.answered) run_once(world);
     }
@@ -88,7 +90,7 @@ static int begin(void **state)
     world->disk = fs_sim_new(&(const struct fs_sim_options){.seed = 1, .file_size = UINT64_C(1) << 34});
     world->member = sim_member_new(&options, world->disk);
     must(sim_member_start(world->member, world->now));
-    put_keys(world);
+    put_keys(world, KEYS, VALUE_SIZE);
     *state = world;
     return 0;
 }
@@ -171,12 +173,12 @@ static void a_canceled_range_is_freed_in_small_portions(void **state)
     buf_deinit(&large.raw);
 }
 
-static void a_compaction_removes_small_portions(void **state)
+/* Compacts everything. Returns the largest number of rows that one run has removed. */
+static uint64_t largest_removal(struct world *world)
 {
-    struct world *world = *state;
+    uint64_t most = 0;
     struct call call = {0};
     Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
-    put_keys(world);
     const struct mvcc_store *store = sim_member_node(world->member)->store;
     compaction.revision = mvcc_revision(store);
     compaction.physical = true;
@@ -184,10 +186,19 @@ static void a_compaction_removes_small_portions(void **state)
     while (!call.answered) {
         uint64_t before = mvcc_compacted_rows(store);
         run_once(world);
-        assert_in_range(mvcc_compacted_rows(store) - before, 0, PORTION_MAX);
+        if (mvcc_compacted_rows(store) - before > most) most = mvcc_compacted_rows(store) - before;
     }
-    assert_int_equal(mvcc_compacted_rows(store), KEYS);
     buf_deinit(&call.raw);
+    return most;
+}
+
+static void a_compaction_removes_small_portions(void **state)
+{
+    struct world *world = *state;
+    put_keys(world, KEYS, VALUE_SIZE);
+    assert_in_range(largest_removal(world), 1, PORTION_MAX);
+    for (int i = 0; i < 20; i++) put_keys(world, 1, LARGE_SIZE);
+    assert_in_range(largest_removal(world), 1, 4);
 }
 
 /* Each commit takes longer than the pause between two portions, so something is always left to commit. */
@@ -196,7 +207,7 @@ static void a_stop_does_not_wait_for_a_compaction(void **state)
     struct world *world = *state;
     struct call call = {0};
     Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
-    put_keys(world);
+    put_keys(world, KEYS, VALUE_SIZE);
     struct node *node = sim_member_node(world->member);
     uint64_t before = mvcc_compacted_rows(node->store);
     node->config.limits.compaction_rows = 1;
