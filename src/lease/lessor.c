@@ -521,12 +521,12 @@ bool lessor_list_keys(const struct lessor *lessor, int64_t id, struct lessor_key
 
 bool lessor_each_key(const struct lessor *lessor, int64_t id, lessor_visit_key *visit, void *context)
 {
-    struct lessor_keys keys;
-    if (!lessor_list_keys(lessor, id, &keys)) return true;
-    bool all = true;
-    for (size_t i = 0; i < keys.count && all; i++) all = visit(context, keys.items[i]);
-    lessor_keys_deinit(&keys);
-    return all;
+    const struct lease *lease = find(lessor, id);
+    const struct lease_key *key;
+    if (lease == NULL) return true;
+    TAILQ_FOREACH (key, &lease->keys, link)
+        if (!visit(context, bytes_of(key->bytes, key->size))) return false;
+    return true;
 }
 
 int64_t lessor_lease_of(const struct lessor *lessor, struct bytes key)

@@ -137,7 +137,7 @@ struct lessor_lease {
 bool lessor_look_up(const struct lessor *lessor, int64_t id, int64_t now, struct lessor_lease *lease);
 /* Lists the attached keys like lessor_revoke_begin. Returns false if the lease does not exist. */
 bool lessor_list_keys(const struct lessor *lessor, int64_t id, struct lessor_keys *keys);
-/* Calls `visit` for every attached key, in order, until it returns false. Returns true if it never did. */
+/* Calls `visit` for every attached key, in any order, until it returns false. Returns true if it never did. */
 typedef bool lessor_visit_key(void *context, struct bytes key);
 bool lessor_each_key(const struct lessor *lessor, int64_t id, lessor_visit_key *visit, void *context);
 /* The lease to which a key is attached; 0: none. */

@@ -265,7 +265,7 @@ static bool stop_at_b(void *context, struct bytes key)
     return !bytes_equal(key, BYTES_LITERAL("b"));
 }
 
-static void keys_are_visited_in_order_until_one_is_refused(void **state)
+static void keys_are_visited_until_one_is_refused(void **state)
 {
     (void)state;
     struct backend *backend = memory_backend_new();
@@ -277,9 +277,10 @@ static void keys_are_visited_in_order_until_one_is_refused(void **state)
     assert_true(lessor_each_key(lessor, 1, stop_at_b, &visited));
     assert_int_equal(visited, 2);
     attach(lessor, 1, "b");
+    attach(lessor, 1, "d");
     visited = 0;
     assert_false(lessor_each_key(lessor, 1, stop_at_b, &visited));
-    assert_int_equal(visited, 2);
+    assert_in_range(visited, 2, 3);
     assert_true(lessor_each_key(lessor, 99, stop_at_b, &visited));
     lessor_close(lessor);
     memory_backend_free(backend);
@@ -646,7 +647,7 @@ int main(void)
         cmocka_unit_test(a_key_belongs_to_one_lease),
         cmocka_unit_test(a_key_cannot_be_attached_to_an_unknown_lease),
         cmocka_unit_test(a_revoke_returns_the_keys_sorted),
-        cmocka_unit_test(keys_are_visited_in_order_until_one_is_refused),
+        cmocka_unit_test(keys_are_visited_until_one_is_refused),
         cmocka_unit_test(a_put_moves_its_key_to_another_lease),
         cmocka_unit_test(only_the_primary_lets_leases_expire),
         cmocka_unit_test(an_expired_lease_is_reported_again_until_it_is_revoked),
