@@ -380,11 +380,13 @@ def garbage_is_closed(server):
 def slow_headers_delay_nobody(server):
     """Slowloris: requests that never finish."""
     raws = [Raw(server, preface=False) for _ in range(300)]
+    times = []
     for _ in range(4):
         for raw in raws:
             raw.send(b"GET / HTTP/1.1\r\nX: y\r\n" if random.random() < 0.2 else b"X")
-        check_alive(server, "with slow headers")
+        times.append(check_alive(server, "with slow headers"))
         time.sleep(0.1)
+    expect_mostly_quick(times)
     for raw in raws:
         raw.socket.close()
 
@@ -504,9 +506,11 @@ def unfinished_handshakes_delay_nobody(server):
     before = server.memory()[0]
     raws = open_handshakes(server)
     slow = Raw(server, plain=True, preface=False)
+    times = []
     for byte in HELLO + b"x" * 30:
         slow.send(bytes([byte]))
-        check_alive(server, "with unfinished handshakes")
+        times.append(check_alive(server, "with unfinished handshakes"))
+    expect_mostly_quick(times)
     grown = server.memory()[0] - before
     print(f"  {len(raws)} unfinished handshakes: {grown >> 20} MB")
     expect(grown < 200 << 20, f"unfinished handshakes took {grown >> 20} MB")
@@ -544,11 +548,19 @@ def renegotiation_is_refused(server):
 # ---- running them ----
 
 def check_alive(server, when):
+    """Returns the seconds that a get and a put took."""
     server.check_alive()
+    began = time.monotonic()
     with etcd.Client(server, timeout=STALL) as client:
         for call in (client.revision, lambda: client.put(b"alive", when.encode())):
             answer = answer_to(call)
             expect(answer == ("OK", ""), f"{when}: {answer}")
+    return time.monotonic() - began
+
+
+def expect_mostly_quick(times):
+    """A busy machine delays single calls; an attack that works delays most of them."""
+    expect(sorted(times)[(len(times) - 1) // 2] < 1, f"other clients waited for {times} s")
 
 
 ATTACKS = [

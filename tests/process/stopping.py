@@ -40,7 +40,7 @@ def removed_during_initial_check(scratch):
 
 def passwords_wait(scratch):
     """Hashing all of them would take minutes of CPU time."""
-    server = scratch.server("passwords", flags=["--bcrypt-cost=12"]).start()
+    server = scratch.server("passwords", flags=["--bcrypt-cost=13"]).start()
     with etcd.Client(server) as client:
         add = client.channel.unary_unary("/etcdserverpb.Auth/UserAdd", rpc.AuthUserAddRequest.SerializeToString)
         calls = [add.future(rpc.AuthUserAddRequest(name=f"user{number}", password="secret")) for number in range(900)]
