@@ -32,6 +32,8 @@ enum {
     VALUE_SIZE = 256,
     CHANNELS = 4,
     UNDER_WAY = 1000, /* with RATE 0 */
+    /* With more, a stalled etcd runs out of memory. Later requests count from when they were due. */
+    UNDER_WAY_MAX = 30000,
     WATCH_CREATED = 3,
     WATCH_EVENTS = 11,
     EVENT_KV = 2,
@@ -197,7 +199,8 @@ static void begin_due_requests(struct loop *loop, struct loop_task *task)
         while (load.under_way < UNDER_WAY) begin_request(now);
         load.next = now + 1;
     }
-    for (; load.next <= now; load.next += load.interval) begin_request(load.next);
+    for (; load.next <= now && load.under_way < UNDER_WAY_MAX; load.next += load.interval)
+        begin_request(load.next);
 }
 
 /* The timers of the event loop are not precise enough. At high rates a tick sends several requests, so that
@@ -313,6 +316,12 @@ static void end_phase(struct loop *loop, struct loop_task *task)
     }
     load.ending_under_way = load.under_way;
     load.ends_at = load.next;
+    /* Requests that are due but held back belong to this phase, too. */
+    int64_t now = clock_monotonic();
+    for (uint64_t i = load.begun; load.interval > 0 && load.next > 0 && load.ends_at <= now; i++) {
+        load.ending_under_way += i % 2 == PUTS ? 2 : 1;
+        load.ends_at += load.interval;
+    }
     if (load.ending_under_way == 0) print_phase();
 }
 

@@ -103,7 +103,7 @@ class Side:
         self.etcdctl = os.path.join(os.path.dirname(os.path.abspath(path)), "etcdctl")
         self.work, self.options = work, options
         self.keys = options.megabytes * 10**6 // VALUE // 2
-        self.learner = self.token = self.rate = self.single_put = None
+        self.learner = self.token = self.rate = None
         self.files = []
 
     def fill(self):
@@ -120,7 +120,7 @@ class Side:
         for server in (self.learner, self.server):
             if server:
                 server.kill()
-        shutil.rmtree(self.server.data, ignore_errors=True)
+                shutil.rmtree(server.data, ignore_errors=True)
         for path in self.files:
             for name in (path, path + ".part"):
                 if os.path.exists(name):
@@ -336,15 +336,17 @@ def single_put_time(side):
 
 # ---- all of it ----
 
-def start(side):
-    side.server.start()
-    side.single_put = single_put_time(side)
-    return side
+def print_single_puts(sides, options, rounds=7):
+    """Measures in turns, because the time to wake a thread changes from second to second."""
+    measured = [[statistics.median(fdatasync_times(options.data, 2000)), round_trip_time(), *map(single_put_time, sides)]
+                for _ in range(rounds)]
+    sync, trip, *puts = map(statistics.median, zip(*measured, strict=True))
+    print(f"floor: fdatasync {sync:.3f} ms and a round trip {trip:.3f} ms; a single put takes "
+          + ", ".join(f"{side.server.name} {put:.3f} ms ({put / (sync + trip):.2f} x)"
+                      for side, put in zip(sides, puts, strict=True)))
 
 
-def print_head(sides, options, floor):
-    print("floor: fdatasync %.3f ms and a round trip %.3f ms; a single put takes " % floor
-          + ", ".join(f"{side.server.name} {side.single_put:.3f} ms ({side.single_put / sum(floor):.2f} x)" for side in sides))
+def print_head(sides, options):
     print(f"{options.megabytes} MB; milliseconds\n")
     print(" " * 39 + "".join(f"{side.server.name}, {side.rate} requests a second".center(37) for side in sides)
           + "    ours / peer" * (len(sides) - 1))
@@ -353,13 +355,13 @@ def print_head(sides, options, floor):
 
 
 def run(sides, options, steps):
-    floor = statistics.median(fdatasync_times(options.data, 500)), round_trip_time()
-    sides = [side for side in sides if steps.attempt(side.server.name, start, side)]
+    sides = [side for side in sides if steps.attempt(side.server.name, side.server.start)]
     if not sides:
         return
+    steps.attempt("single puts", print_single_puts, sides, options)
     for side in sides:
         side.rate = options.rate or round(SHARE * side.highest_rate())
-    print_head(sides, options, floor)
+    print_head(sides, options)
     disk = Disk(options.data, options.settle)
     for side in sides:
         side.fill()
