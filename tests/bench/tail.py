@@ -9,20 +9,20 @@ first on one server and then on the other. The database has M megabytes, of whic
 
 The output contains the median, 99 %, 99.9 % and the longest time of each kind in milliseconds, and the ratios ours / peer of
 the last two. "floor" is the time that the machine itself needs: for an fdatasync of a few hundred bytes in the data folder,
-and for a round trip on loopback.
+and for a round trip on loopback. The rows "machine" show how long the disturbance took, and what a bystander saw meanwhile:
+its longest fdatasync, its latest wake-up, and the use of the processors in the busiest second (machine.py).
 """
 import argparse
 import os
 import shutil
-import socket
 import statistics
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from machine import Disk, Probe, fdatasync_time, round_trip_time
 from servers import Failure, Server, Steps, end_on_signal, frame, run_program
 
 PROGRAMS = os.path.join(os.getcwd(), "tests/bench")  # where make builds them
@@ -33,7 +33,6 @@ WATCHERS = 10000
 READ_BYTES, READ_RATE = 20 * 10**6, 300 * 10**6
 LOG_VALUE, LOG_RATE = 100 * 1000, 20 * 10**6  # fills the log, whose segments have 64 MB
 SHARE = 0.3  # of the highest rate
-MUCH_WRITTEN = 10**9  # bytes
 KINDS = ("puts", "ranges", "events")
 
 
@@ -73,26 +72,6 @@ class Load:
         self.figures()
         work()
         return self.figures()
-
-
-class Disk:
-    """Virtual disks and SSDs go on working after gigabytes were written, and stall now and then while they do. This must not
-    count for the next step. `longest` has the slowest fdatasync of each rest, during which the servers have no load."""
-
-    def __init__(self, folder, seconds):
-        self.folder, self.seconds = folder, seconds
-        self.before, self.longest = self.written(), []
-
-    @staticmethod
-    def written():
-        with open("/proc/vmstat") as counters:
-            return 1024 * int(dict(line.split() for line in counters)["pgpgout"])
-
-    def settle(self):
-        os.sync()
-        if self.written() - self.before > MUCH_WRITTEN and self.seconds:
-            self.longest.append(max(fdatasync_times(self.folder, 100 * self.seconds, pause=0.01)))
-        self.before = self.written()
 
 
 class Side:
@@ -264,8 +243,14 @@ def wait_for_the_leases(side):
 def measure(side, disturb, prepare):
     if prepare:
         prepare(side)
+    probe = Probe(side.options.data)
+
+    def work():
+        with probe:
+            disturb(side)
     with Load(side.server, side.rate, side.token) as load:
-        figures = load.during(lambda: disturb(side))
+        figures = load.during(work)
+    figures["machine"] = f"{probe.seconds:.0f} s, sync {probe.sync:.0f}, late {probe.late:.0f}, {probe.busy:.0f} %"
     if prepare is grant_leases:
         wait_for_the_leases(side)
     return figures
@@ -281,45 +266,10 @@ def print_rows(title, results):
             text += "  " + "".join(f"{ours / peer:9.3f}" if peer else "" for ours, peer in list(zip(*numbers, strict=True))[2:])
         print(text, flush=True)
         title = ""
+    print(f"{'':30} machine" + "".join(f" {result['machine'] if result else '-':>36}" for result in results), flush=True)
 
 
-# ---- the floor ----
-
-def fdatasync_times(folder, count, pause=0):
-    """Writes like the log, which overwrites existing blocks of the file."""
-    took = []
-    with tempfile.TemporaryFile(dir=folder, buffering=0) as file:
-        file.write(b"\0" * (1 << 20))
-        os.fsync(file.fileno())
-        for i in range(count):
-            began = time.perf_counter()
-            os.pwrite(file.fileno(), b"x" * 400, i % 2000 * 400)
-            os.fdatasync(file.fileno())
-            took.append((time.perf_counter() - began) * 1e3)
-            if pause:
-                time.sleep(pause)
-    return took
-
-
-def round_trip_time():
-    near, far = socket.create_server(("127.0.0.1", 0)), None
-    client = socket.create_connection(near.getsockname())
-    far, _ = near.accept()
-
-    def echo():
-        while data := far.recv(1000):
-            far.sendall(data)
-    threading.Thread(target=echo, daemon=True).start()
-    took = []
-    for _ in range(1000):
-        began = time.perf_counter()
-        client.sendall(b"x" * 400)
-        client.recv(1000)
-        took.append(time.perf_counter() - began)
-    client.close()
-    near.close()
-    return statistics.median(took) * 1e3
-
+# ---- single puts ----
 
 def single_put_time(side):
     """Sends one put after the other on one connection and returns the median time. Ignores the first half, which fills caches."""
@@ -338,7 +288,7 @@ def single_put_time(side):
 
 def print_single_puts(sides, options, rounds=7):
     """Measures in turns, because the time to wake a thread changes from second to second."""
-    measured = [[statistics.median(fdatasync_times(options.data, 2000)), round_trip_time(), *map(single_put_time, sides)]
+    measured = [[fdatasync_time(options.data), round_trip_time(), *map(single_put_time, sides)]
                 for _ in range(rounds)]
     sync, trip, *puts = map(statistics.median, zip(*measured, strict=True))
     print(f"floor: fdatasync {sync:.3f} ms and a round trip {trip:.3f} ms; a single put takes "
