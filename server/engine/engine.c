@@ -24,7 +24,7 @@ struct worker {
     sem_t wake;
 };
 
-/* A task for the backend thread; embed it in a larger struct. */
+/* A task for a worker; embed it in a larger struct. */
 struct work {
     struct mail mail;
     void (*run)(struct engine *engine, struct work *work);
@@ -44,6 +44,13 @@ struct install {
     struct engine_task done;
     uint64_t index; /* 0: none */
     struct node_state *state;
+};
+
+/* Pages that the node has missed, on their way to the fetch thread and back. */
+struct fetch {
+    struct work work;
+    struct engine_task done;
+    const struct node_fetch *pages;
 };
 
 /* The next segment of the log while it is being made. */
@@ -68,9 +75,10 @@ struct engine {
     atomic_bool is_due;      /* the node thread waits for the claim */
     struct backend *backend;
     struct member_log log; /* used by log_job */
-    struct worker node_worker, backend_worker, segment_worker;
+    struct worker node_worker, backend_worker, fetch_worker, segment_worker;
     struct commit commit; /* at most one at a time, and none while a database is being installed */
     struct install install;
+    struct fetch fetch;
     struct next_segment next_segment;
     struct engine_task log_done; /* makes the node look into `log_written` */
     struct crew_job *log_job;
@@ -78,7 +86,7 @@ struct engine {
     struct mailbox log_written; /* the same, when they are durable */
     struct engine_task stop_task;
     atomic_bool failed;
-    atomic_bool end_workers; /* backend and segment threads end once their mailboxes are empty */
+    atomic_bool end_workers; /* the threads of run_works end once their mailboxes are empty */
     bool stopping;           /* node thread; finish pending work and then end */
     bool published, removed;
 };
@@ -102,6 +110,12 @@ static void worker_put(struct worker *worker, struct mail *mail)
     if (mailbox_put(&worker->mailbox, mail)) worker_wake(worker);
 }
 
+static void worker_join(struct worker *worker)
+{
+    worker_wake(worker);
+    pthread_join(worker->thread, NULL);
+}
+
 /* Returns true if the worker was woken. */
 static bool worker_sleep(struct worker *worker)
 {
@@ -121,7 +135,7 @@ void engine_fail(struct engine *engine, struct error *error)
     error_free(error);
 }
 
-/* Runs the backend thread and the segment thread. */
+/* Runs the backend, fetch and segment threads. */
 static void *run_works(void *argument)
 {
     struct worker *worker = argument;
@@ -191,6 +205,26 @@ static void database_is_installed(struct engine *engine, struct node *node, stru
     worker_put(&engine->backend_worker, &engine->install.clean_up.mail);
 }
 
+/* ---- fetch thread ---- */
+
+static void fetch_pages(struct engine *engine, struct work *work)
+{
+    (void)work;
+    const struct node_fetch *pages = engine->fetch.pages;
+    struct error *error = backend_fetch(engine->backend, pages->extents, pages->count);
+    if (error != NULL)
+        engine_fail(engine, error);
+    else
+        engine_post(engine, &engine->fetch.done);
+}
+
+static void pages_are_fetched(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    (void)engine;
+    (void)task;
+    node_fetched(node);
+}
+
 /* ---- node thread ---- */
 
 static void hand_out_log_writes(struct engine *engine, struct mail *mail)
@@ -254,6 +288,10 @@ static void hand_out_to_backend(struct engine *engine, struct node_ready *ready)
         assert(engine->commit.batch == NULL && engine->install.index == 0);
         engine->commit.batch = ready->batch;
         worker_put(&engine->backend_worker, &engine->commit.work.mail);
+    }
+    if (ready->fetch != NULL) {
+        engine->fetch.pages = ready->fetch;
+        worker_put(&engine->fetch_worker, &engine->fetch.work.mail);
     }
     if (ready->install != 0) {
         assert(engine->commit.batch == NULL && engine->install.index == 0);
@@ -537,6 +575,8 @@ struct error *engine_start(const struct engine_config *config, struct engine **r
     engine->install.work.run = install_database;
     engine->install.done.run = database_is_installed;
     engine->install.clean_up.run = free_former_state;
+    engine->fetch.work.run = fetch_pages;
+    engine->fetch.done.run = pages_are_fetched;
     engine->log_done.run = log_is_durable;
     claim_init(&engine->node_claim, true); /* the node thread begins */
     mailbox_init(&engine->log_writes);
@@ -544,6 +584,7 @@ struct error *engine_start(const struct engine_config *config, struct engine **r
     engine->next_segment.work.run = make_segment;
     worker_init(&engine->node_worker, engine);
     worker_init(&engine->backend_worker, engine);
+    worker_init(&engine->fetch_worker, engine);
     worker_init(&engine->segment_worker, engine);
     struct error *error =
         node_new(&engine->node_config, &engine->config.recovery, clock_monotonic(), wall_ms(), &engine->node);
@@ -558,6 +599,7 @@ struct error *engine_start(const struct engine_config *config, struct engine **r
                                                                              .blocks = true});
     start_thread(&engine->segment_worker, run_works, "etcd-segment");
     start_thread(&engine->backend_worker, run_works, "etcd-backend");
+    start_thread(&engine->fetch_worker, run_works, "etcd-fetch");
     start_thread(&engine->node_worker, run_node, "etcd-node");
     *result = engine;
     return NULL;
@@ -571,10 +613,9 @@ struct error *engine_stop(struct engine *engine)
     crew_remove(engine->log_job);
     write_log(engine);
     atomic_store(&engine->end_workers, true);
-    worker_wake(&engine->backend_worker);
-    pthread_join(engine->backend_worker.thread, NULL);
-    worker_wake(&engine->segment_worker);
-    pthread_join(engine->segment_worker.thread, NULL);
+    worker_join(&engine->backend_worker);
+    worker_join(&engine->fetch_worker);
+    worker_join(&engine->segment_worker);
     if (engine->next_segment.spare != NULL) wal_take_next(engine->log.wal, engine->next_segment.spare);
     struct engine_task last = {0};
     log_is_durable(engine, engine->node, &last);
@@ -586,6 +627,7 @@ void engine_free(struct engine *engine)
     node_free(engine->node);
     sem_destroy(&engine->node_worker.wake);
     sem_destroy(&engine->backend_worker.wake);
+    sem_destroy(&engine->fetch_worker.wake);
     sem_destroy(&engine->segment_worker.wake);
     free(engine->snap_directory);
     free(engine);

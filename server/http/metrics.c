@@ -58,6 +58,9 @@ static const struct counter_row node_rows[] = {
             "The total number of failed proposals seen."),
     COUNTER("etcd_server_read_indexes_failed_total", read_indexes_failed,
             "The total number of failed read indexes seen."),
+    COUNTER(
+        "etcd_disk_backend_cache_misses_total", cache_misses,
+        "The total number of times that a read waited for a part of the database that was not in memory."),
     COUNTER("etcd_server_slow_read_indexes_total", slow_read_indexes,
             "The total number of pending read indexes not in sync with leader's or timed out read index "
             "requests."),

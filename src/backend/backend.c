@@ -1,7 +1,6 @@
 #include "backend/backend.h"
 
 #include "backend/backend_internal.h"
-#include "base/crc32c.h"
 #include "base/duration.h"
 #include "base/memory.h"
 
@@ -26,10 +25,6 @@ static const char *const bucket_names[BUCKET_COUNT] = {
     [BUCKET_MEMBERS_REMOVED] = "members_removed",
     [BUCKET_META] = "meta",
 };
-
-#define META_CONSISTENT_INDEX BYTES_LITERAL("consistent_index")
-#define META_TERM             BYTES_LITERAL("term")
-#define META_STORAGE_VERSION  BYTES_LITERAL("storageVersion")
 
 const char *backend_bucket_name(enum backend_bucket bucket)
 {
@@ -679,42 +674,17 @@ void backend_forget_pages(struct backend *backend)
     backend_file_unref(file);
 }
 
-/* ---- hash ---- */
-
-static bool is_hashed(enum backend_bucket bucket, struct bytes key)
+void backend_set_residency(struct backend *backend, struct bolt_residency *residency)
 {
-    if (bucket != BUCKET_META) return true;
-    return !bytes_equal(key, META_CONSISTENT_INDEX) && !bytes_equal(key, META_TERM) &&
-           !bytes_equal(key, META_STORAGE_VERSION);
+    backend->residency = residency;
+    bolt_set_residency(backend->view.tx, residency);
 }
 
-static struct error *hash_bucket(const struct bolt_tx *tx, enum backend_bucket bucket, uint32_t *hash)
-{
-    struct bolt_bucket opened;
-    TRY(backend_open_bucket(tx, bucket, &opened));
-    struct bytes name = bucket_bytes(bucket);
-    *hash = crc32c(*hash, name.data, name.size);
-    struct bolt_cursor cursor;
-    bolt_cursor_init(&cursor, &opened);
-    TRY(bolt_cursor_first(&cursor));
-    while (cursor.valid) {
-        if (is_hashed(bucket, cursor.key)) {
-            *hash = crc32c(*hash, cursor.key.data, cursor.key.size);
-            *hash = crc32c(*hash, cursor.value.data, cursor.value.size);
-        }
-        TRY(bolt_cursor_next(&cursor));
-    }
-    return NULL;
-}
-
-struct error *backend_hash(struct backend *backend, uint32_t *hash)
+struct error *backend_fetch(struct backend *backend, const struct bolt_extent *extents, size_t count)
 {
     struct backend_reader reader;
     TRY(backend_read_begin(backend, &reader));
-    struct error *error = NULL;
-    *hash = 0;
-    for (enum backend_bucket i = 0; error == NULL && i < BUCKET_COUNT; i++)
-        error = hash_bucket(reader.tx, i, hash);
+    bolt_fetch(reader.tx, extents, count);
     backend_read_end(&reader);
-    return error == NULL ? NULL : error_wrap(error, "hash backend");
+    return NULL;
 }

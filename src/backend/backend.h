@@ -27,6 +27,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/parallel.h"
+#include "bolt/residency.h"
 
 struct fs;
 struct bolt_tx;
@@ -110,6 +111,21 @@ enum { BACKEND_PARTS_MAX = PARALLEL_MAX };
 struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bucket, backend_visit *visit,
                                  void *const contexts[BACKEND_PARTS_MAX]) __attribute__((warn_unused_result));
 
+/* Until it is called with NULL, backend_get, backend_scan and backend_hash_step return ERROR_WOULD_BLOCK
+ * instead of waiting for the disk (bolt/residency.h). In between, reads must not move to another state. */
+void backend_set_residency(struct backend *backend, struct bolt_residency *residency);
+
+/* The checksum that the Hash RPC returns: of the names, keys and values in all buckets, as of the last commit
+ * before it began. It excludes the rows in meta that may differ between members (consistent_index, term,
+ * storageVersion). Each step visits up to `max_rows` rows, or fewer if they are large. */
+struct backend_hash_job;
+struct error *backend_hash_begin(struct backend *backend, struct backend_hash_job **job)
+    __attribute__((warn_unused_result));
+struct error *backend_hash_step(struct backend_hash_job *job, size_t max_rows, bool *done)
+    __attribute__((warn_unused_result));
+/* Frees the job. Returns the checksum if it was done. */
+uint32_t backend_hash_finish(struct backend_hash_job *job);
+
 /* The last applied entry; 0: none yet. Both values are read from the bucket meta when the backend is
  * opened. */
 uint64_t backend_consistent_index(const struct backend *backend);
@@ -157,10 +173,9 @@ struct error *backend_commit(struct backend *backend, struct backend_batch *batc
 
 /* ---- any thread ---- */
 
-/* The checksum that the Hash RPC returns: of the names, keys and values in all buckets, as of the last
- * commit. It excludes the rows in meta that may differ between members (consistent_index, term,
- * storageVersion). It reads the whole file, so do not call it on the node's thread. */
-struct error *backend_hash(struct backend *backend, uint32_t *hash) __attribute__((warn_unused_result));
+/* Reads parts of the file into the page cache, after the node side has missed them. */
+struct error *backend_fetch(struct backend *backend, const struct bolt_extent *extents, size_t count)
+    __attribute__((warn_unused_result));
 
 /* A read transaction on the last committed state, for long tasks such as snapshots and checks. It stays valid
  * while the file changes, and even when defragmentation replaces the file. Until it ends, the pages that it

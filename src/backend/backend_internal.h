@@ -1,4 +1,4 @@
-/* The internals of the backend, shared by backend.c, backend_defragment.c and backend_install.c. */
+/* The internals of the backend, shared by the files of this folder. */
 #ifndef BACKEND_BACKEND_INTERNAL_H
 #define BACKEND_BACKEND_INTERNAL_H
 
@@ -9,6 +9,10 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+
+#define META_CONSISTENT_INDEX BYTES_LITERAL("consistent_index")
+#define META_TERM             BYTES_LITERAL("term")
+#define META_STORAGE_VERSION  BYTES_LITERAL("storageVersion")
 
 /* A change of one row: a new value, or a deletion. */
 struct row {
@@ -80,6 +84,7 @@ struct backend {
     void *now_context;
     struct backend_reader view; /* reads the last committed state */
     struct bolt_bucket buckets[BUCKET_COUNT];
+    struct bolt_residency *residency; /* NULL: reads wait for the disk */
     struct backend_batch *active;
     struct backend_batch *in_flight;
     /* Committed, but not freed yet: freeing its many values would delay the node. */

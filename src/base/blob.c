@@ -44,6 +44,13 @@ void blob_list_add(struct blob_list *list, struct blob *blob)
     list->size += blob->size;
 }
 
+void blob_list_move(struct blob_list *list, struct blob_list *from)
+{
+    for (size_t i = 0; i < from->count; i++) blob_list_add(list, from->items[i]);
+    free(from->items);
+    *from = (struct blob_list){0};
+}
+
 struct blob *blob_list_take_first(struct blob_list *list)
 {
     assert(list->count > 0);

@@ -35,6 +35,8 @@ struct blob_list {
 
 /* Takes over the reference. */
 void blob_list_add(struct blob_list *list, struct blob *blob);
+/* Appends all blobs of `from`, which becomes empty. */
+void blob_list_move(struct blob_list *list, struct blob_list *from);
 /* Removes the first blob and returns its reference. The list must not be empty. Once it becomes empty, it
  * uses no memory. */
 struct blob *blob_list_take_first(struct blob_list *list) __attribute__((returns_nonnull));

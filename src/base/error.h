@@ -29,6 +29,7 @@ enum error_kind {
     ERROR_UNREACHABLE, /* no way to the host, no answer from it, or no such host */
     ERROR_TLS,         /* one side does not accept the other, or only one speaks TLS */
     ERROR_EXPIRED,     /* the same, as a certificate is out of date */
+    ERROR_WOULD_BLOCK, /* the caller has asked not to wait for a disk, and would have to */
 };
 
 struct error {

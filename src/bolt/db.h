@@ -32,7 +32,8 @@ struct bolt_tx {
     struct meta meta; /* the state on which it began; a commit uses txid meta.txid + 1 */
     struct bolt_map *map;
     bool writable;
-    TAILQ_ENTRY(bolt_tx) link; /* list of readers, oldest first */
+    struct bolt_residency *residency; /* NULL: reads wait for the disk */
+    TAILQ_ENTRY(bolt_tx) link;        /* list of readers, oldest first */
 
     /* The remaining fields are for write transactions. Everything they allocate is in `arena`. */
     struct arena *arena;
@@ -96,6 +97,12 @@ void bolt_publish_free_counts(struct bolt *db);
 /* Reads the whole file and adds the pages that are not in use to the freelist. Returns ERROR_CORRUPT if pages
  * or rows are damaged. */
 struct error *bolt_find_free_pages(struct bolt *db) __attribute__((warn_unused_result));
+
+/* ---- residency.c ---- */
+
+/* Returns ERROR_WOULD_BLOCK unless so many pages from `id` on are cached. Requires tx->residency. */
+struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
+    __attribute__((warn_unused_result));
 
 /* ---- cursor.c ---- */
 

@@ -164,6 +164,17 @@ void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length)
     file->vtable->forget(file, data, length);
 }
 
+uint32_t fs_file_cached(struct fs_file *file, const uint8_t *section, size_t length)
+{
+    assert(length <= FS_SECTION);
+    return file->vtable->cached(file, section, length);
+}
+
+void fs_file_prefetch(struct fs_file *file, const uint8_t *section, uint64_t length)
+{
+    file->vtable->prefetch(file, section, length);
+}
+
 struct error *fs_output_write(struct fs_output *output, const void *data, size_t size)
 {
     const uint8_t *at = data;

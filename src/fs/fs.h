@@ -48,6 +48,9 @@ static inline bool fs_open_flags_valid(unsigned flags)
     return (flags & FS_TRUNCATE) == 0 || (flags & FS_WRITE) != 0;
 }
 
+/* The page cache is asked about one section of a file at a time, and answers with a bit for each block. */
+enum { FS_BLOCK = 4096, FS_SECTION_BLOCKS = 32, FS_SECTION = FS_BLOCK * FS_SECTION_BLOCKS };
+
 struct fs_file_vtable {
     /* Always frees `file` and releases its locks. Unmap it first. */
     struct error *(*close)(struct fs_file *file);
@@ -73,6 +76,11 @@ struct fs_file_vtable {
     /* Releases the memory of pages that were accessed through a map. They are loaded again on the
      * next access. */
     void (*forget)(struct fs_file *file, const uint8_t *data, uint64_t length);
+    /* The blocks of a mapped section that can be read without waiting for the disk; the first is the lowest
+     * bit. `length` is less than FS_SECTION only at the end of the file. All blocks if it is unknown. */
+    uint32_t (*cached)(struct fs_file *file, const uint8_t *section, size_t length);
+    /* Lets the disk begin to read mapped sections into the page cache. */
+    void (*prefetch)(struct fs_file *file, const uint8_t *section, uint64_t length);
 };
 
 struct fs_file {
@@ -146,6 +154,8 @@ struct error *fs_file_map(struct fs_file *file, uint64_t length, const uint8_t *
     __attribute__((warn_unused_result));
 void fs_file_unmap(struct fs_file *file, const uint8_t *data, uint64_t length);
 void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length);
+uint32_t fs_file_cached(struct fs_file *file, const uint8_t *section, size_t length);
+void fs_file_prefetch(struct fs_file *file, const uint8_t *section, uint64_t length);
 
 /* A long file that is written from its beginning to its end while other files on the disk are in use. The
  * data is synced in portions. With a single sync at the end, a gigabyte in the page cache would delay every

@@ -1,5 +1,4 @@
-/* Implements fs.h on the operating system. Except for fallocate and open file description locks, only
- * POSIX is used. */
+/* Implements fs.h on Linux. */
 #include "fs/fs.h"
 
 #include "base/duration.h"
@@ -219,6 +218,23 @@ static void real_forget(struct fs_file *file, const uint8_t *data, uint64_t leng
     }
 }
 
+static uint32_t real_cached(struct fs_file *file, const uint8_t *section, size_t length)
+{
+    unsigned char pages[FS_SECTION_BLOCKS];
+    size_t page_size = (size_t)getpagesize();
+    uint32_t blocks = 0;
+    (void)file;
+    if (mincore((void *)(uintptr_t)section, length, pages) != 0) return UINT32_MAX;
+    for (size_t i = 0; i * FS_BLOCK < length; i++) blocks |= (pages[i * FS_BLOCK / page_size] & 1u) << i;
+    return blocks;
+}
+
+static void real_prefetch(struct fs_file *file, const uint8_t *section, uint64_t length)
+{
+    (void)file;
+    (void)madvise((void *)(uintptr_t)section, (size_t)length, MADV_WILLNEED); /* a failure only costs time */
+}
+
 static const struct fs_file_vtable real_file_vtable = {
     .close = real_close,
     .discard = real_discard,
@@ -233,6 +249,8 @@ static const struct fs_file_vtable real_file_vtable = {
     .map = real_map,
     .unmap = real_unmap,
     .forget = real_forget,
+    .cached = real_cached,
+    .prefetch = real_prefetch,
 };
 
 static struct error *real_open(struct fs *fs, const char *path, unsigned flags, struct fs_file **file)

@@ -29,6 +29,7 @@ struct fs_sim {
     struct fs_sim_fault faults[FS_SIM_FAULTS_MAX];
     size_t fault_count;
     uint64_t struck;
+    uint64_t evicts_one_in;
     fs_sim_hook *hook;
     void *hook_context;
 };
@@ -394,6 +395,24 @@ static void sim_forget(struct fs_file *base, const uint8_t *data, uint64_t lengt
     sim_unmap(base, data, length);
 }
 
+static uint32_t sim_cached(struct fs_file *base, const uint8_t *section, size_t length)
+{
+    struct fs_sim *sim = file_of(base)->sim;
+    uint32_t blocks = UINT32_MAX;
+    (void)section;
+    lock_sim(sim);
+    for (size_t i = 0; sim->evicts_one_in > 0 && i * FS_BLOCK < length; i++)
+        if (rng_below(&sim->rng, sim->evicts_one_in) == 0) blocks &= ~(1u << i);
+    unlock_sim(sim);
+    return blocks;
+}
+
+static void sim_prefetch(struct fs_file *base, const uint8_t *section, uint64_t length)
+{
+    const struct sim_content *content = &file_of(base)->inode->content;
+    assert(section >= content->data && section + length <= content->data + content->reserved);
+}
+
 static const struct fs_file_vtable sim_file_vtable = {
     .close = sim_close,
     .discard = sim_discard,
@@ -408,6 +427,8 @@ static const struct fs_file_vtable sim_file_vtable = {
     .map = sim_map,
     .unmap = sim_unmap,
     .forget = sim_forget,
+    .cached = sim_cached,
+    .prefetch = sim_prefetch,
 };
 
 /* --- the file system --- */
@@ -680,6 +701,13 @@ void fs_sim_free(struct fs_sim *sim)
 struct fs *fs_sim_fs(struct fs_sim *sim)
 {
     return &sim->base;
+}
+
+void fs_sim_evict(struct fs_sim *sim, uint64_t one_in)
+{
+    lock_sim(sim);
+    sim->evicts_one_in = one_in;
+    unlock_sim(sim);
 }
 
 void fs_sim_reseed(struct fs_sim *sim, uint64_t seed)

@@ -148,11 +148,11 @@ struct error *mvcc_compact_step(struct mvcc_store *store, size_t max_rows, int64
     struct slice slice = {store, compaction, max_rows, 0, NULL, 0};
     slice.removed = mem_alloc(max_rows * sizeof(slice.removed[0]));
     struct error *error = mvcc_scan(store, compaction->next, compaction->revision, visit_compacted, &slice);
-    for (size_t i = 0; error == NULL && i < slice.removed_count; i++)
+    for (size_t i = 0; i < slice.removed_count; i++)
         backend_delete(store->backend, BUCKET_KEY, mvcc_row_key_bytes(&slice.removed[i]));
     free(slice.removed);
-    if (error != NULL) return error;
     store->compacted_rows += slice.removed_count;
+    if (error != NULL) return error; /* only now, because the index has already lost these rows */
     if (slice.left > 0) {
         *finished = compaction->revision;
         finish(store, compaction);

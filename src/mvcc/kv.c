@@ -381,13 +381,11 @@ static int64_t txn_revision(const struct txn *txn)
 static struct error *execute_range(struct txn *txn, const Etcdserverpb__RangeRequest *request,
                                    struct buf *response)
 {
-    if (response == NULL || kv_is_over_budget(txn->kv, 0, response->size)) return NULL;
+    if (response == NULL) return NULL;
     int64_t current = txn_revision(txn);
     uint64_t count = 0;
-    TRY(kv_range_append(txn->kv, request, request->revision <= 0 ? current : request->revision, current,
-                        &no_header, response, &count));
-    txn->kv->keys_read += count;
-    return NULL;
+    return kv_range_append(txn->kv, request, request->revision <= 0 ? current : request->revision, current,
+                           &no_header, response, &count);
 }
 
 static struct error *execute_branch(struct txn *txn, const Etcdserverpb__TxnRequest *request,
@@ -483,22 +481,21 @@ struct error *kv_txn(struct kv *kv, const Etcdserverpb__TxnRequest *request, con
 {
     struct txn txn = {.kv = kv, .begin = mvcc_revision(kv->store)};
     forget_changes(kv);
-    kv->keys_read = 0;
     kv->search_work = 0;
     struct error *error = run_txn(&txn, request, header, response, status);
     free(txn.path);
     return error;
 }
 
-struct error *kv_txn_within(struct kv *kv, const Etcdserverpb__TxnRequest *request,
-                            const struct kv_header *header, const struct kv_budget *budget,
-                            struct buf *response, enum api_error *status)
+struct error *kv_txn_decide(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded,
+                            enum api_error *status)
 {
-    if (budget->keys == 0 && budget->bytes == 0) return kv_txn(kv, request, header, response, status);
-    kv->budget = budget;
-    struct error *error = kv_txn(kv, request, header, response, status);
-    if (error == NULL && *status == API_OK && kv_is_over_budget(kv, 0, response->size))
-        *status = API_ERROR_RANGE_TOO_LARGE;
-    kv->budget = NULL;
+    struct txn txn = {.kv = kv, .begin = mvcc_revision(kv->store)};
+    struct error *error = evaluate(&txn, request);
+    if (error == NULL) {
+        *succeeded = txn.path[0];
+        *status = check(&txn, request);
+    }
+    free(txn.path);
     return error;
 }

@@ -27,9 +27,8 @@ struct kv {
     struct mvcc_store *store;
     const struct mvcc_change *changes; /* changes of the last write */
     size_t change_count;
-    const struct kv_budget *budget; /* set during kv_txn_within, if there is a limit */
-    uint64_t keys_read;             /* number of keys that the last transaction returned for its ranges */
-    uint64_t search_work;           /* what it took to find and sort these keys, in units of mvcc_row_work */
+    uint64_t
+        search_work; /* what the last transaction took to find and sort keys, in units of mvcc_row_work */
 };
 
 /* The parts of a response header that come from the node. The revision is added here. */
@@ -39,17 +38,9 @@ struct kv_header {
     uint64_t raft_term;
 };
 
-/* The largest allowed response to a read. 0: no limit. */
-struct kv_budget {
-    uint64_t keys, bytes;
-};
-
-static inline bool kv_budget_exceeded(const struct kv_budget *budget, uint64_t keys, uint64_t bytes)
-{
-    return (budget->keys != 0 && keys > budget->keys) || (budget->bytes != 0 && bytes > budget->bytes);
-}
-
 void kv_init(struct kv *kv, struct mvcc_store *store);
+
+enum api_error kv_error_of(enum mvcc_status status);
 
 /* Appends the header as field 1 of a response. */
 void kv_header_write(struct buf *out, const struct kv_header *header, int64_t revision);
@@ -62,11 +53,6 @@ struct error *kv_delete_range(struct kv *kv, const Etcdserverpb__DeleteRangeRequ
 /* Also executes read-only transactions (kv_txn_is_read_only), which leave kv->change_count at 0. */
 struct error *kv_txn(struct kv *kv, const Etcdserverpb__TxnRequest *request, const struct kv_header *header,
                      struct buf *response, enum api_error *status) __attribute__((warn_unused_result));
-/* Executes a read-only transaction, but stops with API_ERROR_RANGE_TOO_LARGE once `response` exceeds the
- * budget. */
-struct error *kv_txn_within(struct kv *kv, const Etcdserverpb__TxnRequest *request,
-                            const struct kv_header *header, const struct kv_budget *budget,
-                            struct buf *response, enum api_error *status) __attribute__((warn_unused_result));
 /* Deletes the keys of a revoked lease in one transaction. `keys` must be sorted bytewise. */
 void kv_revoke(struct kv *kv, const struct bytes *keys, size_t count);
 
@@ -78,6 +64,11 @@ struct error *kv_range(struct kv *kv, const Etcdserverpb__RangeRequest *request,
 /* ---- large ranges in slices, at one revision ---- */
 
 struct kv_range_job;
+
+struct kv_progress {
+    uint64_t work;        /* done so far, in units of mvcc_row_work */
+    uint64_t keys, bytes; /* the size of the response so far */
+};
 
 /* Chooses the revision and pins it. `request` is borrowed until the job is finished. Returns NULL if *status
  * is not API_OK. */
@@ -92,10 +83,7 @@ void kv_range_cut(struct kv_range_job *job);
 /* Visits up to `max_keys` keys, or fewer if they are large. Writes are allowed between steps. */
 struct error *kv_range_step(struct kv_range_job *job, size_t max_keys, bool *done)
     __attribute__((warn_unused_result));
-/* The work done so far, in units of mvcc_row_work. */
-uint64_t kv_range_work(const struct kv_range_job *job);
-/* The size of the response so far. */
-void kv_range_size(const struct kv_range_job *job, uint64_t *keys, uint64_t *bytes);
+struct kv_progress kv_range_progress(const struct kv_range_job *job);
 /* Frees the job and returns the number of keys in the response. If `response` is NULL, the job is cancelled.
  * Otherwise it must be done, and the encoded RangeResponse is stored in the list, which must be empty, in one
  * or more pieces. */
@@ -103,5 +91,19 @@ uint64_t kv_range_finish(struct kv_range_job *job, struct blob_list *response);
 /* Frees a cancelled job, but appends the pieces of its response to the list. Freeing them takes up to a
  * millisecond for each few megabytes, so the caller can do it in portions. */
 void kv_range_cancel(struct kv_range_job *job, struct blob_list *pieces);
+
+/* ---- read-only transactions in slices: the functions work like those for a range ---- */
+
+struct kv_txn_job;
+
+/* Evaluates the compares at once. All ranges see the same revision as they do. */
+struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request,
+                           const struct kv_header *header, struct kv_txn_job **job, enum api_error *status)
+    __attribute__((warn_unused_result));
+struct error *kv_txn_step(struct kv_txn_job *job, size_t max_keys, bool *done)
+    __attribute__((warn_unused_result));
+struct kv_progress kv_txn_progress(const struct kv_txn_job *job);
+/* Frees the job and appends its pieces to the list. They are the encoded TxnResponse if the job was done. */
+void kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces);
 
 #endif

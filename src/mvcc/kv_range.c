@@ -22,13 +22,12 @@ struct kv_range_job {
     struct kv *kv;
     const Etcdserverpb__RangeRequest *request;
     int64_t at;
-    bool pinned;
     enum phase phase;
 
     struct mvcc_span span;
     struct buf single_end; /* upper bound of the span if it is a single key */
-    struct buf last_key;   /* last key visited */
-    bool begun;
+    struct buf last_key;   /* where the last step has stopped; if there was one, the span begins here */
+    bool is_last_done;     /* that key was handled */
 
     uint64_t limit; /* number of keys to write; UINT64_MAX: no limit */
     bool filtered;
@@ -46,14 +45,11 @@ struct kv_range_job {
     struct arena *arena;
 
     struct buf out;          /* written, but not yet in `pieces` */
-    struct blob_list pieces; /* used if in_pieces is set */
-    bool in_pieces;
-    bool in_slices; /* a step ends after SLICE_SIZE bytes */
+    struct blob_list pieces; /* used if in_slices is set */
+    bool in_slices;          /* a step ends after SLICE_SIZE bytes */
 };
 
-/* A large response is built in pieces, because growing and copying one buffer would take much longer than a
- * slice. A slice ends early when it has copied this much. */
-enum { PIECE_SIZE = 256 * 1024, SLICE_SIZE = 128 * 1024 };
+enum { SLICE_SIZE = 128 * 1024 }; /* a slice ends early when it has copied this much */
 
 enum api_error kv_error_of(enum mvcc_status status)
 {
@@ -112,10 +108,10 @@ static void heap_push(struct kv_range_job *job, const struct item *item)
     job->heap[at] = *item;
 }
 
-static struct item heap_pop(struct kv_range_job *job)
+static void heap_pop(struct kv_range_job *job)
 {
     assert(job->heap_count > 0);
-    struct item top = job->heap[0], last = job->heap[--job->heap_count];
+    struct item last = job->heap[--job->heap_count];
     size_t at = 0;
     for (;;) {
         size_t child = 2 * at + 1;
@@ -127,7 +123,6 @@ static struct item heap_pop(struct kv_range_job *job)
         at = child;
     }
     if (job->heap_count > 0) job->heap[at] = last;
-    return top;
 }
 
 /* ---- writing keys ---- */
@@ -140,7 +135,7 @@ static void close_piece(struct kv_range_job *job)
 
 static void close_full_piece(struct kv_range_job *job)
 {
-    if (job->in_pieces && job->out.size >= PIECE_SIZE) close_piece(job);
+    if (job->in_slices && job->out.size >= PIECE_SIZE) close_piece(job);
 }
 
 static void write_parsed(struct buf *out, const struct mvcc_key_value *key_value)
@@ -162,14 +157,14 @@ static void write_from_index(struct buf *out, const struct mvcc_entry *entry)
 
 static struct error *write_entry(struct kv_range_job *job, const struct mvcc_entry *entry)
 {
-    job->written++;
     if (job->request->keys_only) {
         write_from_index(&job->out, entry);
-        return NULL;
+    } else {
+        struct bytes row;
+        TRY(mvcc_read(job->kv->store, entry->modified, &row));
+        wire_bytes_field(&job->out, RANGE_KVS, row);
     }
-    struct bytes row;
-    TRY(mvcc_read(job->kv->store, entry->modified, &row));
-    wire_bytes_field(&job->out, RANGE_KVS, row);
+    job->written++;
     return NULL;
 }
 
@@ -219,19 +214,19 @@ static struct error *gather(struct kv_range_job *job, const struct mvcc_entry *e
     return NULL;
 }
 
-/* Handles a live key. */
+/* Handles a live key. After an error, the key has not been counted. */
 static struct error *take_entry(struct kv_range_job *job, const struct mvcc_entry *entry)
 {
-    if (!job->count_known) job->count++;
-    if (job->request->count_only || !passes(job->request, entry)) return NULL;
-    struct error *error = NULL;
-    if (job->sorted) {
-        if (!job->gather_limited || job->matched <= job->limit) error = gather(job, entry);
-    } else if (job->matched < job->limit) {
-        error = write_entry(job, entry);
+    if (!job->request->count_only && passes(job->request, entry)) {
+        if (job->sorted) {
+            if (!job->gather_limited || job->matched <= job->limit) TRY(gather(job, entry));
+        } else if (job->matched < job->limit) {
+            TRY(write_entry(job, entry));
+        }
+        job->matched++;
     }
-    job->matched++;
-    return error;
+    if (!job->count_known) job->count++;
+    return NULL;
 }
 
 /* The number of bytes copied so far. */
@@ -253,11 +248,18 @@ static bool walked_enough(const struct kv_range_job *job)
     return (!job->sorted || job->gather_limited) && job->matched > job->limit;
 }
 
+static void stop_at(struct kv_range_job *job, struct bytes key, bool is_done)
+{
+    buf_clear(&job->last_key);
+    buf_append_bytes(&job->last_key, key);
+    job->span.from = buf_bytes(&job->last_key);
+    job->is_last_done = is_done;
+}
+
 static struct error *walk(struct kv_range_job *job, size_t max_keys)
 {
     const struct mvcc_index *index = mvcc_index(job->kv->store);
-    struct bytes from = job->begun ? buf_bytes(&job->last_key) : job->span.from;
-    struct mvcc_index_cursor cursor = mvcc_index_seek(index, from, job->begun);
+    struct mvcc_index_cursor cursor = mvcc_index_seek(index, job->span.from, job->is_last_done);
     struct mvcc_entry entry;
     size_t before = bytes_taken(job);
     bool over = false;
@@ -268,14 +270,14 @@ static struct error *walk(struct kv_range_job *job, size_t max_keys)
             job->phase = job->sorted ? PHASE_WRITE_SORTED : PHASE_DONE;
             return NULL;
         }
-        if (alive > 0) TRY(take_entry(job, &entry));
+        struct error *error = alive > 0 ? take_entry(job, &entry) : NULL;
+        if (error != NULL) {
+            stop_at(job, entry.key, false);
+            return error;
+        }
         close_full_piece(job);
         over = i + 1 == max_keys || slice_is_large(job, before);
-        if (over) {
-            buf_clear(&job->last_key);
-            buf_append_bytes(&job->last_key, entry.key);
-            job->begun = true;
-        }
+        if (over) stop_at(job, entry.key, true);
     }
     if (walked_enough(job)) job->phase = job->sorted ? PHASE_WRITE_SORTED : PHASE_DONE;
     return NULL;
@@ -286,9 +288,9 @@ static struct error *write_sorted(struct kv_range_job *job, size_t max_keys)
     size_t before = bytes_taken(job);
     for (; max_keys > 0 && job->heap_count > 0 && job->written < job->limit && !slice_is_large(job, before);
          max_keys--) {
-        struct item item = heap_pop(job);
         job->looked_at++;
-        TRY(write_item(job, &item));
+        TRY(write_item(job, &job->heap[0]));
+        heap_pop(job);
         close_full_piece(job);
     }
     if (job->heap_count == 0 || job->written == job->limit) job->phase = PHASE_DONE;
@@ -346,19 +348,23 @@ static void job_end(struct kv_range_job *job)
     write_end(&job->out, !job->request->count_only && job->matched > job->limit, job->count);
 }
 
+struct kv_range_job *kv_range_begin_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at,
+                                       int64_t current, const struct kv_header *header)
+{
+    struct kv_range_job *job = mem_alloc(sizeof(*job));
+    job_init(job, kv, request, at, mvcc_revision(kv->store));
+    job->in_slices = true;
+    mvcc_pin(kv->store, at);
+    kv_header_write(&job->out, header, current);
+    return job;
+}
+
 struct kv_range_job *kv_range_begin(struct kv *kv, const Etcdserverpb__RangeRequest *request,
                                     const struct kv_header *header, enum api_error *status)
 {
     int64_t at;
     *status = kv_error_of(mvcc_check_revision(kv->store, request->revision, &at));
-    if (*status != API_OK) return NULL;
-    struct kv_range_job *job = mem_alloc(sizeof(*job));
-    job_init(job, kv, request, at, mvcc_revision(kv->store));
-    job->pinned = true;
-    job->in_pieces = job->in_slices = true;
-    mvcc_pin(kv->store, at);
-    kv_header_write(&job->out, header, mvcc_revision(kv->store));
-    return job;
+    return *status == API_OK ? kv_range_begin_at(kv, request, at, mvcc_revision(kv->store), header) : NULL;
 }
 
 void kv_range_leave_count(struct kv_range_job *job)
@@ -381,20 +387,16 @@ struct error *kv_range_step(struct kv_range_job *job, size_t max_keys, bool *don
     return error;
 }
 
-uint64_t kv_range_work(const struct kv_range_job *job)
-{
-    return job->looked_at + bytes_taken(job) / MVCC_WORK_BYTES;
-}
-
 static uint64_t keys_found(const struct kv_range_job *job)
 {
     return job->matched < job->limit ? job->matched : job->limit;
 }
 
-void kv_range_size(const struct kv_range_job *job, uint64_t *keys, uint64_t *bytes)
+struct kv_progress kv_range_progress(const struct kv_range_job *job)
 {
-    *keys = keys_found(job);
-    *bytes = job->pieces.size + job->out.size;
+    return (struct kv_progress){.work = job->looked_at + bytes_taken(job) / MVCC_WORK_BYTES,
+                                .keys = keys_found(job),
+                                .bytes = job->pieces.size + job->out.size};
 }
 
 uint64_t kv_range_finish(struct kv_range_job *job, struct blob_list *response)
@@ -415,7 +417,7 @@ uint64_t kv_range_finish(struct kv_range_job *job, struct blob_list *response)
 
 void kv_range_cancel(struct kv_range_job *job, struct blob_list *pieces)
 {
-    for (size_t i = 0; i < job->pieces.count; i++) blob_list_add(pieces, blob_ref(job->pieces.items[i]));
+    blob_list_move(pieces, &job->pieces);
     kv_range_finish(job, NULL);
 }
 
@@ -450,9 +452,7 @@ struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *r
     job_init(&job, kv, request, at, current);
     job.out = *response; /* appends to the response directly */
     struct error *error = NULL;
-    job.in_slices = kv->budget != NULL;
-    while (error == NULL && job.phase != PHASE_DONE && !kv_is_over_budget(kv, keys_found(&job), job.out.size))
-        error = job_step(&job, SIZE_MAX);
+    while (error == NULL && job.phase != PHASE_DONE) error = job_step(&job, SIZE_MAX);
     job_end(&job);
     *response = job.out;
     job.out = (struct buf){0};

@@ -20,6 +20,7 @@ enum {
     DELETE_PREV_KVS = 3,
     TXN_SUCCEEDED = 2,
     TXN_RESPONSES = 3,
+    RESPONSE_OP_RANGE = 1,
 };
 
 static inline struct bytes kv_bytes(ProtobufCBinaryData data)
@@ -27,18 +28,21 @@ static inline struct bytes kv_bytes(ProtobufCBinaryData data)
     return bytes_of(data.data, data.len);
 }
 
-/* keys: those of the transaction's current range. bytes: those of its whole response. */
-static inline bool kv_is_over_budget(const struct kv *kv, uint64_t keys, uint64_t bytes)
-{
-    return kv->budget != NULL && kv_budget_exceeded(kv->budget, kv->keys_read + keys, bytes);
-}
+/* A large response is built in pieces, because growing and copying one buffer would take much longer than a
+ * slice. */
+enum { PIECE_SIZE = 256 * 1024 };
 
-enum api_error kv_error_of(enum mvcc_status status);
-
-/* Appends a RangeResponse. The request's revision was checked; `at` is the revision to read. The response
- * is incomplete if it exceeds kv->budget. */
+/* Appends a RangeResponse. The request's revision was checked; `at` is the revision to read. `current` is
+ * the one for the header. */
 struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at,
                               int64_t current, const struct kv_header *header, struct buf *response,
                               uint64_t *count) __attribute__((warn_unused_result));
+/* The same in slices. */
+struct kv_range_job *kv_range_begin_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at,
+                                       int64_t current, const struct kv_header *header);
+
+/* Evaluates the compares of a transaction and checks the branch that they select. */
+struct error *kv_txn_decide(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded,
+                            enum api_error *status) __attribute__((warn_unused_result));
 
 #endif

@@ -12,7 +12,8 @@
  * Errors: mistakes of a client are reported as enum mvcc_status. A `struct error *` means that the backend
  * failed or that its rows contradict the index; the store must not be used afterwards, so the process ends.
  * If such an error occurs between mvcc_txn_begin and mvcc_txn_end, the transaction stays open on purpose,
- * because it must not become durable.
+ * because it must not become durable. The exception is ERROR_WOULD_BLOCK (backend_set_residency): a read can
+ * be repeated after it, and a function that works in steps continues where it has stopped.
  *
  * Only the node's thread may use a store. The store reads no clock, and does I/O only through the backend.
  */

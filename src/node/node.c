@@ -23,6 +23,7 @@ struct node_limits node_limits_default(void)
         .compaction_rows = 1000,
         .compaction_pause = 10 * MILLISECOND,
         .range_slice = 250,
+        .residency_time = SECOND,
         .watch_window_bytes = 1 << 20,
     };
 }
@@ -190,7 +191,7 @@ void node_cancel(struct node *node, struct node_request *request)
     node_queue_remove(request);
     if (request->node.registered) node_withdraw(node, request);
     node_trace_given_up(node, request);
-    if (request->node.job != NULL) node_read_abandon(node, request);
+    if (request->node.job != NULL) node_job_abandon(node, request);
     node_reply(node, request, API_ERROR_CANCELED);
 }
 
@@ -219,13 +220,14 @@ void node_stop(struct node *node)
                                            &node->reads_waiting,   &node->reads_asked,
                                            &node->reads_confirmed, &node->reads_local,
                                            &node->settling,        &node->jobs,
+                                           &node->reads_missed,    &node->reads_fetching,
                                            &node->transfers,       &node->unidentified};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
         struct node_request *request;
         while ((request = TAILQ_FIRST(queues[i])) != NULL) {
             node_queue_remove(request);
             if (request->node.registered) node_withdraw(node, request);
-            if (request->node.job != NULL) node_read_abandon(node, request);
+            if (request->node.job != NULL) node_job_abandon(node, request);
             node_reply(node, request, API_ERROR_STOPPED);
         }
     }
@@ -367,9 +369,10 @@ static void log_compaction(struct node *node, int64_t revision, uint64_t took)
 }
 
 /* A stop does not wait for a compaction, because the next start continues it. */
-static bool is_compacting(const struct node *node)
+static bool can_compact(const struct node *node)
 {
-    return !node->stopped && mvcc_compact_pending(node->store);
+    return !node->stopped && !node_scan_waits(node, NODE_SCAN_COMPACTION) &&
+           mvcc_compact_pending(node->store);
 }
 
 static void end_compaction_batch(struct node *node)
@@ -383,16 +386,19 @@ static void end_compaction_batch(struct node *node)
 static struct error *compact_some(struct node *node)
 {
     enum { ROWS_PER_RUN = 125 };
-    if (!is_compacting(node) || node->now < node->compaction_next) return NULL;
+    if (!can_compact(node) || node->now < node->compaction_next) return NULL;
     int64_t finished = 0;
     uint64_t before = mvcc_compacted_rows(node->store);
     uint64_t began = node_clock(node);
     size_t left = node->config.limits.compaction_rows - node->compaction_rows;
     size_t rows = left < ROWS_PER_RUN ? left : ROWS_PER_RUN;
     if (node->compaction_began == 0) node->compaction_began = began;
-    TRY(mvcc_compact_step(node->store, rows, &finished));
+    node_cached_begin(node);
+    TRY(node_cached_end(node, mvcc_compact_step(node->store, rows, &finished),
+                        &node->scans[NODE_SCAN_COMPACTION].missed));
     metric_add(&node->metrics.compacted_keys, mvcc_compacted_rows(node->store) - before);
     metric_observe(&node->metrics.compaction_pause, node_clock(node) - began);
+    if (node_scan_waits(node, NODE_SCAN_COMPACTION)) return NULL;
     node->compaction_rows += rows;
     if (rows == left || finished != 0)
         end_compaction_batch(node);
@@ -421,6 +427,20 @@ static void answer_compactions(struct node *node)
     }
 }
 
+static struct error *feed_watchers(struct node *node)
+{
+    size_t rows = node->config.limits.range_slice;
+    bool more = false;
+    if (!node_scan_waits(node, NODE_SCAN_WATCHERS)) {
+        node_cached_begin(node);
+        TRY(node_cached_end(node, watch_hub_look_ahead(node->watches, rows),
+                            &node->scans[NODE_SCAN_WATCHERS].missed));
+    }
+    TRY(watch_hub_run(node->watches, node->now, node_scan_waits(node, NODE_SCAN_WATCHERS) ? 0 : rows, &more));
+    node->more = node->more || more;
+    return NULL;
+}
+
 /* Work on the applied state. */
 static struct error *serve(struct node *node)
 {
@@ -429,9 +449,7 @@ static struct error *serve(struct node *node)
     TRY(compact_some(node));
     answer_compactions(node);
     TRY(node_serve_settled(node));
-    bool more = false;
-    TRY(watch_hub_run(node->watches, node->now, node->config.limits.range_slice, &more));
-    node->more = node->more || more;
+    TRY(feed_watchers(node));
     node_follow_cluster_version(node);
     node_snapshot_when_due(node);
     if (node->stopped) node->seal_now = true; /* commit what is applied before the member ends */
@@ -488,7 +506,7 @@ static int64_t next_wake(const struct node *node)
     if (node_is_installing(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
         earlier(&at, node->seal_at);
-    if (is_compacting(node)) earlier(&at, node->compaction_next);
+    if (can_compact(node)) earlier(&at, node->compaction_next);
     earlier(&at, watch_hub_wake_at(node->watches));
     if (leads(node) && !node->stopped) {
         /* Leases are checked at intervals, so the next check may be later than the next expiry. A stopped
@@ -548,6 +566,7 @@ void node_collect(struct node *node, struct node_ready *ready)
         .log_writes = outbox_take(&node->log_writes),
         .peer_messages = outbox_take(&node->peer_messages),
         .snapshots = outbox_take(&node->snapshots),
+        .fetch = node_next_fetch(node),
         .more = node->more,
         .wake_at = next_wake(node),
         .published = node->published,
@@ -604,6 +623,7 @@ void node_free(struct node *node)
     node_snapshot_forget_all(node);
     arena_free(node->arena);
     blob_list_deinit(&node->unwanted);
+    bolt_residency_clear(&node->residency);
     buf_deinit(&node->scratch);
     free(node);
 }

@@ -6,7 +6,8 @@
  * in etcdtop's laboratory.
  *
  *   inputs   node_tick (time), node_submit / node_cancel (requests), node_watch_* (watch streams),
- *            node_message (peers), node_log_persisted, node_backend_committed, node_installed (disks)
+ *            node_message (peers), node_log_persisted, node_backend_committed, node_fetched,
+ *            node_installed (disks)
  *   outputs  node_collect fills a struct node_ready: what to write to the log, send, commit and answer
  *
  * The caller, whether server or simulator, runs this loop:
@@ -26,7 +27,7 @@
  *     a write   submit ─▶ propose ─▶ log write ∥ peers ─▶ committed ─▶ applied to mvcc and the active
  *               batch ─▶ reply
  *     a read    submit ─▶ one ReadIndex round for all waiting reads ─▶ applied up to that index ─▶
- *               served, in slices if large ─▶ reply
+ *               served, in slices if large, and after a fetch if its pages are not cached ─▶ reply
  *
  * The path of a snapshot from the leader to a member that needs entries older than the leader's log:
  *
@@ -49,6 +50,7 @@
 #include "base/log.h"
 #include "base/mailbox.h"
 #include "base/metrics.h"
+#include "bolt/residency.h"
 #include "cluster/cluster.h"
 #include "raft/raft.h"
 
@@ -112,7 +114,7 @@ struct node_request {
     /* If not NULL, an error that is not in the table: code Unknown with this static text. */
     const char *error_text;
     struct blob *response; /* the encoded response message; the caller releases it */
-    /* The rest of a large range response. The caller releases it too. */
+    /* The rest of a large response to a read. The caller releases it too. */
     struct blob_list response_rest;
     bool for_leader;        /* set with an error: only the leader can answer, so ask `leader` */
     uint64_t leader;        /* 0: there is no leader */
@@ -129,16 +131,17 @@ struct node_request {
         uint64_t began;   /* when reading, or applying a compaction, began; by config.now */
         uint64_t id;      /* the proposal's id (InternalRaftRequest.header.ID); key of the table of waiters */
         int64_t lease;    /* LeaseGrant: the chosen id */
-        int64_t revision; /* Range: the revision at which it is answered; Compact: the one it waits for */
+        int64_t revision; /* reads: the revision at which it is answered; Compact: the one it waits for */
         uint64_t batch;   /* the request waits until this many batches are committed; 0: not set yet */
         uint64_t member;  /* MemberAdd: the chosen id */
         uint64_t read_index;    /* reads: the entry that must be applied first; 0: none */
         uint64_t auth_revision; /* reads: revision of the users and roles that allowed it; 0: not checked */
-        void *job;              /* a range or hash that is read in slices */
-        uint64_t turn;          /* a large range keeps its turn until it has done this much work */
-        bool registered;        /* it is in the table of waiters */
-        bool answered;          /* it is being returned to the caller */
-        bool applied;           /* its log entry was applied */
+        void *job;              /* a range, transaction or hash that is read in slices */
+        struct bolt_extent missed;        /* reads: the part of the database that has to be fetched first */
+        uint64_t turn;                    /* a large range keeps its turn until it has done this much work */
+        bool registered;                  /* it is in the table of waiters */
+        bool answered;                    /* it is being returned to the caller */
+        bool applied;                     /* its log entry was applied */
         struct node_request_queue *queue; /* the queue that it waits in */
         TAILQ_ENTRY(node_request) link;
         UT_hash_handle waiter;
@@ -160,6 +163,7 @@ struct node_limits {
     int64_t compaction_pause;      /* nanoseconds between batches */
     uint64_t max_range_keys, max_range_bytes; /* limits for the response to one read; 0: none */
     uint64_t range_slice;        /* keys read per run; a large one counts as several (mvcc_row_work) */
+    int64_t residency_time;      /* nanoseconds for which a page is believed to stay in the page cache */
     uint64_t watch_window_bytes; /* a watch stream with more undelivered bytes than this is not sent more */
 };
 
@@ -288,6 +292,8 @@ void node_log_persisted(struct node *node, struct node_log_write *write);
 /* The batch is committed (backend_commit has returned). Gives it back to the backend. */
 struct error *node_backend_committed(struct node *node, struct backend_batch *batch)
     __attribute__((warn_unused_result));
+/* backend_fetch has returned for node_ready.fetch. */
+void node_fetched(struct node *node);
 /* backend_defragment has replaced the backend's file. Moves reads to the new file. */
 struct error *node_backend_replaced(struct node *node) __attribute__((warn_unused_result));
 /* The work of node_ready.install is done and `state` was built from the new backend. The node takes that
@@ -334,6 +340,13 @@ struct node_peer_message {
     struct raft_message message; /* owned: release with raft_message_deinit and free */
 };
 
+/* Parts of the database that reads wait for, because they are not in the page cache. */
+enum { NODE_FETCH_MAX = 32 };
+struct node_fetch {
+    struct bolt_extent extents[NODE_FETCH_MAX];
+    size_t count;
+};
+
 struct node_ready {
     struct mail *replies;        /* struct node_request, linked by .mail */
     struct mail *watch_messages; /* struct watch_message */
@@ -344,6 +357,9 @@ struct node_ready {
      * image, then call node_snapshot_reported. */
     struct mail *snapshots;
     struct backend_batch *batch; /* commit it, then call node_backend_committed; NULL: none */
+    /* If not NULL, pass it to backend_fetch and then call node_fetched. Until then it stays valid, and no other
+     * one is handed out. */
+    const struct node_fetch *fetch;
     /* If not 0, replace the backend by the database received for this index: call backend_install,
      * node_state_open and node_installed. Until then the caller owns the backend's node side, and no batch is
      * outstanding. A failure here is fatal. */
@@ -409,6 +425,7 @@ struct node_metrics {
     metric_counter proposals_failed, leader_changes, slow_applies, read_indexes_failed, slow_read_indexes;
     metric_counter leases_granted, leases_revoked, leases_renewed, leases_expired;
     metric_counter events;
+    metric_counter cache_misses; /* reads that had to wait for a fetch */
     metric_gauge has_leader, is_leader, is_learner, proposals_committed, proposals_applied, proposals_pending;
     metric_gauge leader, term, keys, watchers, slow_watchers, watch_streams, pending_events, revision,
         compact_revision;

@@ -3,7 +3,9 @@
  *   node.c      creation, time, the order of work in node_run, node_collect
  *   propose.c   writes on their way into the log: quota, encoding, waiters, timeouts
  *   apply.c     committed entries: dispatch by kind, effects, answers
- *   read.c      linearizable reads in batches, ranges in slices, local calls (status, hashes, leases)
+ *   read.c      linearizable reads in batches, local calls (status, leases)
+ *   jobs.c      reads of the database: single keys at once; ranges, transactions and hashes in slices
+ *   fetch.c     reads that wait for pages from the disk, while all other work goes on
  *   persist.c   raft's storage messages, sealing the backend
  *   log_memory.c     how much of the log stays in memory
  *   snapshot.c  snapshots: saved, sent and received
@@ -121,6 +123,9 @@ struct node_application {
 
 struct node_held_watch;
 
+/* Work of the node itself that reads many rows. */
+enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCANS };
+
 struct node {
     struct node_config config;
     const struct logger *logger;
@@ -229,10 +234,21 @@ struct node {
         bool waits;              /* reads wait for `index` to be applied; this is the oldest such round */
     } read_round;
     struct node_request_queue settling; /* hashes and snapshots that wait until the backend is committed */
-    struct node_request_queue jobs;     /* ranges and hashes read in slices; the first one is next */
+    struct node_request_queue jobs;     /* reads in slices; the first one is next */
     bool jobs_waited;                   /* the last run left them to the next one */
     struct blob_list unwanted;          /* pieces of cancelled ranges, which are freed a few per run */
     uint64_t read_work;                 /* work done for reads in this run, in units of mvcc_row_work */
+
+    /* Pages that are not cached */
+    struct bolt_residency residency;
+    int64_t residency_until;
+    struct node_fetch fetch;                  /* handed out; count 0: none */
+    struct node_request_queue reads_missed;   /* waiting to be part of a fetch */
+    struct node_request_queue reads_fetching; /* part of the current one */
+    struct node_scan_wait {
+        struct bolt_extent missed; /* count 0: the scan does not wait */
+        bool is_fetching;
+    } scans[NODE_SCANS];
 
     /* The disk of the log */
     size_t log_writes_pending; /* handed out and not yet durable */
@@ -377,7 +393,31 @@ void node_read_state(struct node *node, const struct raft_read_state *state);
 void node_read_leader_changed(struct node *node);
 struct error *node_read_serve(struct node *node) __attribute__((warn_unused_result));
 struct error *node_serve_settled(struct node *node) __attribute__((warn_unused_result));
-void node_read_abandon(struct node *node, struct node_request *request);
+
+/* ---- jobs.c ---- */
+/* Serves a range, a read-only transaction or a hash, or begins to. */
+struct error *node_job_begin(struct node *node, struct node_request *request)
+    __attribute__((warn_unused_result));
+/* Frees the job of a request that is in no queue. */
+void node_job_abandon(struct node *node, struct node_request *request);
+/* Gives the jobs their share of this run. */
+struct error *node_jobs_run(struct node *node) __attribute__((warn_unused_result));
+/* Jobs refer to the applied state. Before it is replaced, this makes them start again. */
+void node_jobs_restart(struct node *node);
+bool node_may_read_more(const struct node *node);
+
+/* ---- fetch.c ---- */
+/* Between these two calls, reads of the backend fail instead of waiting for the disk. node_cached_end takes
+ * their result. If it is that failure, it sets *missed and returns NULL; otherwise missed->count becomes 0. */
+void node_cached_begin(struct node *node);
+struct error *node_cached_end(struct node *node, struct error *error, struct bolt_extent *missed)
+    __attribute__((warn_unused_result));
+/* If the request has missed a page, this lets it wait and returns true. Afterwards its job continues, or it is
+ * served again. */
+bool node_waits_for_fetch(struct node *node, struct node_request *request);
+bool node_scan_waits(const struct node *node, enum node_scan scan);
+/* Returns NULL if there is nothing to fetch, or the previous fetch is not done. */
+const struct node_fetch *node_next_fetch(struct node *node);
 
 /* ---- persist.c ---- */
 void node_storage_append(struct node *node, struct raft_message *message);

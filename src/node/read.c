@@ -285,228 +285,19 @@ struct error *node_serve_settled(struct node *node)
         if (!node_is_settled(node, request)) continue;
         node_queue_remove(request);
         if (request->operation == NODE_HASH) {
-            uint32_t hash = 0;
-            uint64_t began = node_clock(node);
-            TRY(backend_hash(node->backend, &hash));
-            metric_observe(&node->metrics.hash, node_clock(node) - began);
-            node_begin_response(node);
-            wire_uint_field_nonzero(&node->scratch, 2, hash);
-        } else {
-            char version[NODE_VERSION_SIZE];
-            buf_clear(&node->scratch);
-            buf_append_string(&node->scratch, node_stored_version(node, version));
+            TRY(node_job_begin(node, request));
+            node->more = true; /* this run has already served its jobs */
+            continue;
         }
+        char version[NODE_VERSION_SIZE];
+        buf_clear(&node->scratch);
+        buf_append_string(&node->scratch, node_stored_version(node, version));
         node_reply(node, request, API_OK);
     }
     return NULL;
 }
 
-/* ---- keys ---- */
-
-static enum api_error revision_error(enum mvcc_status status)
-{
-    return status == MVCC_COMPACTED ? API_ERROR_COMPACTED : API_ERROR_FUTURE_REVISION;
-}
-
-static void observe_range(struct node *node, struct node_request *request, size_t response_size,
-                          enum api_error status)
-{
-    node_observe(node, &(const struct node_observation){
-                           .request = request,
-                           .histogram = &node->metrics.range[status == API_OK],
-                           .began = request->node.began,
-                           .prefix = "read-only range ",
-                           .message = request->message,
-                           .response_size = response_size,
-                           .response_count = request->response_count,
-                           .counts_keys = true,
-                           .status = status,
-                       });
-}
-
-static void count_work(struct node *node, struct node_request *request, uint64_t work)
-{
-    node->read_work += work;
-    request->read_work += work;
-}
-
-static struct kv_budget budget_of(const struct node *node)
-{
-    return (struct kv_budget){node->config.limits.max_range_keys, node->config.limits.max_range_bytes};
-}
-
-static struct error *serve_txn(struct node *node, struct node_request *request)
-{
-    struct kv_header header = node_kv_header(node);
-    enum api_error status = API_OK;
-    buf_clear(&node->scratch);
-    uint64_t began = node_clock(node);
-    struct kv_budget budget = budget_of(node);
-    TRY(kv_txn_within(&node->kv, request->message, &header, &budget, &node->scratch, &status));
-    count_work(node, request, 1 + node->scratch.size / MVCC_WORK_BYTES);
-    request->read_work += node->kv.search_work;
-    node_observe(node, &(const struct node_observation){
-                           .request = request,
-                           .began = began,
-                           .prefix = "read-only txn ",
-                           .message = request->message,
-                           .response_size = node->scratch.size,
-                           .status = status,
-                       });
-    node_reply(node, request, status);
-    return NULL;
-}
-
-static void begin_hash_kv(struct node *node, struct node_request *request)
-{
-    const Etcdserverpb__HashKVRequest *asked = request->message;
-    struct mvcc_hash_job *job = NULL;
-    enum mvcc_status status = mvcc_hash_begin(node->store, asked->revision, &job);
-    if (status != MVCC_OK) {
-        node_reply(node, request, revision_error(status));
-        return;
-    }
-    request->node.began = node_clock(node);
-    request->node.job = job;
-    node_queue_put(&node->jobs, request);
-}
-
-static void finish_hash_kv(struct node *node, struct node_request *request)
-{
-    struct mvcc_hash hash;
-    struct kv_header header = node_kv_header(node);
-    mvcc_hash_finish(request->node.job, &hash);
-    metric_observe(&node->metrics.hash_revision, node_clock(node) - request->node.began);
-    request->node.job = NULL;
-    buf_clear(&node->scratch);
-    kv_header_write(&node->scratch, &header, hash.current_revision);
-    wire_uint_field_nonzero(&node->scratch, 2, hash.hash);
-    wire_uint_field_nonzero(&node->scratch, 3, (uint64_t)hash.compact_revision);
-    wire_uint_field_nonzero(&node->scratch, 4, (uint64_t)hash.revision);
-    node_reply(node, request, API_OK);
-}
-
-static void finish_range(struct node *node, struct node_request *request)
-{
-    request->response_count = kv_range_finish(request->node.job, &request->response_rest);
-    request->node.job = NULL;
-    enum api_error denied = node_authorize_answer(node, request);
-    observe_range(node, request, request->response_rest.size, denied);
-    if (denied == API_OK) {
-        node_reply_blob(node, request, blob_list_take_first(&request->response_rest));
-        return;
-    }
-    blob_list_deinit(&request->response_rest);
-    node_reply(node, request, denied);
-}
-
-void node_read_abandon(struct node *node, struct node_request *request)
-{
-    if (request->operation == NODE_HASH_KV)
-        mvcc_hash_finish(request->node.job, NULL);
-    else
-        kv_range_cancel(request->node.job, &node->unwanted);
-    request->node.job = NULL;
-}
-
-static void free_unwanted(struct node *node)
-{
-    enum { PIECES_PER_RUN = 4, SCRATCH_KEPT = 8 * 1024 * 1024 };
-    if (node->scratch.capacity > SCRATCH_KEPT) buf_deinit(&node->scratch);
-    for (int i = 0; i < PIECES_PER_RUN && node->unwanted.count > 0; i++)
-        blob_unref(blob_list_take_first(&node->unwanted));
-}
-
-/* How much work a large range may do before the next one has its turn. If they alternated after every slice,
- * all of them would be held in memory at the same time and finish last. */
-enum { TURN_WORK = 32 * 1024 };
-
-static void put_job(struct node *node, struct node_request *request, bool first)
-{
-    node_queue_put(&node->jobs, request);
-    if (!first) return;
-    TAILQ_REMOVE(&node->jobs, request, node.link);
-    TAILQ_INSERT_HEAD(&node->jobs, request, node.link);
-}
-
-/* A part ends with the slice that reaches this size. With one more value of the default maximum size, it
- * stays below the 4 MiB that gRPC clients accept by default. */
-enum { PART_BYTES = 2 * 1024 * 1024 };
-
-/* Ends a part that is full. Returns false for a whole range that has to be refused. */
-static bool limit_size(const struct node *node, struct node_request *request)
-{
-    struct kv_budget budget = budget_of(node);
-    uint64_t keys, bytes;
-    kv_range_size(request->node.job, &keys, &bytes);
-    if (request->part == NODE_WHOLE) return request->internal || !kv_budget_exceeded(&budget, keys, bytes);
-    if (bytes >= PART_BYTES) kv_range_cut(request->node.job);
-    return true;
-}
-
-/* Reads one slice of a large range or a hash. It is then answered, or the others have their turn. */
-static struct error *work_on(struct node *node, struct node_request *request)
-{
-    size_t slice = node->config.limits.range_slice;
-    bool done = false, stays_first = false;
-    if (request->operation == NODE_HASH_KV) {
-        TRY(mvcc_hash_step(request->node.job, slice, &done));
-        node->read_work += slice;
-    } else {
-        uint64_t before = kv_range_work(request->node.job);
-        TRY(kv_range_step(request->node.job, slice, &done));
-        uint64_t work = kv_range_work(request->node.job);
-        count_work(node, request, work - before);
-        stays_first = before > 0 && work < request->node.turn;
-        if (!stays_first) request->node.turn = work + TURN_WORK;
-        if (!limit_size(node, request)) {
-            node_read_abandon(node, request);
-            observe_range(node, request, 0, API_ERROR_RANGE_TOO_LARGE);
-            node_reply(node, request, API_ERROR_RANGE_TOO_LARGE);
-            return NULL;
-        }
-    }
-    if (!done)
-        put_job(node, request, stays_first);
-    else if (request->operation == NODE_HASH_KV)
-        finish_hash_kv(node, request);
-    else
-        finish_range(node, request);
-    return NULL;
-}
-
-static bool may_read_more(const struct node *node)
-{
-    return node->read_work < node->config.limits.range_slice;
-}
-
-static struct error *serve_range(struct node *node, struct node_request *request)
-{
-    const Etcdserverpb__RangeRequest *range = request->message;
-    struct kv_header header = node_kv_header(node);
-    enum api_error status = API_OK;
-    metric_add(&node->metrics.ranges, 1);
-    request->node.began = node_clock(node);
-    request->node.revision = mvcc_revision(node->store);
-    if (range->range_end.len == 0) {
-        buf_clear(&node->scratch);
-        TRY(kv_range(&node->kv, range, &header, &node->scratch, &request->response_count, &status));
-        count_work(node, request, 1 + node->scratch.size / MVCC_WORK_BYTES);
-        observe_range(node, request, node->scratch.size, status);
-        node_reply(node, request, status);
-        return NULL;
-    }
-    request->node.job = kv_range_begin(&node->kv, range, &header, &status);
-    if (request->node.job != NULL && request->part == NODE_LATER_PART)
-        kv_range_leave_count(request->node.job);
-    if (request->node.job == NULL)
-        node_reply(node, request, status);
-    else if (may_read_more(node))
-        return work_on(node, request); /* most ranges are small and finish here */
-    else
-        node_queue_put(&node->jobs, request);
-    return NULL;
-}
+/* ---- serving ---- */
 
 static struct error *serve(struct node *node, struct node_request *request)
 {
@@ -517,12 +308,9 @@ static struct error *serve(struct node *node, struct node_request *request)
     }
     switch (request->operation) {
     case NODE_RANGE:
-        return serve_range(node, request);
     case NODE_TXN:
-        return serve_txn(node, request);
     case NODE_HASH_KV:
-        begin_hash_kv(node, request);
-        return NULL;
+        return node_job_begin(node, request);
     case NODE_HASH:
     case NODE_SETTLE:
         node_queue_put(&node->settling, request);
@@ -554,30 +342,6 @@ static struct error *serve(struct node *node, struct node_request *request)
     }
 }
 
-/* Responses, log writes and messages leave at the end of a run. If there are any, or if the run has already
- * read enough, it leaves the jobs to the next one, but not twice in a row: new requests must not hold up the
- * old ones forever. */
-static bool leaves_jobs(struct node *node)
-{
-    bool has_output =
-        node->replies.oldest != NULL || node->log_writes.oldest != NULL || node->peer_messages.oldest != NULL;
-    bool has_done_enough = has_output || !may_read_more(node);
-    node->jobs_waited = has_done_enough && !node->jobs_waited && !TAILQ_EMPTY(&node->jobs);
-    return node->jobs_waited;
-}
-
-/* Reads at least one slice. */
-static struct error *step_jobs(struct node *node)
-{
-    struct node_request *request = TAILQ_FIRST(&node->jobs);
-    while (request != NULL) {
-        node_queue_remove(request);
-        TRY(work_on(node, request));
-        request = may_read_more(node) ? TAILQ_FIRST(&node->jobs) : NULL;
-    }
-    return NULL;
-}
-
 /* A request waits for the index of its own round only. On a member whose disk is slower than the others', the
  * index of the latest round is never applied while writes and reads keep coming. */
 static bool is_due(const struct node *node, const struct node_request *request)
@@ -601,7 +365,7 @@ static struct error *serve_queue(struct node *node, struct node_request_queue *q
         node_queue_remove(request);
         TRY(serve(node, request));
         request = TAILQ_FIRST(&now);
-        if (!may_read_more(node)) break;
+        if (!node_may_read_more(node)) break;
     }
     if (request == NULL) return NULL;
     node->more = true;
@@ -619,8 +383,5 @@ struct error *node_read_serve(struct node *node)
         if (node_is_traced(node->read_round.asked_at, (uint64_t)node->now)) node_trace_read_round(node);
     }
     TRY(serve_queue(node, &node->reads_confirmed));
-    if (!leaves_jobs(node)) TRY(step_jobs(node));
-    free_unwanted(node);
-    node->more = node->more || !TAILQ_EMPTY(&node->jobs) || node->unwanted.count > 0;
-    return NULL;
+    return node_jobs_run(node);
 }

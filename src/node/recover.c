@@ -202,6 +202,7 @@ static void init_queues(struct node *node)
                                            &node->reads_local,     &node->settling,
                                            &node->reads_waiting,   &node->reads_asked,
                                            &node->reads_confirmed, &node->jobs,
+                                           &node->reads_missed,    &node->reads_fetching,
                                            &node->transfers,       &node->unidentified};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) TAILQ_INIT(queues[i]);
     STAILQ_INIT(&node->apply_queue);

@@ -240,17 +240,6 @@ void node_install_when_due(struct node *node)
     node->install_collected = false;
 }
 
-/* Reads in progress refer to the previous state, so they start again in the new one. */
-static void restart_jobs(struct node *node)
-{
-    struct node_request *request;
-    while ((request = TAILQ_FIRST(&node->jobs)) != NULL) {
-        node_queue_remove(request);
-        node_read_abandon(node, request);
-        node_queue_put(&node->reads_local, request);
-    }
-}
-
 /* Everything in the new backend is committed, and uncommitted changes to the old one are gone. */
 static void take_backend_back(struct node *node)
 {
@@ -269,7 +258,7 @@ static void take_backend_back(struct node *node)
 void node_installed(struct node *node, struct node_state *state)
 {
     assert(node_backend_is_away(node) && node->install_collected);
-    restart_jobs(node);
+    node_jobs_restart(node);
     take_backend_back(node);
     node_exchange_state(node, state);
     auth_tokens_forget_all(node->tokens); /* a skipped entry may have ended them */

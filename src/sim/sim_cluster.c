@@ -196,6 +196,7 @@ static void make_place(struct sim_cluster *cluster, size_t number)
     snprintf(place->name, sizeof(place->name), "m%zu", number);
     place->disk = fs_sim_new(
         &(const struct fs_sim_options){.seed = rng_next(&cluster->rng), .file_size = UINT64_C(1) << 32});
+    fs_sim_evict(place->disk, cluster->options.evicts_one_in);
 }
 
 static void make_member(struct place *place, const char *initial_cluster,

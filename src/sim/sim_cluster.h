@@ -74,6 +74,7 @@ struct sim_cluster_options {
     const struct node_limits *limits;
     int64_t watch_progress_interval;
     int64_t write_time, read_time, install_time;
+    uint64_t evicts_one_in; /* fs_sim_evict, for all disks */
     const struct logger *logger;
     /* As in struct sim_member_options, with the number of the member. */
     void (*on_reply)(void *context, size_t member, struct node_request *request);

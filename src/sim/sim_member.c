@@ -43,6 +43,8 @@ struct sim_member {
     struct mail *writing;        /* current batch of log writes */
     struct backend_batch *batch; /* current commit */
     int64_t batch_done;
+    const struct node_fetch *fetch; /* current fetch */
+    int64_t fetch_done;
 
     /* Installing a received database: first the file is put in place, then the state is built from it. */
     uint64_t installing; /* index of the database; 0: none */
@@ -227,7 +229,7 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
     member->writes.oldest = NULL;
     member->writing = NULL;
     member->batch = NULL;
-    member->writes_done = member->batch_done = member->install_step = INT64_MAX;
+    member->writes_done = member->batch_done = member->fetch_done = member->install_step = INT64_MAX;
     member->installing = 0;
     member->lives++;
     member->ready = (struct node_ready){.wake_at = now};
@@ -286,6 +288,14 @@ static struct error *end_commit(struct sim_member *member)
     if (error == NULL) return second;
     error_free(second);
     return error;
+}
+
+static struct error *end_fetch(struct sim_member *member)
+{
+    member->fetch_done = INT64_MAX;
+    TRY(backend_fetch(member->member.backend, member->fetch->extents, member->fetch->count));
+    node_fetched(member->node);
+    return NULL;
 }
 
 static void begin_install(struct sim_member *member)
@@ -484,6 +494,10 @@ static struct error *collect(struct sim_member *member)
         member->batch = member->ready.batch;
         member->batch_done = member->now + write_time(member);
     }
+    if (member->ready.fetch != NULL) {
+        member->fetch = member->ready.fetch;
+        member->fetch_done = member->now + long_time(member, member->options.fetch_time);
+    }
     if (member->ready.install != 0) begin_install(member);
     if (member->ready.membership_changed && member->options.on_membership != NULL)
         member->options.on_membership(member->options.context);
@@ -535,6 +549,7 @@ int64_t sim_member_next(const struct sim_member *member)
     int64_t next = member->ready.wake_at;
     if (member->writes_done < next) next = member->writes_done;
     if (member->batch_done < next) next = member->batch_done;
+    if (member->fetch_done < next) next = member->fetch_done;
     if (member->install_step < next) next = member->install_step;
     for (const struct reading *reading = member->readings; reading != NULL; reading = reading->next)
         if (reading->done < next) next = reading->done;
@@ -545,6 +560,7 @@ static struct error *run(struct sim_member *member)
 {
     if (member->writes_done <= member->now) TRY(end_writing(member));
     if (member->batch_done <= member->now) TRY(end_commit(member));
+    if (member->fetch_done <= member->now) TRY(end_fetch(member));
     if (member->install_step <= member->now) TRY(continue_install(member));
     TRY(end_readings(member));
     TRY(node_run(member->node));

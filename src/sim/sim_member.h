@@ -45,6 +45,7 @@ struct sim_member_options {
     int64_t write_time; /* average duration of a log write or a commit, in nanoseconds; 0: 1 ms */
     /* Average durations in nanoseconds; 0: four writes. */
     int64_t read_time;    /* reading the database for another member */
+    int64_t fetch_time;   /* reading pages that are not cached (fs_sim_evict) */
     int64_t install_time; /* each of the two steps of installing a database */
     const struct logger *logger;
     /* Receive returned requests and watch responses. Called inside sim_member_run, _crash and _stop. */

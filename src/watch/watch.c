@@ -534,8 +534,8 @@ struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows,
         heap_put(&hub->progress, due, now + stream->progress_period);
         progress_tick(stream);
     }
-    if (!TAILQ_EMPTY(&hub->unsynced)) TRY(watch_catch_up(hub, max_rows));
-    *more = !TAILQ_EMPTY(&hub->unsynced);
+    if (max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced)) TRY(watch_catch_up(hub, max_rows));
+    *more = max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced);
     return NULL;
 }
 

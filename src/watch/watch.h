@@ -89,8 +89,13 @@ struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *
     __attribute__((warn_unused_result));
 
 /* Feeds watchers that are behind, cancels compacted ones, and sends periodic progress. Visits about
- * `max_rows` rows of the store. *more: call again soon, because work is left. */
+ * `max_rows` rows of the store; with 0, it only sends progress. *more: call again soon, because work is left. */
 struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows, bool *more)
+    __attribute__((warn_unused_result));
+
+/* Reads the rows that watch_hub_run will probably visit next, and changes nothing. A run cannot stop within a
+ * revision, so this is the way to find out whether it would wait for the disk. */
+struct error *watch_hub_look_ahead(const struct watch_hub *hub, size_t max_rows)
     __attribute__((warn_unused_result));
 
 /* When watch_hub_run must be called even without any event; INT64_MAX: never. */

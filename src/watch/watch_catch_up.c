@@ -134,3 +134,21 @@ struct error *watch_catch_up(struct watch_hub *hub, size_t max_rows)
     }
     return error;
 }
+
+static bool pass_row(void *context, const struct mvcc_row *row)
+{
+    struct slice *slice = context;
+    if (slice->rows >= slice->max_rows) return false;
+    slice->rows += mvcc_row_work(row);
+    return true;
+}
+
+struct error *watch_hub_look_ahead(const struct watch_hub *hub, size_t max_rows)
+{
+    const struct watcher *first = TAILQ_FIRST(&hub->unsynced);
+    if (first == NULL || first->min_revision > hub->revision) return NULL;
+    if (first->min_revision < 0 || first->min_revision < mvcc_compact_revision(hub->store)) return NULL;
+    struct slice slice = {.max_rows = max_rows};
+    return mvcc_scan(hub->store, (struct mvcc_revision){first->min_revision, 0}, hub->revision, pass_row,
+                     &slice);
+}

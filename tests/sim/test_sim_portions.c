@@ -1,6 +1,7 @@
 /* Small requests do not wait for large ones: the node works in portions, and answers between them. The tests
  * count the work of single runs, so they do not depend on the speed of the machine. */
 #include "api/message.h"
+#include "base/crc32c.h"
 #include "node/node_internal.h"
 #include "sim/sim_member.h"
 #include "tests/unit/expect.h"
@@ -28,6 +29,7 @@ struct call {
     struct node_request request;
     struct buf raw;
     bool answered;
+    uint32_t checksum; /* of the response */
 };
 
 static void on_reply(void *context, struct node_request *request)
@@ -36,6 +38,12 @@ static void on_reply(void *context, struct node_request *request)
     (void)context;
     assert_true(request->error == API_OK || request->error == API_ERROR_CANCELED);
     call->answered = true;
+    if (request->response != NULL)
+        call->checksum = crc32c(0, request->response->data, request->response->size);
+    for (size_t i = 0; i < request->response_rest.count; i++) {
+        const struct blob *piece = request->response_rest.items[i];
+        call->checksum = crc32c(call->checksum, piece->data, piece->size);
+    }
     blob_unref(request->response);
     blob_list_deinit(&request->response_rest);
 }
@@ -84,6 +92,7 @@ static int begin(void **state)
         .initial_cluster = "m=http://127.0.0.1:2380",
         .peer_urls = "http://127.0.0.1:2380",
         .logger = &log_discard,
+        .fetch_time = 20 * MILLISECOND,
         .on_reply = on_reply,
     };
     world->now = 1000000;
@@ -173,6 +182,144 @@ static void a_canceled_range_is_freed_in_small_portions(void **state)
     buf_deinit(&large.raw);
 }
 
+/* Returns the number of runs. */
+static unsigned complete(struct world *world, struct call *call)
+{
+    unsigned runs = 0;
+    for (; !call->answered; runs++) run_once(world);
+    buf_deinit(&call->raw);
+    return runs;
+}
+
+static uint32_t response_to(struct world *world, enum node_operation operation,
+                            const ProtobufCMessage *message)
+{
+    struct call call = {0};
+    submit(world, &call, operation, message);
+    complete(world, &call);
+    return call.checksum;
+}
+
+static void a_hash_is_read_in_small_portions(void **state)
+{
+    struct call call = {0};
+    const Etcdserverpb__HashRequest hash = ETCDSERVERPB__HASH_REQUEST__INIT;
+    response_to(*state, NODE_HASH, &hash.base); /* waits for the last commit */
+    submit(*state, &call, NODE_HASH, &hash.base);
+    assert_true(complete(*state, &call) > KEYS / PORTION_MAX);
+}
+
+/* From now on the disk has no page cached, and the node remembers no earlier fetch. */
+static void evict_pages(struct world *world)
+{
+    const Etcdserverpb__HashRequest hash = ETCDSERVERPB__HASH_REQUEST__INIT;
+    response_to(world, NODE_HASH, &hash.base); /* afterwards all rows are in the file */
+    fs_sim_evict(world->disk, 1);
+    bolt_residency_clear(&sim_member_node(world->member)->residency);
+}
+
+static int keep_pages(void **state)
+{
+    const struct world *world = *state;
+    fs_sim_evict(world->disk, 0);
+    return 0;
+}
+
+static uint64_t misses(struct world *world)
+{
+    return metric_read(&sim_member_node(world->member)->metrics.cache_misses);
+}
+
+/* The second range begins after its keys were overwritten and compacted. */
+static void a_transaction_is_read_in_small_portions_at_one_revision(void **state)
+{
+    struct world *world = *state;
+    struct node *node = sim_member_node(world->member);
+    Etcdserverpb__RangeRequest range = all_keys();
+    Etcdserverpb__RequestOp read = ETCDSERVERPB__REQUEST_OP__INIT, *reads[] = {&read, &read};
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    read.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    read.request_range = &range;
+    txn.success = reads;
+    txn.n_success = 2;
+    struct kv_header header = node_kv_header(node);
+    struct buf at_once = {0};
+    enum api_error status;
+    must(kv_txn(&node->kv, &txn, &header, &at_once, &status));
+
+    struct call call = {0};
+    submit(world, &call, NODE_TXN, &txn.base);
+    assert_true(complete(world, &call) > 2 * KEYS / PORTION_MAX);
+    assert_int_equal(call.checksum, crc32c(0, at_once.data, at_once.size));
+
+    evict_pages(world);
+    submit(world, &call, NODE_TXN, &txn.base);
+    run_once(world);
+    put_keys(world, 5, VALUE_SIZE + 1);
+    compaction.revision = mvcc_revision(node->store);
+    response_to(world, NODE_COMPACT, &compaction.base);
+    assert_true(call.request.read_work < KEYS);
+    complete(world, &call);
+    assert_int_equal(call.checksum, crc32c(0, at_once.data, at_once.size));
+    buf_deinit(&at_once);
+    fs_sim_evict(world->disk, 0);
+    while (mvcc_compact_pending(node->store)) run_once(world);
+}
+
+static void expect_same_without_cache(struct world *world, enum node_operation operation,
+                                      const ProtobufCMessage *message)
+{
+    fs_sim_evict(world->disk, 0);
+    uint32_t expected = response_to(world, operation, message);
+    evict_pages(world);
+    uint64_t before = misses(world);
+    assert_int_equal(response_to(world, operation, message), expected);
+    assert_true(misses(world) > before);
+}
+
+static void reads_continue_after_a_fetch(void **state)
+{
+    struct world *world = *state;
+    const Etcdserverpb__HashRequest hash = ETCDSERVERPB__HASH_REQUEST__INIT;
+    const Etcdserverpb__HashKVRequest hash_kv = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    Etcdserverpb__RangeRequest range = all_keys();
+    put_keys(world, 2, LARGE_SIZE);
+    expect_same_without_cache(world, NODE_HASH, &hash.base);
+    expect_same_without_cache(world, NODE_HASH_KV, &hash_kv.base);
+    expect_same_without_cache(world, NODE_RANGE, &range.base);
+    range.revision =
+        mvcc_revision(sim_member_node(world->member)->store) - 1; /* keys are counted one by one */
+    range.limit = KEYS / 2;
+    expect_same_without_cache(world, NODE_RANGE, &range.base);
+    range.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    expect_same_without_cache(world, NODE_RANGE, &range.base);
+    range.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    expect_same_without_cache(world, NODE_RANGE, &range.base);
+    range.key = message_binary(BYTES_LITERAL("key00000"));
+    range.range_end.len = 0;
+    expect_same_without_cache(world, NODE_RANGE, &range.base);
+}
+
+static void more_reads_than_one_fetch_holds_can_wait_and_be_canceled(void **state)
+{
+    enum { CALLS = 3 * NODE_FETCH_MAX };
+    struct world *world = *state;
+    static struct call calls[CALLS];
+    Etcdserverpb__RangeRequest range = all_keys();
+    range.limit = 1;
+    uint32_t expected = response_to(world, NODE_RANGE, &range.base);
+    evict_pages(world);
+    for (size_t i = 0; i < CALLS; i++) submit(world, &calls[i], NODE_RANGE, &range.base);
+    run_once(world);
+    assert_true(sim_member_next(world->member) > world->now); /* the node sleeps meanwhile */
+    for (size_t i = 0; i < CALLS; i += 2) node_cancel(sim_member_node(world->member), &calls[i].request);
+    for (size_t i = 0; i < CALLS; i++) {
+        complete(world, &calls[i]);
+        assert_int_equal(calls[i].checksum, i % 2 == 0 ? 0 : expected);
+    }
+}
+
 /* Compacts everything. Returns the largest number of rows that one run has removed. */
 static uint64_t largest_removal(struct world *world)
 {
@@ -199,6 +346,27 @@ static void a_compaction_removes_small_portions(void **state)
     assert_in_range(largest_removal(world), 1, PORTION_MAX);
     for (int i = 0; i < 20; i++) put_keys(world, 1, LARGE_SIZE);
     assert_in_range(largest_removal(world), 1, 4);
+}
+
+static bool count_row(void *context, const struct mvcc_row *row)
+{
+    (void)row;
+    ++*(size_t *)context;
+    return true;
+}
+
+static void a_compaction_continues_after_a_fetch(void **state)
+{
+    struct world *world = *state;
+    struct mvcc_store *store = sim_member_node(world->member)->store;
+    size_t rows = 0;
+    put_keys(world, KEYS, VALUE_SIZE);
+    evict_pages(world);
+    uint64_t before = misses(world);
+    assert_in_range(largest_removal(world), 1, PORTION_MAX);
+    assert_true(misses(world) > before);
+    must(mvcc_scan(store, (struct mvcc_revision){0, 0}, mvcc_revision(store), count_row, &rows));
+    assert_int_equal(rows, KEYS);
 }
 
 /* Each commit takes longer than the pause between two portions, so something is always left to commit. */
@@ -228,6 +396,11 @@ int main(void)
         cmocka_unit_test(a_large_range_is_read_in_small_portions),
         cmocka_unit_test(a_get_is_answered_before_the_next_portion),
         cmocka_unit_test(a_canceled_range_is_freed_in_small_portions),
+        cmocka_unit_test(a_hash_is_read_in_small_portions),
+        cmocka_unit_test_teardown(a_transaction_is_read_in_small_portions_at_one_revision, keep_pages),
+        cmocka_unit_test_teardown(reads_continue_after_a_fetch, keep_pages),
+        cmocka_unit_test_teardown(more_reads_than_one_fetch_holds_can_wait_and_be_canceled, keep_pages),
+        cmocka_unit_test_teardown(a_compaction_continues_after_a_fetch, keep_pages),
         cmocka_unit_test(a_compaction_removes_small_portions),
         cmocka_unit_test(a_stop_does_not_wait_for_a_compaction),
     };

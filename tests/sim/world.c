@@ -187,6 +187,7 @@ static void choose_limits(struct world *world, struct rng *rng)
 {
     world->limits = node_limits_default();
     if (rng_chance(rng, 1, 4)) return;
+    world->limits.residency_time = 2 * MILLISECOND;
     world->limits.watch_window_bytes = 256 + rng_below(rng, 4096);
     /* A compaction takes long, but still ends within the silence. */
     world->limits.compaction_rows = 8 + rng_below(rng, 40);
@@ -236,6 +237,7 @@ static void set_up(struct world *world, struct plan *plan)
         .write_time = MILLISECOND,
         .read_time = rng_chance(&rng, 1, 2) ? (int64_t)rng_below(&rng, SECOND) : 0,
         .install_time = rng_chance(&rng, 1, 2) ? (int64_t)rng_below(&rng, 2 * SECOND) : 0,
+        .evicts_one_in = plan->seed % 4 == 0 ? 3 : 0,
         .logger = &log_discard,
         .on_reply = on_reply,
         .on_watch = on_watch,

@@ -17,4 +17,15 @@ static inline void commit(struct backend *backend)
     must(backend_committed(backend, batch));
 }
 
+static inline struct error *backend_hash(struct backend *backend, uint32_t *hash)
+{
+    enum { ROWS = 3 }; /* few, so that steps end everywhere */
+    struct backend_hash_job *job;
+    struct error *error = NULL;
+    TRY(backend_hash_begin(backend, &job));
+    for (bool done = false; error == NULL && !done;) error = backend_hash_step(job, ROWS, &done);
+    *hash = backend_hash_finish(job);
+    return error;
+}
+
 #endif

@@ -1,0 +1,43 @@
+/* residency: lets a thread that must not wait for the disk read a mapped file.
+ *
+ * An access to a page that is not in the page cache stops the thread until the disk has read it. A transaction
+ * with a `struct bolt_residency` asks first, and returns ERROR_WOULD_BLOCK instead:
+ *
+ *     read ─▶ ERROR_WOULD_BLOCK ─▶ bolt_fetch(missed), on another thread ─▶ bolt_residency_add ─▶ read again
+ *
+ * The answers of the system are remembered, so most reads need no system call. They become wrong when pages
+ * are evicted or the file is replaced. Then a read waits after all, but its result is still right.
+ */
+#ifndef BOLT_RESIDENCY_H
+#define BOLT_RESIDENCY_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct bolt_tx;
+
+/* Adjacent sections (FS_SECTION) of the file. */
+struct bolt_extent {
+    uint64_t first, count;
+};
+
+/* Starts as all zeros. One thread at a time may use it. */
+struct bolt_residency {
+    struct bolt_extent missed; /* what the last ERROR_WOULD_BLOCK was for */
+    uint32_t *cached;          /* private: for each section, the blocks that were seen in the page cache */
+    size_t count;
+};
+
+/* Sets the residency of a read transaction; NULL: it waits for the disk, as it does at first. A cursor that
+ * has returned ERROR_WOULD_BLOCK must seek again. */
+void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency);
+/* Counts the extent as cached, whatever the system says, so that a repeated read gets further. */
+void bolt_residency_add(struct bolt_residency *residency, struct bolt_extent extent);
+/* Forgets all answers and frees their memory. */
+void bolt_residency_clear(struct bolt_residency *residency);
+
+/* Returns when the extents are in the page cache. The disk gets all of them at once. What lies beyond the
+ * transaction's pages is ignored. */
+void bolt_fetch(const struct bolt_tx *tx, const struct bolt_extent *extents, size_t count);
+
+#endif

@@ -1,0 +1,109 @@
+/* A read-only transaction in slices. Its operations are all ranges, which are read one after the other. */
+#include "base/memory.h"
+#include "mvcc/kv_check.h"
+#include "mvcc/kv_state.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct kv_txn_job {
+    struct kv *kv;
+    int64_t revision;                     /* of the store when the compares were evaluated */
+    int64_t pinned;                       /* the lowest revision that a range reads */
+    Etcdserverpb__RequestOp *const *next; /* the operations that have not ended */
+    size_t left;
+    struct kv_range_job *range; /* the first of them; NULL: it has not begun */
+    uint64_t work, keys;        /* of the ranges that have ended */
+    struct blob_list pieces;
+    struct buf out; /* written, but not yet in `pieces` */
+};
+
+static int64_t revision_of(const struct kv_txn_job *job, size_t operation)
+{
+    int64_t asked = job->next[operation]->request_range->revision;
+    return asked > 0 ? asked : job->revision;
+}
+
+struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request,
+                           const struct kv_header *header, struct kv_txn_job **result, enum api_error *status)
+{
+    assert(kv_txn_is_read_only(request));
+    bool succeeded = false;
+    *result = NULL;
+    TRY(kv_txn_decide(kv, request, &succeeded, status));
+    if (*status != API_OK) return NULL;
+    struct kv_txn_job *job = mem_zalloc(1, sizeof(*job));
+    job->kv = kv;
+    job->revision = job->pinned = mvcc_revision(kv->store);
+    job->next = succeeded ? request->success : request->failure;
+    job->left = succeeded ? request->n_success : request->n_failure;
+    for (size_t i = 0; i < job->left; i++)
+        if (revision_of(job, i) < job->pinned) job->pinned = revision_of(job, i);
+    mvcc_pin(kv->store, job->pinned);
+    kv_header_write(&job->out, header, job->revision);
+    if (succeeded) wire_uint_field(&job->out, TXN_SUCCEEDED, 1);
+    *result = job;
+    return NULL;
+}
+
+struct kv_progress kv_txn_progress(const struct kv_txn_job *job)
+{
+    struct kv_progress range = job->range != NULL ? kv_range_progress(job->range) : (struct kv_progress){0};
+    return (struct kv_progress){.work = job->work + range.work,
+                                .keys = job->keys + range.keys,
+                                .bytes = job->pieces.size + job->out.size + range.bytes};
+}
+
+static void close_piece(struct kv_txn_job *job)
+{
+    if (job->out.size > 0) blob_list_add(&job->pieces, blob_from(buf_bytes(&job->out)));
+    buf_clear(&job->out);
+}
+
+/* Small responses are joined. Large ones keep their pieces, so that they are not copied. */
+static void end_range(struct kv_txn_job *job)
+{
+    struct blob_list response = {0};
+    job->work += 1 + kv_range_progress(job->range).work;
+    job->keys += kv_range_finish(job->range, &response);
+    job->range = NULL;
+    job->next++;
+    job->left--;
+    wire_tag(&job->out, TXN_RESPONSES, WIRE_LENGTH);
+    wire_varint(&job->out, wire_bytes_field_size(RESPONSE_OP_RANGE, response.size));
+    wire_tag(&job->out, RESPONSE_OP_RANGE, WIRE_LENGTH);
+    wire_varint(&job->out, response.size);
+    if (response.count == 1 && job->out.size + response.size < PIECE_SIZE) {
+        buf_append_bytes(&job->out, blob_bytes(response.items[0]));
+        blob_list_deinit(&response);
+    } else {
+        close_piece(job);
+        blob_list_move(&job->pieces, &response);
+    }
+}
+
+struct error *kv_txn_step(struct kv_txn_job *job, size_t max_keys, bool *done)
+{
+    uint64_t before = kv_txn_progress(job).work;
+    bool has_ended = true;
+    *done = false;
+    for (uint64_t work = 0; has_ended && job->left > 0 && work < max_keys; work = job->work - before) {
+        if (job->range == NULL)
+            job->range = kv_range_begin_at(job->kv, job->next[0]->request_range, revision_of(job, 0),
+                                           job->revision, &(const struct kv_header){0});
+        TRY(kv_range_step(job->range, max_keys - (size_t)work, &has_ended));
+        if (has_ended) end_range(job);
+    }
+    *done = job->left == 0;
+    return NULL;
+}
+
+void kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces)
+{
+    close_piece(job);
+    blob_list_move(pieces, &job->pieces);
+    if (job->range != NULL) kv_range_cancel(job->range, pieces);
+    mvcc_unpin(job->kv->store, job->pinned);
+    buf_deinit(&job->out);
+    free(job);
+}

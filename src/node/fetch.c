@@ -1,0 +1,80 @@
+/* Reads of pages that are not in the page cache. If the node waited for the disk, all requests and heartbeats
+ * would wait with it. So it sets the read aside and lets the caller fetch the pages:
+ *
+ *     a miss ─▶ reads_missed ─▶ reads_fetching, node_ready.fetch ─▶ node_fetched ─▶ jobs or reads_local
+ *
+ * Entries cannot be set aside, because they are applied in order. They read rows only to compare them, to
+ * keep a part of them, or to return them as previous values.
+ */
+#include "node/node_internal.h"
+
+#include <assert.h>
+
+static void expire_residency(struct node *node)
+{
+    if (node->now < node->residency_until) return;
+    node->residency_until = node->now + node->config.limits.residency_time;
+    bolt_residency_clear(&node->residency);
+}
+
+void node_cached_begin(struct node *node)
+{
+    expire_residency(node);
+    backend_set_residency(node->backend, &node->residency);
+}
+
+struct error *node_cached_end(struct node *node, struct error *error, struct bolt_extent *missed)
+{
+    backend_set_residency(node->backend, NULL);
+    missed->count = 0;
+    if (!error_is(error, ERROR_WOULD_BLOCK)) return error;
+    error_free(error);
+    *missed = node->residency.missed;
+    metric_add(&node->metrics.cache_misses, 1);
+    return NULL;
+}
+
+bool node_waits_for_fetch(struct node *node, struct node_request *request)
+{
+    if (request->node.missed.count == 0) return false;
+    node_queue_put(&node->reads_missed, request);
+    return true;
+}
+
+bool node_scan_waits(const struct node *node, enum node_scan scan)
+{
+    return node->scans[scan].missed.count > 0;
+}
+
+const struct node_fetch *node_next_fetch(struct node *node)
+{
+    struct node_fetch *fetch = &node->fetch;
+    struct node_request *request;
+    if (fetch->count > 0 || node->stopped) return NULL;
+    for (enum node_scan i = 0; i < NODE_SCANS; i++) {
+        node->scans[i].is_fetching = node_scan_waits(node, i);
+        if (node->scans[i].is_fetching) fetch->extents[fetch->count++] = node->scans[i].missed;
+    }
+    while (fetch->count < NODE_FETCH_MAX && (request = TAILQ_FIRST(&node->reads_missed)) != NULL) {
+        fetch->extents[fetch->count++] = request->node.missed;
+        node_queue_remove(request);
+        node_queue_put(&node->reads_fetching, request);
+    }
+    return fetch->count > 0 ? fetch : NULL;
+}
+
+void node_fetched(struct node *node)
+{
+    struct node_request *request;
+    assert(node->fetch.count > 0);
+    expire_residency(node);
+    for (size_t i = 0; i < node->fetch.count; i++)
+        bolt_residency_add(&node->residency, node->fetch.extents[i]);
+    node->fetch.count = 0;
+    for (enum node_scan i = 0; i < NODE_SCANS; i++)
+        if (node->scans[i].is_fetching) node->scans[i] = (struct node_scan_wait){0};
+    while ((request = TAILQ_FIRST(&node->reads_fetching)) != NULL) {
+        node_queue_remove(request);
+        node_queue_put(request->node.job != NULL ? &node->jobs : &node->reads_local, request);
+    }
+}

@@ -1,0 +1,375 @@
+/* Reads of the database. A single key is read at once. Everything else is a job, which is read in slices with
+ * other work in between. Most jobs are small and end in their first slice. */
+#include "node/node_internal.h"
+
+#include "base/wire.h"
+
+/* What differs between the kinds of jobs. The job itself is request->node.job. */
+struct job_kind {
+    /* Creates the job, unless it sets an error for the client. */
+    struct error *(*begin)(struct node *node, struct node_request *request, enum api_error *status);
+    struct error *(*step)(void *job, size_t max_rows, bool *done);
+    /* NULL for hashes: their slices are always full, and their responses small. */
+    struct kv_progress (*progress)(const void *job);
+    /* Frees a job that is done and puts its response into request->response_rest. */
+    void (*finish)(struct node *node, struct node_request *request);
+    void (*cancel)(void *job, struct blob_list *pieces);
+    void (*observe)(struct node *node, struct node_request *request, size_t response_size,
+                    enum api_error status);
+};
+
+/* ---- ranges ---- */
+
+static struct error *begin_range(struct node *node, struct node_request *request, enum api_error *status)
+{
+    struct kv_header header = node_kv_header(node);
+    metric_add(&node->metrics.ranges, 1);
+    request->node.job = kv_range_begin(&node->kv, request->message, &header, status);
+    if (*status == API_OK && request->part == NODE_LATER_PART) kv_range_leave_count(request->node.job);
+    return NULL;
+}
+
+static struct error *step_range(void *job, size_t max_rows, bool *done)
+{
+    return kv_range_step(job, max_rows, done);
+}
+
+static struct kv_progress range_progress(const void *job)
+{
+    return kv_range_progress(job);
+}
+
+static void finish_range(struct node *node, struct node_request *request)
+{
+    (void)node;
+    request->response_count = kv_range_finish(request->node.job, &request->response_rest);
+}
+
+static void cancel_range(void *job, struct blob_list *pieces)
+{
+    kv_range_cancel(job, pieces);
+}
+
+static void observe_range(struct node *node, struct node_request *request, size_t response_size,
+                          enum api_error status)
+{
+    node_observe(node, &(const struct node_observation){
+                           .request = request,
+                           .histogram = &node->metrics.range[status == API_OK],
+                           .began = request->node.began,
+                           .prefix = "read-only range ",
+                           .message = request->message,
+                           .response_size = response_size,
+                           .response_count = request->response_count,
+                           .counts_keys = true,
+                           .status = status,
+                       });
+}
+
+/* ---- read-only transactions ---- */
+
+static struct error *begin_txn(struct node *node, struct node_request *request, enum api_error *status)
+{
+    struct kv_header header = node_kv_header(node);
+    struct kv_txn_job *job = NULL;
+    TRY(kv_txn_begin(&node->kv, request->message, &header, &job, status));
+    request->node.job = job;
+    node->read_work++; /* for the compares */
+    request->read_work++;
+    return NULL;
+}
+
+static struct error *step_txn(void *job, size_t max_rows, bool *done)
+{
+    return kv_txn_step(job, max_rows, done);
+}
+
+static struct kv_progress txn_progress(const void *job)
+{
+    return kv_txn_progress(job);
+}
+
+static void finish_txn(struct node *node, struct node_request *request)
+{
+    (void)node;
+    kv_txn_finish(request->node.job, &request->response_rest);
+}
+
+static void cancel_txn(void *job, struct blob_list *pieces)
+{
+    kv_txn_finish(job, pieces);
+}
+
+static void observe_txn(struct node *node, struct node_request *request, size_t response_size,
+                        enum api_error status)
+{
+    node_observe(node, &(const struct node_observation){
+                           .request = request,
+                           .began = request->node.began,
+                           .prefix = "read-only txn ",
+                           .message = request->message,
+                           .response_size = response_size,
+                           .status = status,
+                       });
+}
+
+/* ---- hashes: HashKV of the keys, Hash of the whole database ---- */
+
+static struct error *begin_hash_kv(struct node *node, struct node_request *request, enum api_error *status)
+{
+    const Etcdserverpb__HashKVRequest *asked = request->message;
+    struct mvcc_hash_job *job = NULL;
+    *status = kv_error_of(mvcc_hash_begin(node->store, asked->revision, &job));
+    request->node.job = job;
+    return NULL;
+}
+
+static struct error *step_hash_kv(void *job, size_t max_rows, bool *done)
+{
+    return mvcc_hash_step(job, max_rows, done);
+}
+
+/* A HashResponse has only the first of these fields. */
+static void write_hash(struct node *node, struct node_request *request, const struct mvcc_hash *hash)
+{
+    struct kv_header header = node_kv_header(node);
+    buf_clear(&node->scratch);
+    kv_header_write(&node->scratch, &header, hash->current_revision);
+    wire_uint_field_nonzero(&node->scratch, 2, hash->hash);
+    wire_uint_field_nonzero(&node->scratch, 3, (uint64_t)hash->compact_revision);
+    wire_uint_field_nonzero(&node->scratch, 4, (uint64_t)hash->revision);
+    blob_list_add(&request->response_rest, blob_from(buf_bytes(&node->scratch)));
+}
+
+static void finish_hash_kv(struct node *node, struct node_request *request)
+{
+    struct mvcc_hash hash;
+    mvcc_hash_finish(request->node.job, &hash);
+    metric_observe(&node->metrics.hash_revision, node_clock(node) - request->node.began);
+    write_hash(node, request, &hash);
+}
+
+static void cancel_hash_kv(void *job, struct blob_list *pieces)
+{
+    (void)pieces;
+    mvcc_hash_finish(job, NULL);
+}
+
+static struct error *begin_hash(struct node *node, struct node_request *request, enum api_error *status)
+{
+    struct backend_hash_job *job = NULL;
+    TRY(backend_hash_begin(node->backend, &job));
+    request->node.job = job;
+    *status = API_OK;
+    return NULL;
+}
+
+static struct error *step_hash(void *job, size_t max_rows, bool *done)
+{
+    return backend_hash_step(job, max_rows, done);
+}
+
+static void finish_hash(struct node *node, struct node_request *request)
+{
+    struct mvcc_hash hash = {.hash = backend_hash_finish(request->node.job),
+                             .current_revision = request->node.revision};
+    metric_observe(&node->metrics.hash, node_clock(node) - request->node.began);
+    write_hash(node, request, &hash);
+}
+
+static void cancel_hash(void *job, struct blob_list *pieces)
+{
+    (void)pieces;
+    backend_hash_finish(job);
+}
+
+/* ---- one job ---- */
+
+static const struct job_kind kinds[] = {
+    [NODE_RANGE] = {begin_range, step_range, range_progress, finish_range, cancel_range, observe_range},
+    [NODE_TXN] = {begin_txn, step_txn, txn_progress, finish_txn, cancel_txn, observe_txn},
+    [NODE_HASH_KV] = {begin_hash_kv, step_hash_kv, NULL, finish_hash_kv, cancel_hash_kv, NULL},
+    [NODE_HASH] = {begin_hash, step_hash, NULL, finish_hash, cancel_hash, NULL},
+};
+
+static void count_work(struct node *node, struct node_request *request, uint64_t work)
+{
+    node->read_work += work;
+    request->read_work += work;
+}
+
+void node_job_abandon(struct node *node, struct node_request *request)
+{
+    kinds[request->operation].cancel(request->node.job, &node->unwanted);
+    request->node.job = NULL;
+}
+
+/* Ends the job with its response, or with an error. */
+static void answer(struct node *node, struct node_request *request, enum api_error status)
+{
+    const struct job_kind *kind = &kinds[request->operation];
+    if (status == API_OK)
+        kind->finish(node, request);
+    else
+        node_job_abandon(node, request);
+    request->node.job = NULL;
+    if (kind->observe != NULL) kind->observe(node, request, request->response_rest.size, status);
+    if (status == API_OK)
+        node_reply_blob(node, request, blob_list_take_first(&request->response_rest));
+    else
+        node_reply(node, request, status);
+}
+
+/* How much work a large range may do before the next one has its turn. If they alternated after every slice,
+ * all of them would be held in memory at the same time and finish last. */
+enum { TURN_WORK = 32 * 1024 };
+
+static void put_job(struct node *node, struct node_request *request, bool first)
+{
+    node_queue_put(&node->jobs, request);
+    if (!first) return;
+    TAILQ_REMOVE(&node->jobs, request, node.link);
+    TAILQ_INSERT_HEAD(&node->jobs, request, node.link);
+}
+
+/* A part ends with the slice that reaches this size. With one more value of the default maximum size, it
+ * stays below the 4 MiB that gRPC clients accept by default. */
+enum { PART_BYTES = 2 * 1024 * 1024 };
+
+/* Ends a part that is full. Returns false for a whole response that has to be refused. */
+static bool limit_size(const struct node *node, struct node_request *request, struct kv_progress size)
+{
+    const struct node_limits *limits = &node->config.limits;
+    if (request->part != NODE_WHOLE && size.bytes >= PART_BYTES) kv_range_cut(request->node.job);
+    if (request->part != NODE_WHOLE || request->internal) return true;
+    return (limits->max_range_keys == 0 || size.keys <= limits->max_range_keys) &&
+           (limits->max_range_bytes == 0 || size.bytes <= limits->max_range_bytes);
+}
+
+static struct kv_progress progress_of(const struct node_request *request)
+{
+    const struct job_kind *kind = &kinds[request->operation];
+    return kind->progress != NULL ? kind->progress(request->node.job) : (struct kv_progress){0};
+}
+
+/* Reads one slice. Then the job is answered, or waits for its pages or its next turn. */
+static struct error *work_on(struct node *node, struct node_request *request)
+{
+    const struct job_kind *kind = &kinds[request->operation];
+    size_t slice = node->config.limits.range_slice;
+    uint64_t before = progress_of(request).work;
+    bool done = false;
+    node_cached_begin(node);
+    TRY(node_cached_end(node, kind->step(request->node.job, slice, &done), &request->node.missed));
+    struct kv_progress progress = progress_of(request);
+    count_work(node, request, progress.work - before);
+    if (kind->progress == NULL) node->read_work += slice;
+    bool stays_first = before > 0 && progress.work < request->node.turn;
+    if (!stays_first) request->node.turn = progress.work + TURN_WORK;
+    if (!limit_size(node, request, progress))
+        answer(node, request, API_ERROR_RANGE_TOO_LARGE);
+    else if (done)
+        answer(node, request, node_authorize_answer(node, request));
+    else if (!node_waits_for_fetch(node, request))
+        put_job(node, request, stays_first);
+    return NULL;
+}
+
+bool node_may_read_more(const struct node *node)
+{
+    return node->read_work < node->config.limits.range_slice;
+}
+
+static bool is_single_key(const struct node_request *request)
+{
+    const Etcdserverpb__RangeRequest *range = request->message;
+    return request->operation == NODE_RANGE && range->range_end.len == 0;
+}
+
+static struct error *serve_single_key(struct node *node, struct node_request *request)
+{
+    struct kv_header header = node_kv_header(node);
+    enum api_error status = API_OK;
+    buf_clear(&node->scratch);
+    node_cached_begin(node);
+    struct error *error =
+        kv_range(&node->kv, request->message, &header, &node->scratch, &request->response_count, &status);
+    TRY(node_cached_end(node, error, &request->node.missed));
+    count_work(node, request, 1 + node->scratch.size / MVCC_WORK_BYTES);
+    if (node_waits_for_fetch(node, request)) return NULL;
+    metric_add(&node->metrics.ranges, 1);
+    observe_range(node, request, node->scratch.size, status);
+    node_reply(node, request, status);
+    return NULL;
+}
+
+struct error *node_job_begin(struct node *node, struct node_request *request)
+{
+    enum api_error status = API_OK;
+    if (request->node.began == 0) request->node.began = node_clock(node);
+    request->node.revision = mvcc_revision(node->store);
+    if (is_single_key(request)) return serve_single_key(node, request);
+    TRY(kinds[request->operation].begin(node, request, &status));
+    if (status != API_OK)
+        node_reply(node, request, status);
+    else if (node_may_read_more(node))
+        return work_on(node, request);
+    else
+        node_queue_put(&node->jobs, request);
+    return NULL;
+}
+
+/* ---- all jobs ---- */
+
+/* Responses, log writes and messages leave at the end of a run. If there are any, or if the run has already
+ * read enough, it leaves the jobs to the next one, but not twice in a row: new requests must not hold up the
+ * old ones forever. */
+static bool leaves_jobs(struct node *node)
+{
+    bool has_output =
+        node->replies.oldest != NULL || node->log_writes.oldest != NULL || node->peer_messages.oldest != NULL;
+    bool has_done_enough = has_output || !node_may_read_more(node);
+    node->jobs_waited = has_done_enough && !node->jobs_waited && !TAILQ_EMPTY(&node->jobs);
+    return node->jobs_waited;
+}
+
+/* Reads at least one slice. */
+static struct error *step_jobs(struct node *node)
+{
+    struct node_request *request = TAILQ_FIRST(&node->jobs);
+    while (request != NULL) {
+        node_queue_remove(request);
+        TRY(work_on(node, request));
+        request = node_may_read_more(node) ? TAILQ_FIRST(&node->jobs) : NULL;
+    }
+    return NULL;
+}
+
+static void free_unwanted(struct node *node)
+{
+    enum { PIECES_PER_RUN = 4, SCRATCH_KEPT = 8 * 1024 * 1024 };
+    if (node->scratch.capacity > SCRATCH_KEPT) buf_deinit(&node->scratch);
+    for (int i = 0; i < PIECES_PER_RUN && node->unwanted.count > 0; i++)
+        blob_unref(blob_list_take_first(&node->unwanted));
+}
+
+struct error *node_jobs_run(struct node *node)
+{
+    if (!leaves_jobs(node)) TRY(step_jobs(node));
+    free_unwanted(node);
+    node->more = node->more || !TAILQ_EMPTY(&node->jobs) || node->unwanted.count > 0;
+    return NULL;
+}
+
+void node_jobs_restart(struct node *node)
+{
+    struct node_request_queue *queues[] = {&node->jobs, &node->reads_fetching, &node->reads_missed};
+    for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
+        struct node_request *request;
+        while ((request = TAILQ_FIRST(queues[i])) != NULL) {
+            node_queue_remove(request);
+            if (request->node.job != NULL) node_job_abandon(node, request);
+            node_queue_put(&node->reads_local, request);
+        }
+    }
+}
