@@ -196,7 +196,7 @@ static int run_save(struct shell *shell, const struct invocation *line)
         if (options.endpoint == NULL) return SHELL_INTERRUPTED;
     }
     const char *path = word_string(&line->words, 0);
-    struct download download = {.digest = EVP_MD_CTX_new()};
+    struct download download = {.file.is_uncached = true, .digest = EVP_MD_CTX_new()};
     EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL);
     /* Large databases take long, so there is no time limit unless one was given. */
     if (flag_changed(&line->flags, "command-timeout"))

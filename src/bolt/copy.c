@@ -9,6 +9,7 @@
 
 enum {
     CHUNK = 1 << 20,   /* bytes per write */
+    CHUNKS_AHEAD = 2,  /* of an image, that the disk reads in advance */
     FILL_PERCENT = 90, /* as in etcd's defragmentation */
     FIRST_ITEMS = 64,
     COPY_SLACK = 1024, /* pages */
@@ -45,6 +46,8 @@ struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *d
     }
     if (*read == size) return NULL;
     size_t rest;
+    for (uint64_t chunk = offset / CHUNK; chunk < (offset + size) / CHUNK; chunk++)
+        fs_file_advise(tx->db->file, (chunk + CHUNKS_AHEAD) * CHUNK, CHUNK, FS_WILL_NEED);
     TRY(fs_file_pread(tx->db->file, at + *read, size - *read, offset + *read, &rest));
     *read += rest;
     if (*read == size) return NULL;

@@ -8,6 +8,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+enum { BLOCK = 4096, SECTION_BLOCKS = 32, SECTION = BLOCK * SECTION_BLOCKS, SECTIONS_AHEAD_MAX = 8 };
+
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency)
 {
     assert(!tx->writable);
@@ -36,46 +38,52 @@ void bolt_residency_clear(struct bolt_residency *residency)
     *residency = (struct bolt_residency){0};
 }
 
-/* The part of the map that belongs to the extent and to the transaction's pages. */
-static struct bytes mapped(const struct bolt_tx *tx, struct bolt_extent extent)
-{
-    uint64_t from = extent.first * FS_SECTION, to = from + extent.count * FS_SECTION;
-    if (to > bolt_size(tx)) to = bolt_size(tx);
-    return from < to ? bytes_of(tx->map->data + from, (size_t)(to - from)) : BYTES_EMPTY;
-}
-
 static bool is_cached(const struct bolt_tx *tx, uint64_t block)
 {
-    struct bolt_extent section = {block / FS_SECTION_BLOCKS, 1};
-    uint32_t *blocks = cached_blocks(tx->residency, section.first), bit = 1u << block % FS_SECTION_BLOCKS;
-    if ((*blocks & bit) != 0) return true;
-    struct bytes part = mapped(tx, section);
-    *blocks |= fs_file_cached(tx->db->file, part.data, part.size);
+    uint32_t *blocks = cached_blocks(tx->residency, block / SECTION_BLOCKS),
+             bit = 1u << block % SECTION_BLOCKS;
+    if ((*blocks & bit) == 0 && fs_file_is_cached(tx->db->file, block * BLOCK)) *blocks |= bit;
     return (*blocks & bit) != 0;
+}
+
+/* A reader that goes through the file in order gets more each time. */
+static void note_miss(struct bolt_residency *residency, uint64_t first, uint64_t last)
+{
+    struct bolt_extent before = residency->missed;
+    uint64_t count = first == before.first + before.count ? 2 * before.count : 0;
+    if (count > SECTIONS_AHEAD_MAX) count = SECTIONS_AHEAD_MAX;
+    residency->missed = (struct bolt_extent){first, first + count > last ? count : last - first + 1};
 }
 
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
     if (id >= tx->meta.high_water) return NULL; /* page_open names the damage */
-    uint64_t last = ((id + pages) * tx->meta.page_size - 1) / FS_BLOCK;
-    for (uint64_t block = id * tx->meta.page_size / FS_BLOCK; block <= last; block++) {
+    uint64_t last = ((id + pages) * tx->meta.page_size - 1) / BLOCK;
+    for (uint64_t block = id * tx->meta.page_size / BLOCK; block <= last; block++) {
         if (is_cached(tx, block)) continue;
-        uint64_t first = block / FS_SECTION_BLOCKS;
-        tx->residency->missed = (struct bolt_extent){first, last / FS_SECTION_BLOCKS - first + 1};
+        note_miss(tx->residency, block / SECTION_BLOCKS, last / SECTION_BLOCKS);
         return error_new(ERROR_WOULD_BLOCK, "page %" PRIu64 " is not in the page cache", id);
     }
     return NULL;
 }
 
-/* It reads through the map, because on some file systems (ZFS) a pread fills another cache. */
+/* The part of the map that belongs to the extent and to the transaction's pages. */
+static struct bytes mapped(const struct bolt_tx *tx, struct bolt_extent extent)
+{
+    uint64_t from = extent.first * SECTION, to = from + extent.count * SECTION;
+    if (to > bolt_size(tx)) to = bolt_size(tx);
+    return from < to ? bytes_of(tx->map->data + from, (size_t)(to - from)) : BYTES_EMPTY;
+}
+
+/* It reads through the map, which also spares the reader the page faults. */
 void bolt_fetch(const struct bolt_tx *tx, const struct bolt_extent *extents, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         struct bytes part = mapped(tx, extents[i]);
-        if (part.size > 0) fs_file_prefetch(tx->db->file, part.data, part.size);
+        if (part.size > 0) fs_file_advise(tx->db->file, extents[i].first * SECTION, part.size, FS_WILL_NEED);
     }
     for (size_t i = 0; i < count; i++) {
         struct bytes part = mapped(tx, extents[i]);
-        for (size_t at = 0; at < part.size; at += FS_BLOCK) (void)((const volatile uint8_t *)part.data)[at];
+        for (size_t at = 0; at < part.size; at += BLOCK) (void)((const volatile uint8_t *)part.data)[at];
     }
 }

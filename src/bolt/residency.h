@@ -16,7 +16,7 @@
 
 struct bolt_tx;
 
-/* Adjacent sections (FS_SECTION) of the file. */
+/* Adjacent sections of the file. Each has 128 KiB, as much as Linux usually reads for a page fault. */
 struct bolt_extent {
     uint64_t first, count;
 };

@@ -164,15 +164,14 @@ void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length)
     file->vtable->forget(file, data, length);
 }
 
-uint32_t fs_file_cached(struct fs_file *file, const uint8_t *section, size_t length)
+bool fs_file_is_cached(struct fs_file *file, uint64_t offset)
 {
-    assert(length <= FS_SECTION);
-    return file->vtable->cached(file, section, length);
+    return file->vtable->is_cached(file, offset);
 }
 
-void fs_file_prefetch(struct fs_file *file, const uint8_t *section, uint64_t length)
+void fs_file_advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice)
 {
-    file->vtable->prefetch(file, section, length);
+    file->vtable->advise(file, offset, size, advice);
 }
 
 struct error *fs_output_write(struct fs_output *output, const void *data, size_t size)
@@ -187,6 +186,7 @@ struct error *fs_output_write(struct fs_output *output, const void *data, size_t
         size -= part;
         if (part < room) continue;
         TRY(fs_file_sync_data(output->file));
+        if (output->is_uncached) fs_file_advise(output->file, output->synced, FS_PORTION, FS_DONT_NEED);
         output->synced = output->offset;
     }
     return NULL;

@@ -12,7 +12,7 @@
  * - rename replaces a file atomically.
  *
  * Paths are absolute or relative to the working directory. Threads: an `fs` may be used on any thread; an
- * `fs_file` on only one at a time, but pread and map may run during a pwrite. Errors contain the operation
+ * `fs_file` on only one at a time, but pread, map, is_cached and advise may run during a pwrite. Errors contain the operation
  * and the path. The caller owns returned errors; nothing is printed.
  */
 #ifndef FS_FS_H
@@ -40,6 +40,11 @@ enum fs_lock {
     FS_LOCK_SEGMENT,   /* write lock on a whole WAL segment (F_OFD_SETLK) */
 };
 
+enum fs_advice {
+    FS_WILL_NEED, /* begin to read it into the page cache */
+    FS_DONT_NEED, /* remove it from the page cache, as far as it is synced and not mapped */
+};
+
 /* Whether the flags can be combined: creating and truncating require writing, the others require creating. */
 static inline bool fs_open_flags_valid(unsigned flags)
 {
@@ -47,9 +52,6 @@ static inline bool fs_open_flags_valid(unsigned flags)
     if ((flags & (FS_EXCLUSIVE | FS_UMASK_MODE)) != 0 && (flags & FS_CREATE) == 0) return false;
     return (flags & FS_TRUNCATE) == 0 || (flags & FS_WRITE) != 0;
 }
-
-/* The page cache is asked about one section of a file at a time, and answers with a bit for each block. */
-enum { FS_BLOCK = 4096, FS_SECTION_BLOCKS = 32, FS_SECTION = FS_BLOCK * FS_SECTION_BLOCKS };
 
 struct fs_file_vtable {
     /* Always frees `file` and releases its locks. Unmap it first. */
@@ -70,17 +72,16 @@ struct fs_file_vtable {
     /* Does not block: returns ERROR_LOCKED if the lock is held elsewhere. The lock is held until close. */
     struct error *(*lock)(struct fs_file *file, enum fs_lock kind);
     /* Maps [0, length) for reading. The map is shared, so it shows every pwrite at once. `length` may exceed
-     * the file, but the caller must not access bytes beyond its end. */
+     * the file, but the caller must not access bytes beyond its end. From now on, pread does not read ahead. */
     struct error *(*map)(struct fs_file *file, uint64_t length, const uint8_t **data);
     void (*unmap)(struct fs_file *file, const uint8_t *data, uint64_t length);
     /* Releases the memory of pages that were accessed through a map. They are loaded again on the
      * next access. */
     void (*forget)(struct fs_file *file, const uint8_t *data, uint64_t length);
-    /* The blocks of a mapped section that can be read without waiting for the disk; the first is the lowest
-     * bit. `length` is less than FS_SECTION only at the end of the file. All blocks if it is unknown. */
-    uint32_t (*cached)(struct fs_file *file, const uint8_t *section, size_t length);
-    /* Lets the disk begin to read mapped sections into the page cache. */
-    void (*prefetch)(struct fs_file *file, const uint8_t *section, uint64_t length);
+    /* Whether the byte at `offset` is in the page cache; true if the file system does not tell. */
+    bool (*is_cached)(struct fs_file *file, uint64_t offset);
+    /* May have no effect. The range may exceed the file. */
+    void (*advise)(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
 };
 
 struct fs_file {
@@ -154,8 +155,8 @@ struct error *fs_file_map(struct fs_file *file, uint64_t length, const uint8_t *
     __attribute__((warn_unused_result));
 void fs_file_unmap(struct fs_file *file, const uint8_t *data, uint64_t length);
 void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length);
-uint32_t fs_file_cached(struct fs_file *file, const uint8_t *section, size_t length);
-void fs_file_prefetch(struct fs_file *file, const uint8_t *section, uint64_t length);
+bool fs_file_is_cached(struct fs_file *file, uint64_t offset);
+void fs_file_advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
 
 /* A long file that is written from its beginning to its end while other files on the disk are in use. The
  * data is synced in portions. With a single sync at the end, a gigabyte in the page cache would delay every
@@ -166,6 +167,8 @@ struct fs_output {
     struct fs_file *file;
     uint64_t offset; /* where the next byte goes */
     uint64_t synced; /* the file is synced up to here */
+    /* Nobody will read it soon, so it must not push a database out of the page cache. */
+    bool is_uncached;
 };
 struct error *fs_output_write(struct fs_output *output, const void *data, size_t size)
     __attribute__((warn_unused_result));

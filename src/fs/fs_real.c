@@ -16,6 +16,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -25,6 +26,7 @@ enum {
     UMASK_FILE_MODE = 0666,
     REMOVE_TREE_DESCRIPTORS = 16, /* folders that nftw() keeps open at a time */
     DISCARD_BYTES = 8 << 20,      /* freed at a time */
+    READ_AHEAD_BYTES = 128 << 10, /* asked for at a time, because Linux may ignore the rest */
     FORGET_BYTES = 8 << 20,       /* of a map, released at a time */
 };
 
@@ -195,6 +197,9 @@ static struct error *real_map(struct fs_file *file, uint64_t length, const uint8
     if (length > SIZE_MAX / 2) return error_system(ENOMEM, "map %s", real->path);
     void *mapped = mmap(NULL, (size_t)length, PROT_READ, MAP_SHARED, real->descriptor, 0);
     if (mapped == MAP_FAILED) return error_system(errno, "map %s", real->path);
+    /* real_is_cached must neither wait for the journal to note the access, nor read megabytes ahead. */
+    (void)fcntl(real->descriptor, F_SETFL, O_NOATIME);
+    (void)posix_fadvise(real->descriptor, 0, 0, POSIX_FADV_RANDOM);
     *data = mapped;
     return NULL;
 }
@@ -218,21 +223,22 @@ static void real_forget(struct fs_file *file, const uint8_t *data, uint64_t leng
     }
 }
 
-static uint32_t real_cached(struct fs_file *file, const uint8_t *section, size_t length)
+/* mincore would tell this too, but systemd's usual filter (@system-service) ends a process that calls it. */
+static bool real_is_cached(struct fs_file *file, uint64_t offset)
 {
-    unsigned char pages[FS_SECTION_BLOCKS];
-    size_t page_size = (size_t)getpagesize();
-    uint32_t blocks = 0;
-    (void)file;
-    if (mincore((void *)(uintptr_t)section, length, pages) != 0) return UINT32_MAX;
-    for (size_t i = 0; i * FS_BLOCK < length; i++) blocks |= (pages[i * FS_BLOCK / page_size] & 1u) << i;
-    return blocks;
+    uint8_t byte;
+    const struct iovec vector = {&byte, 1};
+    ssize_t got = preadv2(real_of(file)->descriptor, &vector, 1, (off_t)offset, RWF_NOWAIT);
+    return got > 0 || (got < 0 && errno != EAGAIN);
 }
 
-static void real_prefetch(struct fs_file *file, const uint8_t *section, uint64_t length)
+static void real_advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice)
 {
-    (void)file;
-    (void)madvise((void *)(uintptr_t)section, (size_t)length, MADV_WILLNEED); /* a failure only costs time */
+    uint64_t most = advice == FS_WILL_NEED ? READ_AHEAD_BYTES : size;
+    for (uint64_t at = 0; at < size; at += most)
+        (void)posix_fadvise(real_of(file)->descriptor, (off_t)(offset + at),
+                            (off_t)(size - at < most ? size - at : most),
+                            advice == FS_WILL_NEED ? POSIX_FADV_WILLNEED : POSIX_FADV_DONTNEED);
 }
 
 static const struct fs_file_vtable real_file_vtable = {
@@ -249,8 +255,8 @@ static const struct fs_file_vtable real_file_vtable = {
     .map = real_map,
     .unmap = real_unmap,
     .forget = real_forget,
-    .cached = real_cached,
-    .prefetch = real_prefetch,
+    .is_cached = real_is_cached,
+    .advise = real_advise,
 };
 
 static struct error *real_open(struct fs *fs, const char *path, unsigned flags, struct fs_file **file)

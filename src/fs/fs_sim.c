@@ -395,22 +395,23 @@ static void sim_forget(struct fs_file *base, const uint8_t *data, uint64_t lengt
     sim_unmap(base, data, length);
 }
 
-static uint32_t sim_cached(struct fs_file *base, const uint8_t *section, size_t length)
+static bool sim_is_cached(struct fs_file *base, uint64_t offset)
 {
     struct fs_sim *sim = file_of(base)->sim;
-    uint32_t blocks = UINT32_MAX;
-    (void)section;
+    (void)offset;
     lock_sim(sim);
-    for (size_t i = 0; sim->evicts_one_in > 0 && i * FS_BLOCK < length; i++)
-        if (rng_below(&sim->rng, sim->evicts_one_in) == 0) blocks &= ~(1u << i);
+    bool is_cached = sim->evicts_one_in == 0 || rng_below(&sim->rng, sim->evicts_one_in) != 0;
     unlock_sim(sim);
-    return blocks;
+    return is_cached;
 }
 
-static void sim_prefetch(struct fs_file *base, const uint8_t *section, uint64_t length)
+/* Like a real system, it is free to ignore advice. */
+static void sim_advise(struct fs_file *base, uint64_t offset, uint64_t size, enum fs_advice advice)
 {
-    const struct sim_content *content = &file_of(base)->inode->content;
-    assert(section >= content->data && section + length <= content->data + content->reserved);
+    (void)base;
+    (void)offset;
+    (void)size;
+    (void)advice;
 }
 
 static const struct fs_file_vtable sim_file_vtable = {
@@ -427,8 +428,8 @@ static const struct fs_file_vtable sim_file_vtable = {
     .map = sim_map,
     .unmap = sim_unmap,
     .forget = sim_forget,
-    .cached = sim_cached,
-    .prefetch = sim_prefetch,
+    .is_cached = sim_is_cached,
+    .advise = sim_advise,
 };
 
 /* --- the file system --- */

@@ -124,7 +124,7 @@ void fs_sim_set_hook(struct fs_sim *sim, fs_sim_hook *hook, void *context);
 /* Inverts bit `bit` (0 to 7) of the byte at `offset`, on disk and in the page cache. Returns false if the
  * file is missing or too short. */
 bool fs_sim_flip_bit(struct fs_sim *sim, const char *path, uint64_t offset, unsigned bit);
-/* From now on, fs_file_cached misses one in so many blocks, at random; 0: none. */
+/* From now on, fs_file_is_cached is false for one in so many calls, at random; 0: none. */
 void fs_sim_evict(struct fs_sim *sim, uint64_t one_in);
 /* Changes the capacity; 0: unlimited. Existing files are kept. */
 void fs_sim_set_capacity(struct fs_sim *sim, uint64_t capacity);

@@ -1,0 +1,73 @@
+#!/usr/bin/python3
+"""Reads of a database that is not in the page cache are set aside and give the same answers. A backup is not left in the cache."""
+import sys
+
+sys.dont_write_bytecode = True
+
+import os
+import re
+import subprocess
+import urllib.request
+
+import etcd
+from etcd import expect, rpc
+
+KEYS, VALUE = 40, 200000
+BIN = os.path.dirname(etcd.OURS)
+ALL = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"\0", range_end=b"\0"))
+READS = {
+    "gets": lambda client: [client.get(b"key%d" % number).kvs[0] for number in range(KEYS)],
+    "a range": lambda client: list(client.everything().kvs),
+    "a transaction": lambda client: list(client.txn(success=[ALL, ALL]).responses),
+    "a hash": lambda client: client.hash_kv().hash,
+    "a watch": lambda client: client.events(2, KEYS + 1),
+}
+
+
+def cached_share(path):
+    """Returns 1 if the file system does not tell. Asks backwards, so that the kernel does not read ahead."""
+    offsets, missed = range(os.path.getsize(path) - 1, 0, -VALUE), 0
+    with open(path, "rb") as file:
+        for offset in offsets:
+            try:
+                os.preadv(file.fileno(), [bytearray(1)], offset, os.RWF_NOWAIT)
+            except OSError as error:
+                missed += isinstance(error, BlockingIOError)
+    return 1 - missed / len(offsets)
+
+
+def evict(path):
+    with open(path, "rb") as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def misses(server):
+    with urllib.request.urlopen(f"http://{server.host}:{server.port}/metrics", timeout=20) as answer:
+        return int(re.search(rb"\netcd_disk_backend_cache_misses_total (\d+)", answer.read()).group(1))
+
+
+def run(scratch):
+    server = scratch.server().start()
+    database, backup = os.path.join(server.data, "member/snap/db"), scratch.path("backup")
+    with etcd.Client(server) as client:
+        for number in range(KEYS):
+            client.put(b"key%d" % number, os.urandom(VALUE))
+        expected = {name: read(client) for name, read in READS.items()}
+    subprocess.run([os.path.join(BIN, "etcdctl"), f"--endpoints={server.host}:{server.port}", "snapshot", "save", backup], check=True)
+    server.stop()
+    left = cached_share(backup)
+    evict(backup)
+    if cached_share(backup) == 1:
+        etcd.skip("this file system does not evict pages, or does not tell")
+    expect(left < 1, "the whole backup is in the page cache")
+    for name, read in READS.items():
+        server.start()  # only pages that the server has not touched since its start can be evicted
+        evict(database)
+        with etcd.Client(server) as client:
+            expect(read(client) == expected[name], f"{name}: the answer differs without the page cache")
+        print(f"{name}: {misses(server)} misses", flush=True)
+        expect(misses(server) > 0, f"{name}: the node has waited for the disk itself")
+        server.stop()
+
+
+etcd.main(run)
