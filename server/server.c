@@ -2,6 +2,7 @@
 
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/parallel.h"
 #include "config.h"
 #include "server/http/descriptors.h"
 #include "server/login/password.h"
@@ -374,6 +375,7 @@ static struct error *start_engine(struct server *server)
              LOG_STRING("cluster-version", "to_be_decided"));
     TRY(make_peers(server));
     struct error *error = engine_start(&config, &server->engine);
+    parallel_leave_half(); /* only the start may take all processors */
     server->member.wal = NULL;
     server->member.recovery.log = NULL;
     return error;

@@ -2,12 +2,20 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <unistd.h>
 
+static atomic_bool leaves_half;
+
+void parallel_leave_half(void)
+{
+    atomic_store(&leaves_half, true);
+}
+
 size_t parallel_threads(uint64_t work, uint64_t least)
 {
-    long processors = sysconf(_SC_NPROCESSORS_ONLN);
+    long processors = sysconf(_SC_NPROCESSORS_ONLN) / (atomic_load(&leaves_half) ? 2 : 1);
     uint64_t most = processors < 1 ? 1 : processors > PARALLEL_MAX ? PARALLEL_MAX : (uint64_t)processors;
     uint64_t useful = work / least;
     return (size_t)(useful < 1 ? 1 : useful < most ? useful : most);

@@ -10,6 +10,8 @@ enum { PARALLEL_MAX = 8 };
 /* The number of threads for `work` if a thread is worth its cost for `least` of it: from 1 to PARALLEL_MAX,
  * and not more than there are processors. */
 size_t parallel_threads(uint64_t work, uint64_t least);
+/* From now on, half of the processors are left to other work, such as requests. */
+void parallel_leave_half(void);
 /* Calls `run` for each of the `count` tasks, an array whose items have `size` bytes, and returns when all
  * have ended. The calling thread takes the first task, and each task whose thread cannot be created. */
 void parallel_run(void *(*run)(void *task), void *tasks, size_t size, size_t count);
