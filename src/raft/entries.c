@@ -22,20 +22,17 @@ static void reserve(struct raft_entries *entries, size_t more)
     assert(wanted >= more);
     if (entries->head + wanted <= entries->capacity) return;
     struct raft_entry *memory = entries->items == NULL ? NULL : entries->items - entries->head;
-    if (wanted <= entries->capacity && entries->head >= entries->count) {
-        if (entries->count > 0) memmove(memory, entries->items, entries->count * sizeof(*memory));
+    if (memory != NULL && entries->head >= entries->count) {
+        memmove(memory, entries->items, entries->count * sizeof(*memory));
         entries->items = memory;
         entries->head = 0;
-        return;
+        if (wanted <= entries->capacity) return;
     }
-    size_t capacity = entries->count + (entries->count > more ? entries->count : more);
-    assert(capacity < SIZE_MAX / sizeof(*memory));
-    struct raft_entry *grown = mem_alloc(capacity * sizeof(*grown));
-    if (entries->count > 0) memcpy(grown, entries->items, entries->count * sizeof(*grown));
-    free(memory);
-    entries->items = grown;
-    entries->head = 0;
-    entries->capacity = capacity;
+    entries->capacity = entries->head + entries->count + (entries->count > more ? entries->count : more);
+    assert(entries->capacity < SIZE_MAX / sizeof(*memory));
+    /* realloc moves a large array without copying it, which takes tens of milliseconds for a long log. */
+    memory = mem_realloc(memory, entries->capacity * sizeof(*memory));
+    entries->items = memory + entries->head;
 }
 
 void raft_entries_append(struct raft_entries *entries, const struct raft_entry *items, size_t count)
