@@ -67,7 +67,11 @@ struct error *bolt_begin_write(struct bolt *db, struct bolt_tx **result)
     tx->map = db->map;
     tx->map->references++;
     const struct bolt_tx *oldest = TAILQ_FIRST(&db->readers);
-    freelist_release(&db->freelist, oldest != NULL ? oldest->meta.txid : tx->meta.txid);
+    uint64_t oldest_txid = oldest != NULL ? oldest->meta.txid : tx->meta.txid;
+    pthread_mutex_unlock(&db->mutex);
+    /* This takes long after a long reader. Readers that begin meanwhile need none of these pages. */
+    freelist_release(&db->freelist, oldest_txid);
+    pthread_mutex_lock(&db->mutex);
     bolt_publish_free_counts(db);
     pthread_mutex_unlock(&db->mutex);
     tx->arena = db->arena;
