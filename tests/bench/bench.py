@@ -233,4 +233,5 @@ def load_and_restart(servers, options):
     row("resident after restart, MB", memory[0], memory[1] if len(memory) > 1 else None, "%.0f", True)
 
 
-main()
+if __name__ == "__main__":
+    main()

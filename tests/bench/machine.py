@@ -55,16 +55,24 @@ def processor_ticks():
     return ticks[3] + ticks[4], sum(ticks)
 
 
+def page_reports():
+    """Counts how often a virtual machine has returned free memory to its host. Some hosts stop the disk meanwhile."""
+    with open("/proc/interrupts") as counters:
+        return sum(int(word) for line in counters if "reporting_vq" in line for word in line.split() if word.isdigit())
+
+
 class Probe:
     """Does next to nothing beside the servers, and notes how long even that has to wait.
 
     After the `with` block: `sync` is the longest fdatasync of a small file and `late` the longest delay of a sleeping
-    thread, in milliseconds; `busy` is the percentage of the processors that was used in the busiest second."""
+    thread, in milliseconds; `busy` is the percentage of the processors that was used in the busiest second.
+    `is_host` says that memory was returned to the host during that fdatasync."""
 
     def __init__(self, folder):
         self.syncs = fdatasyncs(folder)
         next(self.syncs)
         self.sync = self.late = self.busy = self.seconds = 0
+        self.is_host = False
         self.ends = threading.Event()
         self.threads = [threading.Thread(target=run) for run in (self.watch_disk, self.watch_clock, self.watch_processors)]
 
@@ -80,9 +88,14 @@ class Probe:
         for thread in self.threads:
             thread.join()
 
+    def __str__(self):
+        return f"{self.seconds:.0f} s, sync {self.sync:.0f}{'*' * self.is_host}, late {self.late:.0f}, {self.busy:.0f} %"
+
     def watch_disk(self):
         while not self.ends.wait(PAUSE):
-            self.sync = max(self.sync, next(self.syncs))
+            reports, took = page_reports(), next(self.syncs)
+            if took > self.sync:
+                self.sync, self.is_host = took, page_reports() > reports
 
     def watch_clock(self):
         before = time.monotonic()

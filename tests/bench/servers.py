@@ -80,6 +80,7 @@ class Server:
         self.name, self.program = name, program
         self.together = None  # --initial-cluster, if there are several members
         self.joins = False  # true: the cluster is already running
+        self.launcher = []  # a command that starts the program
         self.data = os.path.join(directory or work, name)
         self.log = open(os.path.join(work, name + ".log"), "w")
         self.client, self.secure, self.peer = free_port(), free_port(), free_port()
@@ -104,7 +105,8 @@ class Server:
             flags += ["--initial-cluster-state=existing"]
         try:
             self.process = subprocess.Popen(
-                [self.program, "--name=" + self.name, "--data-dir=" + self.data, "--listen-client-urls=" + listen, *flags,
+                [*self.launcher, self.program, "--name=" + self.name, "--data-dir=" + self.data, *flags,
+                 "--listen-client-urls=" + listen,
                  "--advertise-client-urls=" + client, "--listen-peer-urls=" + self.peer_url,
                  "--initial-advertise-peer-urls=" + self.peer_url,
                  "--initial-cluster=" + (self.together or self.name + "=" + self.peer_url),

@@ -11,6 +11,7 @@ The output contains the median, 99 %, 99.9 % and the longest time of each kind i
 the last two. "floor" is the time that the machine itself needs: for an fdatasync of a few hundred bytes in the data folder,
 and for a round trip on loopback. The rows "machine" show how long the disturbance took, and what a bystander saw meanwhile:
 its longest fdatasync, its latest wake-up, and the use of the processors in the busiest second (machine.py).
+A * marks an fdatasync during which a virtual machine returned memory to its host.
 """
 import argparse
 import os
@@ -127,6 +128,10 @@ def large_ranges(side):
     side.ask({1: b"load", 2: end}, "/etcdserverpb.KV/Range", 5, READ_RATE // (count * VALUE))
 
 
+def hash_of_everything(side):
+    side.server.post("/v3/maintenance/hash", {})
+
+
 def save_snapshot(side, folder):
     """Saves a snapshot. The file is removed at the end, because freeing its space would slow down the disk, too."""
     path = os.path.join(folder, side.server.name + ".snapshot")
@@ -156,6 +161,7 @@ def member_joins(side):
     side.server.post("/v3/cluster/member/add", {"peerURLs": [learner.peer_url], "isLearner": True})
     learner.together = f"{side.server.name}={side.server.peer_url},{learner.name}={learner.peer_url}"
     learner.joins = True
+    learner.launcher = ["nice"]  # in a real cluster it would not take processors from the leader
     side.learner = learner
     learner.spawn()
     learner.wait_until("up to date", lambda: has_caught_up(side))
@@ -221,6 +227,7 @@ def logins(side):
 DISTURBANCES = [
     ("undisturbed", nothing, None),
     ("300 MB/s of large ranges", large_ranges, None),
+    ("hash of the whole database", hash_of_everything, None),
     ("snapshot onto the same disk", snapshot_beside_the_data, None),
     ("snapshot to elsewhere", snapshot_elsewhere, None),
     ("a member joins, by snapshot", member_joins, None),
@@ -250,7 +257,7 @@ def measure(side, disturb, prepare):
             disturb(side)
     with Load(side.server, side.rate, side.token) as load:
         figures = load.during(work)
-    figures["machine"] = f"{probe.seconds:.0f} s, sync {probe.sync:.0f}, late {probe.late:.0f}, {probe.busy:.0f} %"
+    figures["machine"] = str(probe)
     if prepare is grant_leases:
         wait_for_the_leases(side)
     return figures
