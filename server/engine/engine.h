@@ -13,7 +13,7 @@
  * instead of waking that thread and being woken by it again.
  *
  * All waiting log entries are written together, with a single fdatasync. The segment thread prepares the next
- * file for this.
+ * file for this. The fetch thread reads pages that the node has missed in the page cache (node_ready.fetch).
  *
  * The backend thread also installs a database that was received from another member (node_ready.install) and
  * builds the node's new state from it. No commits happen in the meantime.

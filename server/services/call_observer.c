@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "base/memory.h"
 #include "base/metrics_writer.h"
+#include "base/wire.h"
 #include "server/engine/rpc.h"
 #include "server/services/service.h"
 
@@ -111,24 +112,20 @@ struct call_stats {
     struct buf content;
 };
 
-/* Gets the number of deleted keys, or which branch of a transaction ran, from the response. These responses
- * are small compared with the work they took. */
+/* Gets the number of deleted keys, or which branch of a transaction ran. Both are in the response's first
+ * piece. */
 static void read_response(struct call_stats *stats, const struct rpc *rpc)
 {
+    enum { DELETED_OR_SUCCEEDED = 2 };
     const Etcdserverpb__TxnRequest *txn = rpc->request.message;
-    struct arena *arena = arena_new();
-    struct bytes bytes = blob_bytes(rpc->request.response);
-    if (rpc->request.operation == NODE_DELETE_RANGE) {
-        const Etcdserverpb__DeleteRangeResponse *response =
-            (void *)message_unpack(&etcdserverpb__delete_range_response__descriptor, bytes, arena, NULL);
-        if (response != NULL) stats->response_count = response->deleted;
-    } else if (rpc->request.operation == NODE_TXN) {
-        const Etcdserverpb__TxnResponse *response =
-            (void *)message_unpack(&etcdserverpb__txn_response__descriptor, bytes, arena, NULL);
-        if (response != NULL)
-            stats->request_count = (int64_t)(response->succeeded ? txn->n_success : txn->n_failure);
-    }
-    arena_free(arena);
+    struct wire_reader reader = wire_reader_of(blob_bytes(rpc->request.response));
+    struct wire_field field;
+    uint64_t value = 0;
+    while (wire_next(&reader, &field))
+        if (field.number == DELETED_OR_SUCCEEDED && field.type == WIRE_VARINT) value = field.value;
+    if (rpc->request.operation == NODE_DELETE_RANGE) stats->response_count = (int64_t)value;
+    if (rpc->request.operation == NODE_TXN)
+        stats->request_count = (int64_t)(value != 0 ? txn->n_success : txn->n_failure);
 }
 
 static void gather(struct call_stats *stats, struct grpc_call *call)
@@ -143,8 +140,10 @@ static void gather(struct call_stats *stats, struct grpc_call *call)
     message_describe(&stats->content, rpc->request.message);
     if (!rpc->delivered || rpc->request.response == NULL) return;
     stats->response_size = (int64_t)(rpc->request.response->size + rpc->request.response_rest.size);
-    stats->response_count = (int64_t)rpc->request.response_count;
-    read_response(stats, rpc);
+    if (rpc->request.operation == NODE_RANGE)
+        stats->response_count = (int64_t)rpc->request.response_count;
+    else
+        read_response(stats, rpc);
 }
 
 static void log_stats(struct call_observer *observer, struct grpc_call *call, int64_t took,

@@ -123,6 +123,8 @@ struct error *backend_hash_begin(struct backend *backend, struct backend_hash_jo
     __attribute__((warn_unused_result));
 struct error *backend_hash_step(struct backend_hash_job *job, size_t max_rows, bool *done)
     __attribute__((warn_unused_result));
+/* The sum of `max_rows` of all steps so far. */
+uint64_t backend_hash_work(const struct backend_hash_job *job);
 /* Frees the job. Returns the checksum if it was done. */
 uint32_t backend_hash_finish(struct backend_hash_job *job);
 

@@ -13,6 +13,7 @@ struct backend_hash_job {
     enum backend_bucket bucket;
     struct bytes last_key; /* the last one visited in this bucket; empty: none */
     uint32_t hash;
+    uint64_t work;
 };
 
 static void enter_bucket(struct backend_hash_job *job, enum backend_bucket bucket)
@@ -65,8 +66,14 @@ struct error *backend_hash_step(struct backend_hash_job *job, size_t max_rows, b
 {
     bolt_set_residency(job->reader.tx, job->backend->residency);
     struct error *error = hash_rows(job, max_rows);
+    job->work += max_rows;
     *done = job->bucket == BUCKET_COUNT;
     return error == NULL ? NULL : error_wrap(error, "hash backend");
+}
+
+uint64_t backend_hash_work(const struct backend_hash_job *job)
+{
+    return job->work;
 }
 
 uint32_t backend_hash_finish(struct backend_hash_job *job)

@@ -120,6 +120,15 @@ static struct error *write_digest(const struct backup_place *place, const char *
     return error;
 }
 
+/* A backup must not keep the place of the database in the page cache. */
+static struct error *evict(struct fs *fs, const char *path)
+{
+    struct fs_file *file;
+    TRY(fs_open(fs, path, FS_READ, &file));
+    fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED);
+    return fs_file_close(file);
+}
+
 static struct error *make(const struct backup_place *place, const struct bolt_tx *tx, const char *name,
                           bool (*goes_on)(void *context), void *context)
 {
@@ -127,6 +136,7 @@ static struct error *make(const struct backup_place *place, const struct bolt_tx
     char *path = mem_printf("%s/%s", place->directory, name), *part = mem_printf("%s" PART, path);
     struct error *error = snapshot_file_save(place->fs, part, tx, goes_on, context, digest);
     if (error == NULL) error = snapshot_file_verify(place->fs, part, false);
+    if (error == NULL) error = evict(place->fs, part);
     if (error == NULL && !goes_on(context)) error = error_new(ERROR_CANCELED, "canceled");
     if (error == NULL) error = write_digest(place, name, digest);
     if (error == NULL) error = fs_rename(place->fs, part, path);

@@ -255,12 +255,7 @@ struct error *snapshot_file_copy(struct fs *fs, const char *from, const char *to
 struct error *snapshot_file_verify(struct fs *fs, const char *path, bool skip_digest)
 {
     TRY(copy_file(fs, path, NULL, skip_digest));
-    TRY(check_pages(fs, path, skip_digest));
-    struct fs_file *file;
-    TRY(fs_open(fs, path, FS_READ, &file));
-    /* A backup must not take the place of the database in memory. */
-    fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED);
-    return fs_file_close(file);
+    return check_pages(fs, path, skip_digest);
 }
 
 /* ---- saving ---- */

@@ -74,9 +74,9 @@ struct kv_progress {
  * is not API_OK. */
 struct kv_range_job *kv_range_begin(struct kv *kv, const Etcdserverpb__RangeRequest *request,
                                     const struct kv_header *header, enum api_error *status);
-/* Omits the total number of keys, so that keys beyond the limit need not be visited. Call it before the first
- * step. */
-void kv_range_leave_count(struct kv_range_job *job);
+/* Sets the total number of keys, so that keys beyond the limit need not be visited; 0 omits it. Call it before
+ * the first step. */
+void kv_range_set_count(struct kv_range_job *job, uint64_t count);
 /* Lowers the limit of a range in key order to the keys that it has so far. The job must still be stepped
  * until it is done. */
 void kv_range_cut(struct kv_range_job *job);
@@ -103,7 +103,8 @@ struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *reques
 struct error *kv_txn_step(struct kv_txn_job *job, size_t max_keys, bool *done)
     __attribute__((warn_unused_result));
 struct kv_progress kv_txn_progress(const struct kv_txn_job *job);
-/* Frees the job and appends its pieces to the list. They are the encoded TxnResponse if the job was done. */
-void kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces);
+/* Frees the job and appends its pieces to the list. They are the encoded TxnResponse if the job was done.
+ * Returns the number of its ranges. */
+size_t kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces);
 
 #endif

@@ -367,10 +367,10 @@ struct kv_range_job *kv_range_begin(struct kv *kv, const Etcdserverpb__RangeRequ
     return *status == API_OK ? kv_range_begin_at(kv, request, at, mvcc_revision(kv->store), header) : NULL;
 }
 
-void kv_range_leave_count(struct kv_range_job *job)
+void kv_range_set_count(struct kv_range_job *job, uint64_t count)
 {
     job->count_known = true;
-    job->count = 0;
+    job->count = count;
 }
 
 void kv_range_cut(struct kv_range_job *job)

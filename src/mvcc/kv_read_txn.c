@@ -11,8 +11,9 @@ struct kv_txn_job {
     int64_t revision;                     /* of the store when the compares were evaluated */
     int64_t pinned;                       /* the lowest revision that a range reads */
     Etcdserverpb__RequestOp *const *next; /* the operations that have not ended */
-    size_t left;
-    struct kv_range_job *range; /* the first of them; NULL: it has not begun */
+    size_t left, ended;
+    uint64_t *counts;           /* for each operation: the keys in its span at `revision` */
+    struct kv_range_job *range; /* the first of `next`; NULL: it has not begun */
     uint64_t work, keys;        /* of the ranges that have ended */
     struct blob_list pieces;
     struct buf out; /* written, but not yet in `pieces` */
@@ -22,6 +23,19 @@ static int64_t revision_of(const struct kv_txn_job *job, size_t operation)
 {
     int64_t asked = job->next[operation]->request_range->revision;
     return asked > 0 ? asked : job->revision;
+}
+
+/* After the next write, the index could count the keys of this revision only by visiting all of them. */
+static void count_keys(struct kv_txn_job *job)
+{
+    struct buf single_end = {0};
+    job->counts = mem_zalloc(job->left, sizeof(*job->counts));
+    for (size_t i = 0; i < job->left; i++) {
+        const Etcdserverpb__RangeRequest *range = job->next[i]->request_range;
+        struct mvcc_span span = mvcc_span_of(kv_bytes(range->key), kv_bytes(range->range_end), &single_end);
+        job->counts[i] = mvcc_index_count(mvcc_index(job->kv->store), &span, job->revision);
+    }
+    buf_deinit(&single_end);
 }
 
 struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request,
@@ -40,6 +54,7 @@ struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *reques
     for (size_t i = 0; i < job->left; i++)
         if (revision_of(job, i) < job->pinned) job->pinned = revision_of(job, i);
     mvcc_pin(kv->store, job->pinned);
+    count_keys(job);
     kv_header_write(&job->out, header, job->revision);
     if (succeeded) wire_uint_field(&job->out, TXN_SUCCEEDED, 1);
     *result = job;
@@ -60,6 +75,14 @@ static void close_piece(struct kv_txn_job *job)
     buf_clear(&job->out);
 }
 
+static void begin_range(struct kv_txn_job *job)
+{
+    int64_t at = revision_of(job, 0);
+    job->range = kv_range_begin_at(job->kv, job->next[0]->request_range, at, job->revision,
+                                   &(const struct kv_header){0});
+    if (at == job->revision) kv_range_set_count(job->range, job->counts[job->ended]);
+}
+
 /* Small responses are joined. Large ones keep their pieces, so that they are not copied. */
 static void end_range(struct kv_txn_job *job)
 {
@@ -69,6 +92,7 @@ static void end_range(struct kv_txn_job *job)
     job->range = NULL;
     job->next++;
     job->left--;
+    job->ended++;
     wire_tag(&job->out, TXN_RESPONSES, WIRE_LENGTH);
     wire_varint(&job->out, wire_bytes_field_size(RESPONSE_OP_RANGE, response.size));
     wire_tag(&job->out, RESPONSE_OP_RANGE, WIRE_LENGTH);
@@ -88,9 +112,7 @@ struct error *kv_txn_step(struct kv_txn_job *job, size_t max_keys, bool *done)
     bool has_ended = true;
     *done = false;
     for (uint64_t work = 0; has_ended && job->left > 0 && work < max_keys; work = job->work - before) {
-        if (job->range == NULL)
-            job->range = kv_range_begin_at(job->kv, job->next[0]->request_range, revision_of(job, 0),
-                                           job->revision, &(const struct kv_header){0});
+        if (job->range == NULL) begin_range(job);
         TRY(kv_range_step(job->range, max_keys - (size_t)work, &has_ended));
         if (has_ended) end_range(job);
     }
@@ -98,12 +120,15 @@ struct error *kv_txn_step(struct kv_txn_job *job, size_t max_keys, bool *done)
     return NULL;
 }
 
-void kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces)
+size_t kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces)
 {
+    size_t ended = job->ended;
     close_piece(job);
     blob_list_move(pieces, &job->pieces);
     if (job->range != NULL) kv_range_cancel(job->range, pieces);
     mvcc_unpin(job->kv->store, job->pinned);
     buf_deinit(&job->out);
+    free(job->counts);
     free(job);
+    return ended;
 }

@@ -4,7 +4,8 @@
  *     a miss ─▶ reads_missed ─▶ reads_fetching, node_ready.fetch ─▶ node_fetched ─▶ jobs or reads_local
  *
  * Entries cannot be set aside, because they are applied in order. They read rows only to compare them, to
- * keep a part of them, or to return them as previous values.
+ * keep a part of them, or to return them as previous values. The node also waits for the compares of read-only
+ * transactions, and for the previous values of watchers that catch up.
  */
 #include "node/node_internal.h"
 
@@ -75,6 +76,9 @@ void node_fetched(struct node *node)
         if (node->scans[i].is_fetching) node->scans[i] = (struct node_scan_wait){0};
     while ((request = TAILQ_FIRST(&node->reads_fetching)) != NULL) {
         node_queue_remove(request);
-        node_queue_put(request->node.job != NULL ? &node->jobs : &node->reads_local, request);
+        if (request->node.job != NULL)
+            node_job_resume(node, request);
+        else
+            node_queue_put(&node->reads_local, request);
     }
 }

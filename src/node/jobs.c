@@ -9,7 +9,7 @@ struct job_kind {
     /* Creates the job, unless it sets an error for the client. */
     struct error *(*begin)(struct node *node, struct node_request *request, enum api_error *status);
     struct error *(*step)(void *job, size_t max_rows, bool *done);
-    /* NULL for hashes: their slices are always full, and their responses small. */
+    /* NULL: each slice is full and a turn of its own, and the response is small. */
     struct kv_progress (*progress)(const void *job);
     /* Frees a job that is done and puts its response into request->response_rest. */
     void (*finish)(struct node *node, struct node_request *request);
@@ -25,7 +25,7 @@ static struct error *begin_range(struct node *node, struct node_request *request
     struct kv_header header = node_kv_header(node);
     metric_add(&node->metrics.ranges, 1);
     request->node.job = kv_range_begin(&node->kv, request->message, &header, status);
-    if (*status == API_OK && request->part == NODE_LATER_PART) kv_range_leave_count(request->node.job);
+    if (*status == API_OK && request->part == NODE_LATER_PART) kv_range_set_count(request->node.job, 0);
     return NULL;
 }
 
@@ -92,7 +92,7 @@ static struct kv_progress txn_progress(const void *job)
 static void finish_txn(struct node *node, struct node_request *request)
 {
     (void)node;
-    kv_txn_finish(request->node.job, &request->response_rest);
+    request->response_count = kv_txn_finish(request->node.job, &request->response_rest);
 }
 
 static void cancel_txn(void *job, struct blob_list *pieces)
@@ -169,10 +169,17 @@ static struct error *step_hash(void *job, size_t max_rows, bool *done)
     return backend_hash_step(job, max_rows, done);
 }
 
+/* It gets whole turns, because no page of the file can be reused until it ends. */
+static struct kv_progress hash_progress(const void *job)
+{
+    return (struct kv_progress){.work = backend_hash_work(job)};
+}
+
 static void finish_hash(struct node *node, struct node_request *request)
 {
     struct mvcc_hash hash = {.hash = backend_hash_finish(request->node.job),
                              .current_revision = request->node.revision};
+    request->read_work = 0; /* like HashKV, it is not charged to the client */
     metric_observe(&node->metrics.hash, node_clock(node) - request->node.began);
     write_hash(node, request, &hash);
 }
@@ -189,7 +196,7 @@ static const struct job_kind kinds[] = {
     [NODE_RANGE] = {begin_range, step_range, range_progress, finish_range, cancel_range, observe_range},
     [NODE_TXN] = {begin_txn, step_txn, txn_progress, finish_txn, cancel_txn, observe_txn},
     [NODE_HASH_KV] = {begin_hash_kv, step_hash_kv, NULL, finish_hash_kv, cancel_hash_kv, NULL},
-    [NODE_HASH] = {begin_hash, step_hash, NULL, finish_hash, cancel_hash, NULL},
+    [NODE_HASH] = {begin_hash, step_hash, hash_progress, finish_hash, cancel_hash, NULL},
 };
 
 static void count_work(struct node *node, struct node_request *request, uint64_t work)
@@ -202,6 +209,7 @@ void node_job_abandon(struct node *node, struct node_request *request)
 {
     kinds[request->operation].cancel(request->node.job, &node->unwanted);
     request->node.job = NULL;
+    if (node->turn_holder == request) node->turn_holder = NULL;
 }
 
 /* Ends the job with its response, or with an error. */
@@ -230,6 +238,12 @@ static void put_job(struct node *node, struct node_request *request, bool first)
     if (!first) return;
     TAILQ_REMOVE(&node->jobs, request, node.link);
     TAILQ_INSERT_HEAD(&node->jobs, request, node.link);
+}
+
+void node_job_resume(struct node *node, struct node_request *request)
+{
+    put_job(node, request, node->turn_holder == request);
+    if (node->turn_holder == request) node->turn_holder = NULL;
 }
 
 /* A part ends with the slice that reaches this size. With one more value of the default maximum size, it
@@ -272,6 +286,8 @@ static struct error *work_on(struct node *node, struct node_request *request)
         answer(node, request, node_authorize_answer(node, request));
     else if (!node_waits_for_fetch(node, request))
         put_job(node, request, stays_first);
+    else if (stays_first)
+        node->turn_holder = request;
     return NULL;
 }
 
@@ -321,6 +337,11 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
 
 /* ---- all jobs ---- */
 
+static struct node_request *next_job(const struct node *node)
+{
+    return node->turn_holder == NULL ? TAILQ_FIRST(&node->jobs) : NULL;
+}
+
 /* Responses, log writes and messages leave at the end of a run. If there are any, or if the run has already
  * read enough, it leaves the jobs to the next one, but not twice in a row: new requests must not hold up the
  * old ones forever. */
@@ -329,18 +350,18 @@ static bool leaves_jobs(struct node *node)
     bool has_output =
         node->replies.oldest != NULL || node->log_writes.oldest != NULL || node->peer_messages.oldest != NULL;
     bool has_done_enough = has_output || !node_may_read_more(node);
-    node->jobs_waited = has_done_enough && !node->jobs_waited && !TAILQ_EMPTY(&node->jobs);
+    node->jobs_waited = has_done_enough && !node->jobs_waited && next_job(node) != NULL;
     return node->jobs_waited;
 }
 
 /* Reads at least one slice. */
 static struct error *step_jobs(struct node *node)
 {
-    struct node_request *request = TAILQ_FIRST(&node->jobs);
+    struct node_request *request = next_job(node);
     while (request != NULL) {
         node_queue_remove(request);
         TRY(work_on(node, request));
-        request = node_may_read_more(node) ? TAILQ_FIRST(&node->jobs) : NULL;
+        request = node_may_read_more(node) ? next_job(node) : NULL;
     }
     return NULL;
 }
@@ -357,7 +378,7 @@ struct error *node_jobs_run(struct node *node)
 {
     if (!leaves_jobs(node)) TRY(step_jobs(node));
     free_unwanted(node);
-    node->more = node->more || !TAILQ_EMPTY(&node->jobs) || node->unwanted.count > 0;
+    node->more = node->more || next_job(node) != NULL || node->unwanted.count > 0;
     return NULL;
 }
 

@@ -123,7 +123,7 @@ struct node_request {
 
     /* For slow-request warnings and statistics. */
     int64_t submitted_at;    /* nanoseconds, set by node_submit */
-    uint64_t response_count; /* number of keys in a range response */
+    uint64_t response_count; /* keys of a range, or ranges of a read-only transaction */
     uint64_t read_work;      /* rows read; a large one counts as several (mvcc_row_work) */
 
     /* Private to the node while it has the request. */

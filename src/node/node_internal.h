@@ -235,6 +235,7 @@ struct node {
     } read_round;
     struct node_request_queue settling; /* hashes and snapshots that wait until the backend is committed */
     struct node_request_queue jobs;     /* reads in slices; the first one is next */
+    struct node_request *turn_holder;   /* a job that keeps its turn while it waits for a fetch; NULL: none */
     bool jobs_waited;                   /* the last run left them to the next one */
     struct blob_list unwanted;          /* pieces of cancelled ranges, which are freed a few per run */
     uint64_t read_work;                 /* work done for reads in this run, in units of mvcc_row_work */
@@ -400,6 +401,8 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
     __attribute__((warn_unused_result));
 /* Frees the job of a request that is in no queue. */
 void node_job_abandon(struct node *node, struct node_request *request);
+/* Continues a job after a fetch. */
+void node_job_resume(struct node *node, struct node_request *request);
 /* Gives the jobs their share of this run. */
 struct error *node_jobs_run(struct node *node) __attribute__((warn_unused_result));
 /* Jobs refer to the applied state. Before it is replaced, this makes them start again. */

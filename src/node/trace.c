@@ -166,12 +166,13 @@ static void trace_txn(const struct node *node, const struct node_observation *ob
         add_step(trace, AGREEMENT, observation->began);
     add_step(trace, reads ? FROM_BOLT : "store kv pair into bolt db", trace->ended);
     if (observation->status != API_OK) return;
-    bool has_put;
-    int64_t count = count_responses(node, &has_put);
+    bool has_put = false;
+    int64_t count = reads ? (int64_t)observation->request->response_count : count_responses(node, &has_put);
+    int64_t revision = reads ? observation->request->node.revision : mvcc_revision(node->store);
     /* etcd puts the revision first if the transaction contains a put. */
-    if (has_put) detail_number(trace, "response_revision", mvcc_revision(node->store));
+    if (has_put) detail_number(trace, "response_revision", revision);
     detail_number(trace, "number_of_response", count);
-    if (!has_put) detail_number(trace, "response_revision", mvcc_revision(node->store));
+    if (!has_put) detail_number(trace, "response_revision", revision);
 }
 
 static void trace_compaction(const struct node *node, const struct node_request *request, struct trace *trace)

@@ -340,7 +340,7 @@ def main():
     parser.add_argument("--peer", default=os.environ.get("BENCH_PEER"))
     parser.add_argument("--megabytes", type=int, default=2048, help="size of the database")
     parser.add_argument("--rate", type=int, default=0, help="requests a second; default: 30 %% of what each server can do")
-    parser.add_argument("--settle", type=int, default=40, help="seconds of rest for the disk after a gigabyte was written")
+    parser.add_argument("--settle", type=int, default=15, help="seconds of rest for the disk after a gigabyte was written")
     parser.add_argument("--seconds", type=int, default=10, help="how long a disturbance goes on that has no end of its own")
     parser.add_argument("--only", default="", help="words of the disturbances to measure, with commas between them")
     parser.add_argument("--data", help="where the data lie; default: a new folder in $TMPDIR")

@@ -320,6 +320,41 @@ static void more_reads_than_one_fetch_holds_can_wait_and_be_canceled(void **stat
     }
 }
 
+/* Otherwise all responses would be in memory together, just when memory is short. */
+static void a_range_keeps_its_turn_during_a_fetch(void **state)
+{
+    struct world *world = *state;
+    struct call calls[2] = {0};
+    const Etcdserverpb__RangeRequest range = all_keys();
+    evict_pages(world);
+    for (size_t i = 0; i < 2; i++) submit(world, &calls[i], NODE_RANGE, &range.base);
+    while (calls[0].request.read_work + calls[1].request.read_work < KEYS) run_once(world);
+    assert_true(calls[0].request.read_work < PORTION_MAX || calls[1].request.read_work < PORTION_MAX);
+    for (size_t i = 0; i < 2; i++) complete(world, &calls[i]);
+}
+
+static void a_transaction_counts_keys_without_visiting_them(void **state)
+{
+    struct world *world = *state;
+    struct node *node = sim_member_node(world->member);
+    Etcdserverpb__RangeRequest range = all_keys();
+    Etcdserverpb__RequestOp read = ETCDSERVERPB__REQUEST_OP__INIT, *reads[] = {&read};
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    range.limit = 1;
+    read.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    read.request_range = &range;
+    txn.success = reads;
+    txn.n_success = 1;
+    struct kv_txn_job *job;
+    enum api_error status;
+    bool done = false;
+    must(kv_txn_begin(&node->kv, &txn, &(const struct kv_header){0}, &job, &status));
+    put_keys(world, 1, VALUE_SIZE);
+    must(kv_txn_step(job, PORTION_MAX, &done));
+    assert_int_equal(kv_txn_finish(job, &node->unwanted), 1);
+    assert_true(done);
+}
+
 /* Compacts everything. Returns the largest number of rows that one run has removed. */
 static uint64_t largest_removal(struct world *world)
 {
@@ -400,6 +435,8 @@ int main(void)
         cmocka_unit_test_teardown(a_transaction_is_read_in_small_portions_at_one_revision, keep_pages),
         cmocka_unit_test_teardown(reads_continue_after_a_fetch, keep_pages),
         cmocka_unit_test_teardown(more_reads_than_one_fetch_holds_can_wait_and_be_canceled, keep_pages),
+        cmocka_unit_test_teardown(a_range_keeps_its_turn_during_a_fetch, keep_pages),
+        cmocka_unit_test(a_transaction_counts_keys_without_visiting_them),
         cmocka_unit_test_teardown(a_compaction_continues_after_a_fetch, keep_pages),
         cmocka_unit_test(a_compaction_removes_small_portions),
         cmocka_unit_test(a_stop_does_not_wait_for_a_compaction),
