@@ -34,6 +34,8 @@ struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *d
     *read = 0;
     if (offset >= end) return NULL;
     if (size > end - offset) size = (size_t)(end - offset);
+    for (uint64_t chunk = offset / CHUNK; chunk < (offset + size) / CHUNK; chunk++)
+        fs_file_advise(tx->db->file, (chunk + CHUNKS_AHEAD) * CHUNK, CHUNK, FS_WILL_NEED);
     uint8_t *at = data;
     if (offset < head) {
         uint8_t *metas = mem_alloc((size_t)head);
@@ -46,8 +48,6 @@ struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *d
     }
     if (*read == size) return NULL;
     size_t rest;
-    for (uint64_t chunk = offset / CHUNK; chunk < (offset + size) / CHUNK; chunk++)
-        fs_file_advise(tx->db->file, (chunk + CHUNKS_AHEAD) * CHUNK, CHUNK, FS_WILL_NEED);
     TRY(fs_file_pread(tx->db->file, at + *read, size - *read, offset + *read, &rest));
     *read += rest;
     if (*read == size) return NULL;

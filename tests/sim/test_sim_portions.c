@@ -341,6 +341,7 @@ static void a_transaction_counts_keys_without_visiting_them(void **state)
     Etcdserverpb__RequestOp read = ETCDSERVERPB__REQUEST_OP__INIT, *reads[] = {&read};
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     range.limit = 1;
+    range.keys_only = true;
     read.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
     read.request_range = &range;
     txn.success = reads;
