@@ -19,7 +19,7 @@ src/watch        base api mvcc
 src/lease        base api backend mvcc
 src/auth         base api backend lease
 src/cluster      base api raft backend
-src/node         base api raft backend mvcc watch lease auth cluster
+src/node         base api raft bolt backend mvcc watch lease auth cluster
 src/member       base api raft fs wal bolt backend mvcc cluster node
 src/sim          base api raft fs wal bolt backend mvcc watch cluster node member
 src/net          base
