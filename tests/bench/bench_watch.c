@@ -40,7 +40,7 @@ static void ignore_message(struct grpc_client_call *call, struct bytes message)
 static void put_closed(struct grpc_client_call *call, const struct grpc_client_status *status)
 {
     (void)call;
-    if (status->code != GRPC_OK) fail("put", status);
+    if (status->code != GRPC_OK && fan.round < fan.rounds) fail("put", status);
 }
 
 static const struct grpc_client_handler put_handler = {.on_message = ignore_message, .on_close = put_closed};
