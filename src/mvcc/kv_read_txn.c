@@ -8,12 +8,12 @@
 
 struct kv_txn_job {
     struct kv *kv;
-    int64_t revision;                     /* of the store when the compares were evaluated */
-    int64_t pinned;                       /* the lowest revision that a range reads */
-    Etcdserverpb__RequestOp *const *next; /* the operations that have not ended */
-    size_t left, ended;
-    uint64_t *counts;           /* for each operation: the keys in its span at `revision` */
-    struct kv_range_job *range; /* the first of `next`; NULL: it has not begun */
+    int64_t revision; /* of the store when the compares were evaluated */
+    int64_t pinned;   /* the lowest revision that a range reads */
+    Etcdserverpb__RequestOp *const *operations;
+    size_t count, ended;
+    uint64_t *span_keys;        /* for each operation: the keys in its span at `revision` */
+    struct kv_range_job *range; /* of the next operation; NULL: it has not begun */
     uint64_t work, keys;        /* of the ranges that have ended */
     struct blob_list pieces;
     struct buf out; /* written, but not yet in `pieces` */
@@ -21,7 +21,7 @@ struct kv_txn_job {
 
 static int64_t revision_of(const struct kv_txn_job *job, size_t operation)
 {
-    int64_t asked = job->next[operation]->request_range->revision;
+    int64_t asked = job->operations[operation]->request_range->revision;
     return asked > 0 ? asked : job->revision;
 }
 
@@ -29,11 +29,11 @@ static int64_t revision_of(const struct kv_txn_job *job, size_t operation)
 static void count_keys(struct kv_txn_job *job)
 {
     struct buf single_end = {0};
-    job->counts = mem_zalloc(job->left, sizeof(*job->counts));
-    for (size_t i = 0; i < job->left; i++) {
-        const Etcdserverpb__RangeRequest *range = job->next[i]->request_range;
+    job->span_keys = mem_zalloc(job->count, sizeof(*job->span_keys));
+    for (size_t i = 0; i < job->count; i++) {
+        const Etcdserverpb__RangeRequest *range = job->operations[i]->request_range;
         struct mvcc_span span = mvcc_span_of(kv_bytes(range->key), kv_bytes(range->range_end), &single_end);
-        job->counts[i] = mvcc_index_count(mvcc_index(job->kv->store), &span, job->revision);
+        job->span_keys[i] = mvcc_index_count(mvcc_index(job->kv->store), &span, job->revision);
     }
     buf_deinit(&single_end);
 }
@@ -49,9 +49,9 @@ struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *reques
     struct kv_txn_job *job = mem_zalloc(1, sizeof(*job));
     job->kv = kv;
     job->revision = job->pinned = mvcc_revision(kv->store);
-    job->next = succeeded ? request->success : request->failure;
-    job->left = succeeded ? request->n_success : request->n_failure;
-    for (size_t i = 0; i < job->left; i++)
+    job->operations = succeeded ? request->success : request->failure;
+    job->count = succeeded ? request->n_success : request->n_failure;
+    for (size_t i = 0; i < job->count; i++)
         if (revision_of(job, i) < job->pinned) job->pinned = revision_of(job, i);
     mvcc_pin(kv->store, job->pinned);
     count_keys(job);
@@ -77,10 +77,10 @@ static void close_piece(struct kv_txn_job *job)
 
 static void begin_range(struct kv_txn_job *job)
 {
-    int64_t at = revision_of(job, 0);
-    job->range = kv_range_begin_at(job->kv, job->next[0]->request_range, at, job->revision,
+    int64_t at = revision_of(job, job->ended);
+    job->range = kv_range_begin_at(job->kv, job->operations[job->ended]->request_range, at, job->revision,
                                    &(const struct kv_header){0});
-    if (at == job->revision) kv_range_set_count(job->range, job->counts[job->ended]);
+    if (at == job->revision) kv_range_set_count(job->range, job->span_keys[job->ended]);
 }
 
 /* Small responses are joined. Large ones keep their pieces, so that they are not copied. */
@@ -90,8 +90,6 @@ static void end_range(struct kv_txn_job *job)
     job->work += 1 + kv_range_progress(job->range).work;
     job->keys += kv_range_finish(job->range, &response);
     job->range = NULL;
-    job->next++;
-    job->left--;
     job->ended++;
     wire_tag(&job->out, TXN_RESPONSES, WIRE_LENGTH);
     wire_varint(&job->out, wire_bytes_field_size(RESPONSE_OP_RANGE, response.size));
@@ -111,12 +109,13 @@ struct error *kv_txn_step(struct kv_txn_job *job, size_t max_keys, bool *done)
     uint64_t before = kv_txn_progress(job).work;
     bool has_ended = true;
     *done = false;
-    for (uint64_t work = 0; has_ended && job->left > 0 && work < max_keys; work = job->work - before) {
+    for (uint64_t work = 0; has_ended && job->ended < job->count && work < max_keys;
+         work = job->work - before) {
         if (job->range == NULL) begin_range(job);
         TRY(kv_range_step(job->range, max_keys - (size_t)work, &has_ended));
         if (has_ended) end_range(job);
     }
-    *done = job->left == 0;
+    *done = job->ended == job->count;
     return NULL;
 }
 
@@ -128,7 +127,7 @@ size_t kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces)
     if (job->range != NULL) kv_range_cancel(job->range, pieces);
     mvcc_unpin(job->kv->store, job->pinned);
     buf_deinit(&job->out);
-    free(job->counts);
+    free(job->span_keys);
     free(job);
     return ended;
 }
