@@ -12,8 +12,8 @@
  * - rename replaces a file atomically.
  *
  * Paths are absolute or relative to the working directory. Threads: an `fs` may be used on any thread; an
- * `fs_file` on only one at a time, but pread, map, is_cached and advise may run during a pwrite. Errors contain the operation
- * and the path. The caller owns returned errors; nothing is printed.
+ * `fs_file` on only one at a time, but pread, map, is_cached and advise may run during a pwrite.
+ * Errors contain the operation and the path. The caller owns returned errors; nothing is printed.
  */
 #ifndef FS_FS_H
 #define FS_FS_H

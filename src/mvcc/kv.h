@@ -27,8 +27,8 @@ struct kv {
     struct mvcc_store *store;
     const struct mvcc_change *changes; /* changes of the last write */
     size_t change_count;
-    uint64_t
-        search_work; /* what the last transaction took to find and sort keys, in units of mvcc_row_work */
+    /* What the last transaction took to find and sort keys, in units of mvcc_row_work. */
+    uint64_t search_work;
 };
 
 /* The parts of a response header that come from the node. The revision is added here. */

@@ -5,7 +5,7 @@
  *   apply.c     committed entries: dispatch by kind, effects, answers
  *   read.c      linearizable reads in batches, local calls (status, leases)
  *   jobs.c      reads of the database: single keys at once; ranges, transactions and hashes in slices
- *   fetch.c     reads that wait for pages from the disk, while all other work goes on
+ *   fetch.c     reads that wait for pages from the disk, while the node goes on
  *   persist.c   raft's storage messages, sealing the backend
  *   log_memory.c     how much of the log stays in memory
  *   snapshot.c  snapshots: saved, sent and received

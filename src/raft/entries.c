@@ -30,7 +30,7 @@ static void reserve(struct raft_entries *entries, size_t more)
     }
     entries->capacity = entries->head + entries->count + (entries->count > more ? entries->count : more);
     assert(entries->capacity < SIZE_MAX / sizeof(*memory));
-    /* realloc moves a large array without copying it, which takes tens of milliseconds for a long log. */
+    /* realloc moves a large array without copying it, so a long log does not hold up the node. */
     memory = mem_realloc(memory, entries->capacity * sizeof(*memory));
     entries->items = memory + entries->head;
 }
