@@ -11,7 +11,7 @@ cd "$build"
     tail -5 configure.log
     exit 1
 }
-make proto/.stamp >make.log 2>&1 && make -j2 etcd >>make.log 2>&1 || {
+make proto/.stamp >make.log 2>&1 && make -j2 etcd etcdctl >>make.log 2>&1 || {
     tail -20 make.log
     exit 1
 }
@@ -23,5 +23,6 @@ for round in $(seq "${TSAN_ROUNDS:-1}"); do
     ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/auth_cluster.py"
     ETCD_BIN=$build/etcd "$source/tests/process/rolling.py"
     ETCD_BIN=$build/etcd "$source/tests/process/catch_up.py"
+    ETCD_BIN=$build/etcd "$source/tests/process/page_cache.py" || [ $? = 77 ] # skipped on some file systems
     ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/membership.py"
 done
