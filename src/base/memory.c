@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 static void __attribute__((noreturn)) out_of_memory(size_t size)
 {
@@ -31,6 +32,39 @@ void *mem_realloc(void *old, size_t size)
     void *memory = realloc(old, size == 0 ? 1 : size);
     if (memory == NULL) out_of_memory(size);
     return memory;
+}
+
+enum { MAPPED_FROM = 1 << 20 };
+
+static void *checked_map(void *memory, size_t size)
+{
+    if (memory == MAP_FAILED) out_of_memory(size);
+    return memory;
+}
+
+static void *allocate_or_map(size_t size)
+{
+    if (size < MAPPED_FROM) return mem_alloc(size);
+    return checked_map(mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0), size);
+}
+
+void *mem_resize(void *old, size_t old_size, size_t size)
+{
+    if (old_size < MAPPED_FROM && size < MAPPED_FROM) return mem_realloc(old, size);
+    if (old_size >= MAPPED_FROM && size >= MAPPED_FROM)
+        return checked_map(mremap(old, old_size, size, MREMAP_MAYMOVE), size);
+    void *memory = allocate_or_map(size);
+    if (old != NULL) memcpy(memory, old, old_size < size ? old_size : size);
+    mem_release(old, old_size);
+    return memory;
+}
+
+void mem_release(void *memory, size_t size)
+{
+    if (size < MAPPED_FROM)
+        free(memory);
+    else
+        munmap(memory, size);
 }
 
 char *mem_strdup(const char *string)

@@ -53,9 +53,24 @@ struct key_record *key_record_copy(const struct key_record *record)
     return mem_dup(record, (size_t)(key.data + key.size - (const uint8_t *)record));
 }
 
+static size_t history_size(uint32_t capacity)
+{
+    return sizeof(struct history) + capacity * sizeof(struct key_moment);
+}
+
+/* Accepts NULL. */
+static struct history *resize_history(struct history *history, uint32_t capacity)
+{
+    history =
+        mem_resize(history, history == NULL ? 0 : history_size(history->capacity), history_size(capacity));
+    history->capacity = capacity;
+    return history;
+}
+
 void key_record_free(struct key_record *record)
 {
-    if (key_record_kind(record) == KEY_RECORD_HISTORY) free(record_history(record));
+    if (key_record_kind(record) == KEY_RECORD_HISTORY)
+        mem_release(record_history(record), history_size(record_history(record)->capacity));
     free(record);
 }
 
@@ -141,9 +156,8 @@ static struct history *record_grow(struct key_record **slot)
     if (key_record_kind(record) != KEY_RECORD_HISTORY) {
         struct key_past past;
         key_record_past(record, &past);
-        history = mem_alloc(sizeof(*history) + 2 * sizeof(history->moments[0]));
+        history = resize_history(NULL, 2);
         history->count = 1;
-        history->capacity = 2;
         history->created = past.created;
         history->version = past.version;
         history->moments[0] = past.single;
@@ -155,8 +169,7 @@ static struct history *record_grow(struct key_record **slot)
         history = record_history(record);
         if (history->count < history->capacity) return history;
         assert(history->capacity < UINT32_MAX / 2);
-        history->capacity *= 2;
-        history = mem_realloc(history, sizeof(*history) + history->capacity * sizeof(history->moments[0]));
+        history = resize_history(history, history->capacity * 2);
     }
     memcpy((*slot)->tail, &history, sizeof(history));
     return history;
@@ -203,8 +216,7 @@ void key_record_trim(struct key_record **slot, uint32_t drop)
         moment->start = moment->start > drop ? moment->start - drop : 0;
     }
     if (history->capacity / 2 >= history->count) {
-        history->capacity = history->count;
-        history = mem_realloc(history, sizeof(*history) + history->capacity * sizeof(history->moments[0]));
+        history = resize_history(history, history->count);
         memcpy((*slot)->tail, &history, sizeof(history));
     }
 }

@@ -10,7 +10,8 @@
 void raft_entries_deinit(struct raft_entries *entries)
 {
     raft_entries_truncate(entries, 0);
-    if (entries->items != NULL) free(entries->items - entries->head);
+    if (entries->items != NULL)
+        mem_release(entries->items - entries->head, entries->capacity * sizeof(*entries->items));
     *entries = (struct raft_entries){0};
 }
 
@@ -28,10 +29,10 @@ static void reserve(struct raft_entries *entries, size_t more)
         entries->head = 0;
         if (wanted <= entries->capacity) return;
     }
+    size_t old_size = entries->capacity * sizeof(*memory);
     entries->capacity = entries->head + entries->count + (entries->count > more ? entries->count : more);
     assert(entries->capacity < SIZE_MAX / sizeof(*memory));
-    /* realloc moves a large array without copying it, so a long log does not hold up the node. */
-    memory = mem_realloc(memory, entries->capacity * sizeof(*memory));
+    memory = mem_resize(memory, old_size, entries->capacity * sizeof(*memory));
     entries->items = memory + entries->head;
 }
 

@@ -16,6 +16,7 @@
 #include <sched.h>
 #include <stdalign.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 /* A second copy of the implementation, to test both code paths: crc32c() itself uses the one that the
  * processor supports. */
@@ -67,6 +68,34 @@ static void memory_in_use_is_counted_beyond_what_an_int_holds(void **state)
     __libc_free(untouched);
     __libc_free(piece);
     assert_in_range(mem_usage().used, 0, after.used - large);
+}
+
+static void a_resized_block_keeps_its_content_at_every_size(void **state)
+{
+    (void)state;
+    const size_t sizes[] = {1, (1 << 20) - 1, 1 << 20, (3 << 20) + 1, (1 << 20) + 1, 100, 2 << 20};
+    uint8_t *block = NULL;
+    size_t size = 0;
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        block = mem_resize(block, size, sizes[i]);
+        for (size_t at = 0; at < sizes[i]; at++) {
+            if (at < size) assert_int_equal(block[at], (at + i - 1) % 251);
+            block[at] = (uint8_t)((at + i) % 251);
+        }
+        size = sizes[i];
+    }
+    mem_release(block, size);
+}
+
+static void a_large_block_grows_without_being_touched(void **state)
+{
+    (void)state;
+    const size_t size = 64 << 20;
+    unsigned char is_resident = 1;
+    uint8_t *block = mem_resize(mem_resize(NULL, 0, size), size, 2 * size);
+    assert_int_equal(mincore(block + size / 2, 1, &is_resident), 0);
+    assert_false(is_resident & 1);
+    mem_release(block, 2 * size);
 }
 
 /* --- list --- */
@@ -730,6 +759,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(memory_is_never_null_and_copies_are_equal),
+        cmocka_unit_test(a_resized_block_keeps_its_content_at_every_size),
+        cmocka_unit_test(a_large_block_grows_without_being_touched),
         cmocka_unit_test(memory_in_use_is_counted_beyond_what_an_int_holds),
         cmocka_unit_test(list_header_gives_queues_and_hash_tables),
         cmocka_unit_test(bytes_are_ordered_bytewise_and_shorter_first),
