@@ -16,6 +16,7 @@
 enum {
     PENDING_KEEP = 8 << 20, /* a larger buffer is freed after use */
     IDLE_FRACTION = 512,    /* no next segment is prepared before this fraction of a segment was written */
+    READ_AHEAD = 256 << 10,
 };
 
 /* Warn if an fdatasync takes longer. */
@@ -94,6 +95,14 @@ static void observe(const struct wal *wal, struct metric_histogram *histogram, u
     if (wal->options.now != NULL) metric_observe(histogram, took);
 }
 
+/* A segment may have left the page cache since it was filled with zeros. The kernel would then read each
+ * block from the disk before it changes a part of it, and the write would wait for that. */
+static void read_ahead(struct wal *wal, uint64_t end)
+{
+    if (wal->offset == 0 || end / READ_AHEAD != wal->offset / READ_AHEAD)
+        fs_file_advise(tail_of(wal)->file, end, 2 * (uint64_t)READ_AHEAD, FS_WILL_NEED);
+}
+
 static struct error *write_pending(struct wal *wal)
 {
     size_t size = wal->pending.size;
@@ -106,6 +115,7 @@ static struct error *write_pending(struct wal *wal)
         observe(wal, &wal->options.metrics->write_duration, now(wal) - start);
         atomic_fetch_add_explicit(&wal->options.metrics->write_bytes, (int64_t)size, memory_order_relaxed);
     }
+    read_ahead(wal, wal->offset + size);
     wal->offset += size;
     wal->written += size;
     wal->unsynced = true;

@@ -1,9 +1,11 @@
 #!/usr/bin/python3
-"""Reads of a database that is not in the page cache are set aside and give the same answers. A backup is not left in the cache."""
+"""Reads of a database that is not in the page cache are set aside and give the same answers.
+A backup is not left in the cache, and the log reads the blocks that it will overwrite ahead of time."""
 import sys
 
 sys.dont_write_bytecode = True
 
+import glob
 import os
 import re
 import subprocess
@@ -11,6 +13,7 @@ import urllib.request
 
 import etcd
 from etcd import expect, rpc
+from waiting import wait_until
 
 KEYS, VALUE = 40, 200000
 BIN = os.path.dirname(etcd.OURS)
@@ -24,16 +27,20 @@ READS = {
 }
 
 
-def cached_share(path):
-    """Returns 1 if the file system does not tell. Asks backwards, so that the kernel does not read ahead."""
-    offsets, missed = range(os.path.getsize(path) - 1, 0, -VALUE), 0
+def is_cached(path, offset):
+    """Returns True if the file system does not tell."""
     with open(path, "rb") as file:
-        for offset in offsets:
-            try:
-                os.preadv(file.fileno(), [bytearray(1)], offset, os.RWF_NOWAIT)
-            except OSError as error:
-                missed += isinstance(error, BlockingIOError)
-    return 1 - missed / len(offsets)
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
+        try:
+            os.preadv(file.fileno(), [bytearray(1)], offset, os.RWF_NOWAIT)
+        except OSError as error:
+            return not isinstance(error, BlockingIOError)
+    return True
+
+
+def cached_share(path):
+    offsets = range(os.path.getsize(path) - 1, 0, -VALUE)
+    return sum(is_cached(path, offset) for offset in offsets) / len(offsets)
 
 
 def evict(path):
@@ -44,6 +51,20 @@ def evict(path):
 def misses(server):
     with urllib.request.urlopen(f"http://{server.host}:{server.port}/metrics", timeout=20) as answer:
         return int(re.search(rb"\netcd_disk_backend_cache_misses_total (\d+)", answer.read()).group(1))
+
+
+def check_log(server):
+    """The first segment is only allocated. Written anew, it has real zeros, like the later ones."""
+    with etcd.Client(server.start()) as client:
+        segment, = glob.glob(os.path.join(server.data, "member/wal/*.wal"))
+        with open(segment, "r+b", buffering=0) as file:
+            os.pwrite(file.fileno(), bytes(10 * VALUE), VALUE)
+            os.fsync(file.fileno())
+        evict(segment)
+        client.put(b"large", os.urandom(2 * VALUE))
+    ahead = iter(range(4 * VALUE, 3 * VALUE, -8192))  # asking loads a page, so each is asked only once
+    expect(wait_until(lambda: is_cached(segment, next(ahead)), 10, pause=0.5), "the log has not read ahead")
+    server.stop()
 
 
 def run(scratch):
@@ -68,6 +89,7 @@ def run(scratch):
         print(f"{name}: {misses(server)} misses", flush=True)
         expect(misses(server) > 0, f"{name}: the node has waited for the disk itself")
         server.stop()
+    check_log(scratch.server("log"))
 
 
 etcd.main(run)
