@@ -30,6 +30,13 @@ bool portion_count(struct loop *loop)
     return ++portions->count <= PORTION_MESSAGES;
 }
 
+size_t portion_reserve(struct loop *loop)
+{
+    enum { RESERVED = PORTION_MESSAGES / 4 };
+    portions_of(loop)->count += RESERVED;
+    return RESERVED;
+}
+
 /* New messages have been counted before, and do not reduce the share of those that wait. */
 static void run_waiting(struct loop *loop, struct loop_deferred *work)
 {

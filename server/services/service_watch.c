@@ -39,6 +39,8 @@ struct session {
     struct mailbox messages;     /* struct watch_message, from the node to the loop */
     struct mail *taken, **end;   /* loop thread; messages from the mailbox that were not sent yet */
     struct portion portion;      /* loop thread; waits to send them, or to receive more requests */
+    bool is_paused;              /* loop thread; it waits to receive more requests */
+    size_t reserved;             /* loop thread; requests that it may receive without counting them */
 
     struct engine_task open, delivered, close;
     struct loop_task wake, reported, closed;
@@ -191,8 +193,11 @@ static void take_messages(struct loop *loop, struct loop_task *task)
 static void go_on(struct portion *portion)
 {
     struct session *session = CONTAINER(portion, struct session, portion);
-    if (session->call != NULL) grpc_call_resume(session->call);
     send_messages(session);
+    if (session->call == NULL || !session->is_paused) return;
+    session->is_paused = false;
+    session->reserved = portion_reserve(session->loop);
+    grpc_call_resume(session->call);
 }
 
 static void closed(struct loop *loop, struct loop_task *task)
@@ -223,6 +228,15 @@ static void on_open(struct grpc_call *call)
     engine_post_from(session->engine, session->loop, &session->open);
 }
 
+static void count_request(struct session *session)
+{
+    if (session->reserved > 0) session->reserved--;
+    if (session->reserved > 0 || portion_count(session->loop)) return;
+    session->is_paused = true;
+    grpc_call_pause(session->call);
+    portion_wait(session->loop, &session->portion);
+}
+
 static void on_message(struct grpc_call *call, struct bytes message)
 {
     struct session *session = grpc_call_context(call);
@@ -240,9 +254,7 @@ static void on_message(struct grpc_call *call, struct bytes message)
     request->request = decoded;
     service_identify(call, arena, &request->identity);
     engine_post_from(session->engine, session->loop, &request->task);
-    if (portion_count(session->loop)) return;
-    grpc_call_pause(call);
-    portion_wait(session->loop, &session->portion);
+    count_request(session);
 }
 
 static void on_writable(struct grpc_call *call)

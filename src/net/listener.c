@@ -12,9 +12,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Limits the connections accepted in one turn of the loop, so that a flood of new ones does not starve the
- * others. */
-enum { ACCEPTS_PER_TURN = 64 };
+/* Limits the new connections that each loop gets in one turn. Setting one up costs as much as dozens of
+ * requests, and those that are accepted together take each step of it in the same turn. */
+enum { ACCEPTS_PER_TURN = 8 };
 /* How long to stop accepting after the connection limit was reached or the process ran out of descriptors. */
 #define ACCEPT_PAUSE (50 * MILLISECOND)
 
@@ -138,7 +138,7 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
     (void)status;
     (void)events;
     struct listener *listener = poll->data;
-    for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
+    for (size_t i = 0; i < ACCEPTS_PER_TURN * listener->loop_count; i++) {
         if (listener->connection_limit != 0 && listener_connections(listener) >= listener->connection_limit) {
             pause_accepting(listener);
             return;

@@ -1,11 +1,14 @@
-/* A loop whose streams have thousands of messages handles them in many short turns, and serves other requests
- * in between. */
+/* A loop with thousands of messages or new connections handles them in many short turns, and serves other
+ * requests in between. */
 #include "base/container.h"
 #include "base/memory.h"
 #include "expect.h"
+#include "net/address.h"
+#include "net/listener.h"
 #include "server/services/portions.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { STREAMS = 100, MESSAGES = 50 };
 
@@ -74,6 +77,66 @@ static void other_requests_are_served_between_the_portions(void **state)
     world_free(world);
 }
 
+static void reserve(struct portion *portion)
+{
+    struct world *world = CONTAINER(portion, struct stream, portion)->world;
+    world->handled += portion_reserve(world->loop);
+    world->requests++;
+}
+
+static void few_streams_are_resumed_in_a_turn(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    for (size_t i = 0; i < STREAMS; i++) {
+        world->streams[i].portion.run = reserve;
+        portion_wait(world->loop, &world->streams[i].portion);
+    }
+    while (world->requests < STREAMS) {
+        world->handled = 0;
+        loop_run_once(world->loop, 0);
+        assert_in_range(world->handled, 1, PORTION_MESSAGES);
+    }
+    world_free(world);
+}
+
+static void take_connection(void *context, size_t index, struct transport *transport)
+{
+    (void)index;
+    ((struct world *)context)->handled++;
+    transport_close(transport, NULL);
+}
+
+static void few_connections_are_accepted_in_a_turn(void **state)
+{
+    struct world *world = world_new();
+    const struct listener_config config = {.address = "127.0.0.1:0",
+                                           .loops = &world->loop,
+                                           .loop_count = 1,
+                                           .on_accept = take_connection,
+                                           .context = world};
+    struct listener *listener = NULL;
+    struct sockaddr_storage address;
+    socklen_t size;
+    (void)state;
+    assert_null(listener_new(world->loop, &config, &listener));
+    assert_true(address_numeric("127.0.0.1", strchr(listener_address(listener), ':') + 1, &address, &size));
+    for (size_t i = 0; i < STREAMS; i++) {
+        int client = socket(AF_INET, SOCK_STREAM, 0);
+        assert_int_equal(connect(client, (struct sockaddr *)&address, size), 0);
+        close(client);
+    }
+    listener_start(listener);
+    while (world->handled < STREAMS) {
+        size_t before = world->handled;
+        loop_run_once(world->loop, -1);
+        assert_in_range(world->handled - before, 0, STREAMS / 5);
+    }
+    listener_close(listener);
+    loop_run_once(world->loop, 0);
+    world_free(world);
+}
+
 static void a_canceled_portion_does_not_run(void **state)
 {
     struct world *world = world_new();
@@ -92,6 +155,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_requests_are_served_between_the_portions),
+        cmocka_unit_test(few_streams_are_resumed_in_a_turn),
+        cmocka_unit_test(few_connections_are_accepted_in_a_turn),
         cmocka_unit_test(a_canceled_portion_does_not_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
