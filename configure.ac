@@ -63,6 +63,14 @@ AS_IF([test -n "$SANITIZERS"], [
 ])
 AC_SUBST([SANITIZER_CFLAGS])
 
+dnl server/process/allocator.h gives the reason for jemalloc. Sanitizers bring their own allocator.
+AC_ARG_WITH([jemalloc], [AS_HELP_STRING([--without-jemalloc], [let the server use the malloc of glibc, which is slower])])
+AS_IF([test "x$with_jemalloc" != xno && test -z "$SANITIZERS"],
+  [PKG_CHECK_MODULES([JEMALLOC], [jemalloc >= 5.2], [],
+    [AS_IF([test "x$with_jemalloc" = xyes], [AC_MSG_ERROR([jemalloc is missing (Debian: libjemalloc-dev)])],
+      [AC_MSG_WARN([jemalloc is missing (Debian: libjemalloc-dev): the server will be slower])])])])
+AM_CONDITIONAL([JEMALLOC], [test -n "$JEMALLOC_LIBS"])
+
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--disable-werror], [do not turn warnings into errors])], [], [enable_werror=yes])
 WARNING_CFLAGS="-Wall -Wextra -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wvla -Wundef"
 AS_IF([test "x$enable_werror" = xyes], [WARNING_CFLAGS="$WARNING_CFLAGS -Werror"])

@@ -17,7 +17,7 @@ name=etcd-v$version-linux-$architecture
 
 GLIBC_PACKAGES="libc6 libc6-dev linux-libc-dev"
 LIBRARY_PACKAGES="libuv1-dev libnghttp2-dev libllhttp-dev libprotobuf-c-dev libssl-dev libzstd-dev zlib1g-dev libjansson-dev
-    libyaml-dev libcrypt-dev libreadline-dev libncurses-dev uthash-dev"
+    libjemalloc-dev libyaml-dev libcrypt-dev libreadline-dev libncurses-dev uthash-dev"
 LICENCE_PACKAGES="libreadline8t64 libtinfo6"
 
 # unpack SUITE PACKAGE...: unpacks Debian packages into the sysroot, with their security fixes.
@@ -61,7 +61,7 @@ build() {
     mkdir -p "$work/build"
     gcc --sysroot="$root" -O2 -c "$source/packaging/newer_glibc.c" -o "$work/newer_glibc.o"
     cd "$work/build"
-    PKG_CONFIG_LIBDIR=$libraries/pkgconfig PKG_CONFIG_SYSROOT_DIR=$root "$source/configure" --quiet \
+    PKG_CONFIG_LIBDIR=$libraries/pkgconfig PKG_CONFIG_SYSROOT_DIR=$root "$source/configure" --quiet --with-jemalloc \
         CC="gcc --sysroot=$root -B$libraries" PKG_CONFIG="pkg-config --static" LIBS="$work/newer_glibc.o" \
         CFLAGS="-O2 -g -fstack-protector-strong -D_FORTIFY_SOURCE=2 -ffile-prefix-map=$source/=" LDFLAGS="-Wl,-z,relro,-z,now"
     make -s -j"$(nproc)" all

@@ -5,13 +5,14 @@
 #include "server/forwarder/forwarder.h"
 #include "server/log/logging.h"
 #include "server/options/options.h"
+#include "server/process/allocator.h"
+#include "server/process/descriptors.h"
 #include "server/proxy/proxy.h"
 #include "server/server.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <execinfo.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -203,21 +204,10 @@ static int start(struct options_parsed *parsed, int argc, char **argv, int *sign
     return run(parsed, logger, signal_number);
 }
 
-/* Limits the memory that glibc's malloc keeps after large requests and responses. By default it serves blocks
- * of up to 32 MB from heaps that can only shrink at the end, and passing memory between threads leaves holes
- * in them. With this setting, large blocks get their own pages, which are returned when they are freed. */
-static void limit_kept_memory(void)
-{
-#ifdef __GLIBC__
-    enum { OWN_PAGES_FROM = 128 * 1024, KEPT_AT_THE_END = 1024 * 1024 };
-    (void)mallopt(M_MMAP_THRESHOLD, OWN_PAGES_FROM); /* the default; setting it keeps it fixed */
-    (void)mallopt(M_TRIM_THRESHOLD, KEPT_AT_THE_END);
-#endif
-}
-
 int main(int argc, char **argv)
 {
-    limit_kept_memory();
+    descriptors_prepare();
+    allocator_start();
     set_signals();
     if (argc > 1 && strcmp(argv[1], "gateway") == 0) return forwarder_command(argc - 2, argv + 2);
     if (argc > 1 && strcmp(argv[1], "grpc-proxy") == 0) return proxy_command(argc - 2, argv + 2);

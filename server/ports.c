@@ -1,7 +1,7 @@
 /* ports: the addresses that the member listens on, and the protocols of each. */
 #include "server/server_internal.h"
 
-#include "server/http/descriptors.h"
+#include "server/process/descriptors.h"
 #include "server/startup.h"
 
 #include <stdlib.h>

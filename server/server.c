@@ -4,7 +4,6 @@
 #include "base/duration.h"
 #include "base/parallel.h"
 #include "config.h"
-#include "server/http/descriptors.h"
 #include "server/login/password.h"
 #include "server/peer/discovery.h"
 #include "server/startup.h"
@@ -497,7 +496,6 @@ struct error *server_run(const struct options *options, const struct logger *log
     server->wal_metrics = (struct wal_metrics)WAL_METRICS_INIT;
     server->snap_metrics = (struct snap_metrics)SNAP_METRICS_INIT;
     events_init(server);
-    descriptors_raise_limit();
     struct error *error = start(server);
     if (error != NULL) return error; /* the process ends, and the operating system cleans up */
     events_catch_signals(server);

@@ -4,7 +4,7 @@
 
 #include "base/container.h"
 #include "base/duration.h"
-#include "server/http/descriptors.h"
+#include "server/process/descriptors.h"
 
 #define UPKEEP_INTERVAL (30 * SECOND)
 #define SPACE_LOW       (4 * WAL_SEGMENT_SIZE)

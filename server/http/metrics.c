@@ -4,8 +4,9 @@
 #include "base/memory.h"
 #include "base/metrics_writer.h"
 #include "config.h"
-#include "server/http/descriptors.h"
 #include "server/options/options.h"
+#include "server/process/allocator.h"
+#include "server/process/descriptors.h"
 
 #include <dirent.h>
 #include <math.h>
@@ -573,7 +574,7 @@ static const struct {
 
 static void write_go(struct metrics_writer *writer)
 {
-    struct mem_usage heap = mem_usage();
+    struct mem_usage heap = allocator_usage();
     unsigned long long pages, resident;
     read_memory(&pages, &resident);
     const double values[] = {

@@ -3,9 +3,9 @@
 #include "base/memory.h"
 #include "config.h"
 #include "server/http/http_endpoints.h"
+#include "server/process/allocator.h"
 
 #include <dirent.h>
-#include <malloc.h>
 #include <nghttp2/nghttp2.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -28,22 +28,14 @@ static void write_command_line(struct buf *out, struct http_endpoints *endpoints
     if (out->size > 0) out->size--; /* like Go, no zero byte after the last word */
 }
 
-/* Writes the totals, and then malloc_info's XML with the free memory of every arena. */
 static void write_heap(struct buf *out, struct http_endpoints *endpoints)
 {
-    struct mem_usage heap = mem_usage();
-    char *text = NULL;
-    size_t size = 0;
+    struct mem_usage heap = allocator_usage();
     (void)endpoints;
     buf_printf(out,
                "in use          %12zu bytes\nfree            %12zu bytes\nfrom the system %12zu bytes\n\n",
                heap.used, heap.free, heap.system);
-    FILE *stream = open_memstream(&text, &size);
-    if (stream == NULL) return;
-    malloc_info(0, stream);
-    fclose(stream);
-    buf_append(out, text, size);
-    free(text);
+    allocator_report(out);
 }
 
 /* Parses /proc/self/task/ID/stat: the name in parentheses, the state, and the user and system time in

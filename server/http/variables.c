@@ -4,9 +4,10 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "node/report.h"
-#include "server/http/descriptors.h"
 #include "server/http/http_endpoints.h"
 #include "server/http/profiles.h"
+#include "server/process/allocator.h"
+#include "server/process/descriptors.h"
 
 #include <stdlib.h>
 
@@ -49,7 +50,7 @@ static void respond(struct loop *loop, struct loop_task *task)
 {
     struct inquiry *inquiry = CONTAINER(task, struct inquiry, answer);
     struct buf body = {0};
-    struct mem_usage heap = mem_usage();
+    struct mem_usage heap = allocator_usage();
     (void)loop;
     buf_append_string(&body, "{\n");
     append_command(&body);

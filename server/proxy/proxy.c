@@ -8,7 +8,7 @@
 #include "net/notify.h"
 #include "net/port.h"
 #include "net/tls.h"
-#include "server/http/descriptors.h"
+#include "server/process/descriptors.h"
 #include "server/proxy/feed.h"
 #include "server/proxy/leasing.h"
 #include "server/proxy/proxy_internal.h"

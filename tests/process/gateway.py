@@ -626,7 +626,7 @@ def check_failover(scratch):
 
 def check_other_paths(caller):
     """Pages for operators, and unknown paths."""
-    for name, part in (("", "not written in Go"), ("heap", "<malloc"), ("goroutine", "etcd-io"), ("cmdline", "--enable-pprof"),
+    for name, part in (("", "not written in Go"), ("heap", "malloc"), ("goroutine", "etcd-io"), ("cmdline", "--enable-pprof"),
                        ("queues", "tasks waiting"), ("buildinfo", "OpenSSL")):
         answer = caller.call("/debug/pprof/" + name, "", "GET")
         expect(answer[0] == 200 and part in answer[2], f"/debug/pprof/{name}: {answer}")

@@ -25,6 +25,7 @@ src/sim          base api raft fs wal bolt backend mvcc watch cluster node membe
 src/net          base
 src/client       base api net
 src/triage       base api net client
+server/process   base
 server/log       base net
 server/options   base api cluster net
 server/engine    base fs wal backend watch node member net
@@ -33,11 +34,11 @@ server/tracing   base net
 server/services  base api mvcc bolt backend node net server/engine server/login server/tracing
 server/peer      base api raft fs wal bolt mvcc cluster member net client server/options server/engine server/login
 server/upkeep    base api fs backend cluster node member net server/options server/engine server/peer
-server/http      base api wal backend node net server/options server/engine server/services server/peer server/upkeep
+server/http      base api wal backend node net server/process server/options server/engine server/services server/peer server/upkeep
 server/forwarder base net server/log
-server/proxy     base api net client server/log server/http
+server/proxy     base api net client server/process server/log server/http
 server           base api backend cluster member net server/log server/options server/engine server/login server/services server/peer
-                 server/upkeep server/http server/forwarder server/proxy server/tracing
+                 server/upkeep server/http server/forwarder server/proxy server/tracing server/process
 shell/present    base api
 shell/base       base api net client shell/present
 shell/transfer   base api fs bolt backend mvcc client shell/base

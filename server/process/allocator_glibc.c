@@ -1,0 +1,33 @@
+#include "server/process/allocator.h"
+
+#include <malloc.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { OWN_PAGES_FROM = 128 * 1024, KEPT_AT_THE_END = 1024 * 1024 };
+
+/* By default glibc serves blocks of up to 32 MB from heaps that can only shrink at the end, and passing
+ * memory between threads leaves holes in them. With these settings, large blocks get their own pages, which
+ * are returned when they are freed. */
+void allocator_start(void)
+{
+    (void)mallopt(M_MMAP_THRESHOLD, OWN_PAGES_FROM); /* the default; setting it keeps it fixed */
+    (void)mallopt(M_TRIM_THRESHOLD, KEPT_AT_THE_END);
+}
+
+struct mem_usage allocator_usage(void)
+{
+    return mem_usage();
+}
+
+void allocator_report(struct buf *out)
+{
+    char *text = NULL;
+    size_t size = 0;
+    FILE *stream = open_memstream(&text, &size);
+    if (stream == NULL) return;
+    malloc_info(0, stream);
+    fclose(stream);
+    buf_append(out, text, size);
+    free(text);
+}

@@ -1,0 +1,65 @@
+#!/usr/bin/python3
+"""The descriptors and the memory of the server as it is released, whose allocator is not that of the sanitizers."""
+import sys
+
+sys.dont_write_bytecode = True
+
+import contextlib
+import os
+import re
+import resource
+import socket
+
+import clusters
+import etcd
+from etcd import expect, rpc
+from proxies import Proxy, metric_of
+
+RELEASE = os.path.abspath(os.path.join(os.environ.get("RELEASE_DIR") or ".", "etcd"))
+CONNECTIONS = 100
+MEGABYTE = 1 << 20
+
+
+def check_limits(name, process, hard):
+    expect(resource.prlimit(process.pid, resource.RLIMIT_NOFILE) == (hard, hard), f"{name} has not raised its limit")
+    with open(f"/proc/{process.pid}/status") as status:
+        table = int(re.search(r"FDSize:\s+(\d+)", status.read()).group(1))
+    expect(table >= min(hard, 65536), f"{name} will stop when it needs more than {table} descriptors")
+
+
+def check_count(server):
+    before = metric_of(server, "process_open_fds")
+    with contextlib.ExitStack() as connections:
+        for _ in range(CONNECTIONS):
+            connections.enter_context(socket.create_connection((server.host, server.port)))
+        clusters.wait_for("they are counted", lambda: abs(metric_of(server, "process_open_fds") - before - CONNECTIONS) < 10)
+
+
+def check_memory(server):
+    """Nothing is asked while the test waits for the memory: an idle server must return it, too."""
+    with etcd.Client(server) as client:
+        before = metric_of(server, "go_memstats_heap_alloc_bytes")
+        for number in range(20):  # they stay in the log
+            client.put(b"key%d" % number, bytes(MEGABYTE))
+        grown = metric_of(server, "go_memstats_heap_alloc_bytes") - before
+        expect(15 * MEGABYTE < grown < 150 * MEGABYTE, f"20 MB are counted as {grown} bytes")
+        resident, _ = server.memory()
+        client.txn(success=[rpc.RequestOp(request_range=rpc.RangeRequest(key=b"k", range_end=b"l"))] * 8)
+        expect(server.memory()[1] - resident > 80 * MEGABYTE, "the answer has needed little memory")
+        clusters.wait_for("the memory is returned", lambda: server.memory()[0] - resident < 40 * MEGABYTE)
+
+
+def run(scratch):
+    with open(RELEASE, "rb") as program:
+        if re.search(rb"__[at]san_init", program.read()):
+            etcd.skip("no build without sanitizers (RELEASE_DIR)")
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (512, hard))
+    server = scratch.server(program=RELEASE).start()
+    check_count(server)
+    check_memory(server)
+    check_limits("the proxy", Proxy(scratch, "proxy", [server.endpoint], program=RELEASE).process, hard)
+    check_limits("the server", server.process, hard)
+
+
+etcd.main(run)
