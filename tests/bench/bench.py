@@ -144,6 +144,8 @@ def run(servers, options, work, steps):
             steps.attempt(call, measure, servers, options, work, call, connections, streams)
         if options.tls:
             steps.attempt(call + " over TLS", measure, servers, options, work, call, *SHAPES[-1], tls=True)
+    for call in ("put", "range"):
+        steps.attempt("threads", time_per_thread, servers[0], options, work, call)
     if options.watcher:
         steps.attempt("10000 watchers", watch_fan_out, servers, options)
     if options.events:
@@ -188,6 +190,15 @@ def measure(servers, options, work, call, connections, streams, tls=False, prefi
         row(title + ", CPU µs", costs[0], costs[1] if len(servers) > 1 else None, "%.1f", True)
     if (connections, streams) == (1, 1):
         row(title + ", mean ms", latencies[0], latencies[1] if len(servers) > 1 else None, "%.3f", True)
+
+
+def time_per_thread(server, options, work, call):
+    before, _ = server.thread_times()
+    rate, _ = h2load(server, call, *SHAPES[-1], options.seconds, work)
+    for name, seconds in (server.thread_times()[0] - before).most_common():
+        cost = seconds * 1e6 / max(1, rate * options.seconds)
+        if cost >= 0.05:
+            row("%s: thread %s, CPU µs" % (call, name), [cost], None, "%.1f")
 
 
 def watch_fan_out(servers, options):

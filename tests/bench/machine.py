@@ -49,10 +49,10 @@ def round_trip_time():
 
 
 def processor_ticks():
-    """Returns the idle time and the whole time of all processors."""
+    """Returns the idle time of all processors, the time that a host has withheld them, and the whole time."""
     with open("/proc/stat") as counters:
         ticks = [int(word) for word in counters.readline().split()[1:9]]
-    return ticks[3] + ticks[4], sum(ticks)
+    return ticks[3] + ticks[4], ticks[7], sum(ticks)
 
 
 def page_reports():
@@ -65,13 +65,15 @@ class Probe:
     """Does next to nothing beside the servers, and notes how long even that has to wait.
 
     After the `with` block: `sync` is the longest fdatasync of a small file and `late` the longest delay of a sleeping
-    thread, in milliseconds; `busy` is the percentage of the processors that was used in the busiest second.
-    `is_host` says that memory was returned to the host during that fdatasync."""
+    thread, in milliseconds. `is_host` says that memory was returned to the host during that fdatasync.
+    The others are the highest values of any second: `busy` is the percentage of the processors that was used, `stolen`
+    the percentage that the host withheld, and `queue` the average number of the server's threads that waited for one."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, server=None):
+        self.server = server
         self.syncs = fdatasyncs(folder)
         next(self.syncs)
-        self.sync = self.late = self.busy = self.seconds = 0
+        self.sync = self.late = self.busy = self.stolen = self.queue = self.seconds = 0
         self.is_host = False
         self.ends = threading.Event()
         self.threads = [threading.Thread(target=run) for run in (self.watch_disk, self.watch_clock, self.watch_processors)]
@@ -89,7 +91,8 @@ class Probe:
             thread.join()
 
     def __str__(self):
-        return f"{self.seconds:.0f} s, sync {self.sync:.0f}{'*' * self.is_host}, late {self.late:.0f}, {self.busy:.0f} %"
+        return (f"{self.seconds:.1f} s, sync {self.sync:.0f}{'*' * self.is_host}, late {self.late:.0f}, busy {self.busy:.0f} %, "
+                f"stolen {self.stolen:.0f} %, queue {self.queue:.1f}")
 
     def watch_disk(self):
         while not self.ends.wait(PAUSE):
@@ -103,12 +106,18 @@ class Probe:
             now = time.monotonic()
             self.late, before = max(self.late, (now - before - PAUSE) * 1e3), now
 
+    def counters(self):
+        return *processor_ticks(), sum(self.server.thread_times()[1].values()) if self.server else 0, time.monotonic()
+
     def watch_processors(self):
-        before = processor_ticks()
+        before = self.counters()
         while not self.ends.wait(1) or not self.busy:
-            now = processor_ticks()
-            idle, whole = now[0] - before[0], now[1] - before[1]
-            self.busy, before = max(self.busy, 1, 100 * (whole - idle) / max(whole, 1)), now
+            now = self.counters()
+            idle, stolen, whole, waited, seconds = (new - old for new, old in zip(now, before, strict=True))
+            self.busy = max(self.busy, 1, 100 * (whole - idle) / max(whole, 1))
+            self.stolen = max(self.stolen, 100 * stolen / max(whole, 1))
+            self.queue = max(self.queue, waited / seconds)
+            before = now
 
 
 class Disk:

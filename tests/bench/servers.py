@@ -1,5 +1,8 @@
 """Starts the servers that the benchmarks compare, on loopback and with their data on the same disk, and reports failures."""
 import base64
+import collections
+import contextlib
+import glob
 import json
 import os
 import re
@@ -183,3 +186,15 @@ class Server:
         with open("/proc/%d/stat" % self.process.pid) as f:
             fields = f.read().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def thread_times(self):
+        """Returns the seconds that threads have run, and those that they have waited for a processor, by their names.
+        Threads with a low priority are meant to wait, so that is not counted."""
+        ran, waited = collections.Counter(), collections.Counter()
+        for folder in glob.glob("/proc/%d/task/*" % self.process.pid):
+            with contextlib.suppress(OSError), open(folder + "/comm") as comm, open(folder + "/schedstat") as times:
+                name, nanoseconds = comm.read().strip(), times.read().split()
+                ran[name] += int(nanoseconds[0]) / 1e9
+                if os.getpriority(os.PRIO_PROCESS, int(os.path.basename(folder))) <= os.nice(0):
+                    waited[name] += int(nanoseconds[1]) / 1e9
+        return ran, waited

@@ -9,8 +9,8 @@ first on one server and then on the other. The database has M megabytes, of whic
 
 The output contains the median, 99 %, 99.9 % and the longest time of each kind in milliseconds, and the ratios ours / peer of
 the last two. "floor" is the time that the machine itself needs: for an fdatasync of a few hundred bytes in the data folder,
-and for a round trip on loopback. The rows "machine" show how long the disturbance took, and what a bystander saw meanwhile:
-its longest fdatasync, its latest wake-up, and the use of the processors in the busiest second (machine.py).
+and for a round trip on loopback. The rows "beside" show how long the disturbance took, and what a bystander saw meanwhile:
+its longest fdatasync, its latest wake-up, and how scarce the processors were (Probe in machine.py).
 A * marks an fdatasync during which a virtual machine returned memory to its host.
 """
 import argparse
@@ -250,14 +250,14 @@ def wait_for_the_leases(side):
 def measure(side, disturb, prepare):
     if prepare:
         prepare(side)
-    probe = Probe(side.options.data)
+    probe = Probe(side.options.data, side.server)
 
     def work():
         with probe:
             disturb(side)
     with Load(side.server, side.rate, side.token) as load:
         figures = load.during(work)
-    figures["machine"] = str(probe)
+    figures["machine"] = f"beside {side.server.name}: {probe}"
     if prepare is grant_leases:
         wait_for_the_leases(side)
     return figures
@@ -273,7 +273,8 @@ def print_rows(title, results):
             text += "  " + "".join(f"{ours / peer:9.3f}" if peer else "" for ours, peer in list(zip(*numbers, strict=True))[2:])
         print(text, flush=True)
         title = ""
-    print(f"{'':30} machine" + "".join(f" {result['machine'] if result else '-':>36}" for result in results), flush=True)
+    for result in filter(None, results):
+        print(f"{'':30} {result['machine']}", flush=True)
 
 
 # ---- single puts ----
