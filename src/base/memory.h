@@ -15,7 +15,8 @@ void *mem_alloc(size_t size) __attribute__((malloc, returns_nonnull, warn_unused
 void *mem_zalloc(size_t count, size_t size) __attribute__((malloc, returns_nonnull, warn_unused_result));
 void *mem_realloc(void *old, size_t size) __attribute__((returns_nonnull, warn_unused_result));
 /* For arrays that may grow to many megabytes while requests wait. Unlike the realloc of some allocators, it
- * moves large blocks without copying them. Begin with NULL and 0, and release the block with mem_release. */
+ * moves large blocks without copying them. Begin with NULL and 0, and release the block with mem_release.
+ * Blocks of a megabyte and more do not appear in the allocator's statistics. */
 void *mem_resize(void *old, size_t old_size, size_t size)
     __attribute__((returns_nonnull, warn_unused_result));
 void mem_release(void *memory, size_t size);

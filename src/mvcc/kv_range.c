@@ -97,8 +97,9 @@ static bool item_before(const struct kv_range_job *job, const struct item *a, co
 static void heap_push(struct kv_range_job *job, const struct item *item)
 {
     if (job->heap_count == job->heap_capacity) {
+        size_t old_size = job->heap_capacity * sizeof(*item);
         job->heap_capacity = job->heap_capacity == 0 ? 64 : job->heap_capacity * 2;
-        job->heap = mem_realloc(job->heap, job->heap_capacity * sizeof(*item));
+        job->heap = mem_resize(job->heap, old_size, job->heap_capacity * sizeof(*item));
     }
     size_t at = job->heap_count++;
     while (at > 0 && item_before(job, item, &job->heap[(at - 1) / 2])) {
@@ -327,7 +328,7 @@ static void job_deinit(struct kv_range_job *job)
     buf_deinit(&job->out);
     blob_list_deinit(&job->pieces);
     arena_free(job->arena);
-    free(job->heap);
+    mem_release(job->heap, job->heap_capacity * sizeof(*job->heap));
 }
 
 static struct error *job_step(struct kv_range_job *job, size_t max_keys)
