@@ -4,6 +4,7 @@
 #include "cluster/cluster.h"
 #include "cluster/url.h"
 #include "config.h"
+#include "server/process/allocator.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,8 +15,11 @@
 struct error *startup_lock_memory(const struct options *options)
 {
     if (!options->memory_mlock) return NULL;
-    if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == 0) return NULL;
-    return error_system(errno, "--memory-mlock: the system refuses to lock memory (is `ulimit -l` too low?)");
+    if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0)
+        return error_system(errno,
+                            "--memory-mlock: the system refuses to lock memory (is `ulimit -l` too low?)");
+    allocator_memory_is_locked();
+    return NULL;
 }
 
 struct error *startup_defragment(const struct options *options, struct backend *backend,

@@ -15,6 +15,9 @@ void allocator_start(void)
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_AT_THE_END);
 }
 
+/* Large blocks are unmapped, which a lock does not prevent. */
+void allocator_memory_is_locked(void) {}
+
 struct mem_usage allocator_usage(void)
 {
     return mem_usage();

@@ -1,16 +1,50 @@
 #include "server/process/allocator.h"
 
 #include <jemalloc/jemalloc.h>
+#include <stdio.h>
+#include <sys/mman.h>
 
-/* jemalloc reads this before main, and then the variable MALLOC_CONF. Huge pages would make every thread's
- * first allocation cost megabytes, and a page fault wait until the kernel has found such a page. */
-const char *malloc_conf = "dirty_decay_ms:1000,muzzy_decay_ms:0,max_background_threads:1,thp:never";
+/* jemalloc reads this before main, and then the variable MALLOC_CONF. */
+const char *malloc_conf =
+    "dirty_decay_ms:1000,muzzy_decay_ms:0,max_background_threads:1,"
+    "narenas:16,"           /* enough for the busy threads, with any number of processors */
+    "oversize_threshold:0," /* large blocks, too, are returned in the background */
+    "thp:never";            /* huge pages waste memory, and a page fault may wait until one is found */
 
 /* Without the thread, memory is only returned during later allocations, so an idle server would keep it. */
 void allocator_start(void)
 {
     bool enabled = true;
     (void)mallctl("background_thread", NULL, NULL, &enabled, sizeof(enabled));
+}
+
+/* The kernel does not discard pages while they are locked. Returns true if they are kept. */
+static bool purge_locked(extent_hooks_t *hooks, void *extent, size_t size, size_t offset, size_t length,
+                         unsigned arena)
+{
+    char *pages = (char *)extent + offset;
+    (void)hooks;
+    (void)size;
+    (void)arena;
+    bool is_kept = munlock(pages, length) != 0 || madvise(pages, length, MADV_DONTNEED) != 0;
+    (void)mlock2(pages, length, MLOCK_ONFAULT);
+    return is_kept;
+}
+
+void allocator_memory_is_locked(void)
+{
+    static extent_hooks_t own;
+    extent_hooks_t *hooks = NULL;
+    size_t size = sizeof(extent_hooks_t *);
+    if (mallctl("arena.0.extent_hooks", &hooks, &size, NULL, 0) != 0) return;
+    own = *hooks;
+    own.purge_forced = purge_locked;
+    hooks = &own;
+    for (unsigned arena = 0;; arena++) {
+        char name[40];
+        snprintf(name, sizeof(name), "arena.%u.extent_hooks", arena);
+        if (mallctl(name, NULL, NULL, &hooks, size) != 0) return; /* there are no more */
+    }
 }
 
 static size_t statistic(const char *name)

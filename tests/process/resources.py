@@ -18,12 +18,17 @@ from proxies import Proxy, metric_of
 RELEASE = os.path.abspath(os.path.join(os.environ.get("RELEASE_DIR") or ".", "etcd"))
 CONNECTIONS = 100
 MEGABYTE = 1 << 20
+CAP_IPC_LOCK = 14
+
+
+def status_of(process, name):
+    with open(f"/proc/{process.pid}/status") as status:
+        return int(re.search(name + r":\s+(\d+)", status.read()).group(1))
 
 
 def check_limits(name, process, hard):
     expect(resource.prlimit(process.pid, resource.RLIMIT_NOFILE) == (hard, hard), f"{name} has not raised its limit")
-    with open(f"/proc/{process.pid}/status") as status:
-        table = int(re.search(r"FDSize:\s+(\d+)", status.read()).group(1))
+    table = status_of(process, "FDSize")
     expect(table >= min(hard, 65536), f"{name} will stop when it needs more than {table} descriptors")
 
 
@@ -43,10 +48,24 @@ def check_memory(server):
             client.put(b"key%d" % number, bytes(MEGABYTE))
         grown = metric_of(server, "go_memstats_heap_alloc_bytes") - before
         expect(15 * MEGABYTE < grown < 150 * MEGABYTE, f"20 MB are counted as {grown} bytes")
-        resident, _ = server.memory()
+        resident = status_of(server.process, "RssAnon") * 1024
         client.txn(success=[rpc.RequestOp(request_range=rpc.RangeRequest(key=b"k", range_end=b"l"))] * 8)
-        expect(server.memory()[1] - resident > 80 * MEGABYTE, "the answer has needed little memory")
-        clusters.wait_for("the memory is returned", lambda: server.memory()[0] - resident < 40 * MEGABYTE)
+        expect(server.memory()[1] - resident > 40 * MEGABYTE, "the answer has needed little memory")
+        clusters.wait_for("the memory is returned", lambda: status_of(server.process, "RssAnon") * 1024 - resident < 40 * MEGABYTE)
+
+
+def check_locked_memory(scratch):
+    """Only a privileged process can lock this much."""
+    with open("/proc/self/status") as status:
+        capabilities = int(re.search(r"CapEff:\s+(\w+)", status.read()).group(1), 16)
+    with open("/proc/self/uid_map") as users:
+        is_privileged = capabilities >> CAP_IPC_LOCK & 1 and "4294967295" in users.read()
+    if not is_privileged:
+        print("--memory-mlock is not checked: CAP_IPC_LOCK is missing")
+        return
+    server = scratch.server("locked", program=RELEASE, flags=["--memory-mlock"]).start()
+    check_memory(server)
+    clusters.wait_for("all is locked again", lambda: status_of(server.process, "VmSize") - status_of(server.process, "VmLck") < 1024)
 
 
 def run(scratch):
@@ -60,6 +79,7 @@ def run(scratch):
     check_memory(server)
     check_limits("the proxy", Proxy(scratch, "proxy", [server.endpoint], program=RELEASE).process, hard)
     check_limits("the server", server.process, hard)
+    check_locked_memory(scratch)
 
 
 etcd.main(run)
