@@ -30,11 +30,12 @@ bool portion_count(struct loop *loop)
     return ++portions->count <= PORTION_MESSAGES;
 }
 
-size_t portion_reserve(struct loop *loop)
+size_t portion_reserve(struct loop *loop, size_t wanted)
 {
-    enum { RESERVED = PORTION_MESSAGES / 4 };
-    portions_of(loop)->count += RESERVED;
-    return RESERVED;
+    enum { RESERVED_MAX = PORTION_MESSAGES / 4 };
+    size_t reserved = wanted < RESERVED_MAX ? wanted : RESERVED_MAX;
+    portions_of(loop)->count += reserved;
+    return reserved;
 }
 
 /* New messages have been counted before, and do not reduce the share of those that wait. */

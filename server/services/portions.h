@@ -25,9 +25,9 @@ enum { PORTION_MESSAGES = 128 };
 /* Counts a message that the loop handles in this turn. Returns false if the turn has handled enough: the
  * caller leaves this message, or the following ones, to a later turn with portion_wait. */
 bool portion_count(struct loop *loop);
-/* For a stream that only gets its messages after `run` has returned: counts some in advance, and returns how
- * many. Otherwise all waiting streams would be run, each for a single message and a write to its socket. */
-size_t portion_reserve(struct loop *loop) __attribute__((warn_unused_result));
+/* For a stream that only gets its messages after `run` has returned: counts up to `wanted` in advance, and
+ * returns how many. Otherwise all waiting streams would run, each for one message and one write. */
+size_t portion_reserve(struct loop *loop, size_t wanted) __attribute__((warn_unused_result));
 /* Calls run in one of the next turns. Does nothing if the portion already waits. */
 void portion_wait(struct loop *loop, struct portion *portion);
 /* Does nothing if the portion does not wait. */

@@ -25,6 +25,8 @@
 
 #include "rpc.pb-c.h"
 
+enum { REQUEST_BYTES = 16 }; /* of a short request, to estimate how many wait */
+
 struct session {
     struct engine *engine;
     struct loop *loop;
@@ -196,7 +198,7 @@ static void go_on(struct portion *portion)
     send_messages(session);
     if (session->call == NULL || !session->is_paused) return;
     session->is_paused = false;
-    session->reserved = portion_reserve(session->loop);
+    session->reserved = portion_reserve(session->loop, grpc_call_held(session->call) / REQUEST_BYTES);
     grpc_call_resume(session->call);
 }
 

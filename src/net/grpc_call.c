@@ -636,6 +636,11 @@ void grpc_call_pause(struct grpc_call *call)
     call->paused = true;
 }
 
+size_t grpc_call_held(const struct grpc_call *call)
+{
+    return call->held.size;
+}
+
 void grpc_call_resume(struct grpc_call *call)
 {
     if (!call->paused || !grpc_call_is_live(call)) return;

@@ -180,6 +180,8 @@ void grpc_call_reply(struct grpc_call *call, struct blob *message);
  * continues in a later turn of the loop. */
 void grpc_call_pause(struct grpc_call *call);
 void grpc_call_resume(struct grpc_call *call);
+/* The bytes of messages, with their prefixes, that a paused call has received from its connection. */
+size_t grpc_call_held(const struct grpc_call *call);
 
 /* ---- local calls: the same handlers without HTTP/2, used by the JSON gateway ---- */
 

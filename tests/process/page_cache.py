@@ -6,6 +6,7 @@ import sys
 sys.dont_write_bytecode = True
 
 import glob
+import mmap
 import os
 import re
 import subprocess
@@ -62,7 +63,7 @@ def check_log(server):
             os.fsync(file.fileno())
         evict(segment)
         client.put(b"large", os.urandom(2 * VALUE))
-    ahead = iter(range(4 * VALUE, 3 * VALUE, -8192))  # asking loads a page, so each is asked only once
+    ahead = iter(range(4 * VALUE, 3 * VALUE, -2 * mmap.PAGESIZE))  # asking loads a page, so each is asked only once
     expect(wait_until(lambda: is_cached(segment, next(ahead)), 10, pause=0.5), "the log has not read ahead")
     server.stop()
 

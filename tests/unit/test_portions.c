@@ -80,7 +80,7 @@ static void other_requests_are_served_between_the_portions(void **state)
 static void reserve(struct portion *portion)
 {
     struct world *world = CONTAINER(portion, struct stream, portion)->world;
-    world->handled += portion_reserve(world->loop);
+    world->handled += portion_reserve(world->loop, MESSAGES);
     world->requests++;
 }
 
