@@ -15,7 +15,7 @@ architecture=$(dpkg --print-architecture)
 libraries=$root/usr/lib/$(gcc -print-multiarch)
 name=etcd-v$version-linux-$architecture
 
-GLIBC_PACKAGES="libc6 libc6-dev linux-libc-dev"
+GLIBC_PACKAGES="libc6 libc6-dev linux-libc-dev libgcc-10-dev gcc-10-base"
 LIBRARY_PACKAGES="libuv1-dev libnghttp2-dev libllhttp-dev libprotobuf-c-dev libssl-dev libzstd-dev zlib1g-dev libjansson-dev
     libjemalloc-dev libyaml-dev libcrypt-dev libreadline-dev libncurses-dev uthash-dev"
 LICENCE_PACKAGES="libreadline8t64 libtinfo6"
@@ -57,11 +57,14 @@ make_sysroot() {
 }
 
 # -B takes the startup code from the older glibc, too. With newer startup code, that glibc would run no constructors.
+# jemalloc's profiler needs an unwinder, and that of a newer gcc needs a newer glibc.
 build() {
+    local unwinder=("$root"/usr/lib/gcc/*/10/libgcc_eh.a)
     mkdir -p "$work/build"
     gcc --sysroot="$root" -O2 -c "$source/packaging/newer_glibc.c" -o "$work/newer_glibc.o"
     cd "$work/build"
     PKG_CONFIG_LIBDIR=$libraries/pkgconfig PKG_CONFIG_SYSROOT_DIR=$root "$source/configure" --quiet --with-jemalloc \
+        JEMALLOC_LIBS="-ljemalloc ${unwinder[0]} -ldl" \
         CC="gcc --sysroot=$root -B$libraries" PKG_CONFIG="pkg-config --static" LIBS="$work/newer_glibc.o" \
         CFLAGS="-O2 -g -fstack-protector-strong -D_FORTIFY_SOURCE=2 -ffile-prefix-map=$source/=" LDFLAGS="-Wl,-z,relro,-z,now"
     make -s -j"$(nproc)" all
@@ -70,10 +73,11 @@ build() {
 
 names_in() { nm -g --defined-only "$@" 2>/dev/null | awk 'NF == 3 {print $3}' | sort -u; }
 
-# check_names: a library would call our function in place of its own one of the same name.
+# check_names: a library would call our function in place of its own one of the same name. Only malloc_conf is meant for that.
 check_names() {
     local common
-    common=$(comm -12 <(names_in ./*.a) <(names_in "$libraries"/lib{uv,nghttp2,llhttp,protobuf-c,ssl,crypto,zstd,z,jansson,yaml,crypt,readline,ncursesw,tinfo}.a))
+    common=$(comm -12 <(names_in ./*.a | grep -vx malloc_conf) \
+        <(names_in "$libraries"/lib{uv,nghttp2,llhttp,protobuf-c,ssl,crypto,zstd,z,jansson,jemalloc,yaml,crypt,readline,ncursesw,tinfo}.a))
     [ -z "$common" ] || { echo "release: also defined by a library, so rename it: $common" >&2 && return 1; }
 }
 
