@@ -11,6 +11,7 @@ measured again over TLS 1.3 (ECDSA P-256, AES-128). Finally, three members of ea
 loopback, and all clients talk to the leader.
 """
 import argparse
+import collections
 import os
 import re
 import shutil
@@ -193,9 +194,12 @@ def measure(servers, options, work, call, connections, streams, tls=False, prefi
 
 
 def time_per_thread(server, options, work, call):
-    before, _ = server.thread_times()
+    """h2load has a single thread, so its time for a request limits the rate, too."""
+    def times():
+        return server.thread_times()[0] + collections.Counter(h2load=os.times().children_user + os.times().children_system)
+    before = times()
     rate, _ = h2load(server, call, *SHAPES[-1], options.seconds, work)
-    for name, seconds in (server.thread_times()[0] - before).most_common():
+    for name, seconds in (times() - before).most_common():
         cost = seconds * 1e6 / max(1, rate * options.seconds)
         if cost >= 0.05:
             row("%s: thread %s, CPU µs" % (call, name), [cost], None, "%.1f")
