@@ -59,7 +59,11 @@ include packaging/module.am
 
 # `make` builds the programs alone, and `make check TESTS=...` what those tests need.
 EXTRA_PROGRAMS = $(UNIT_TESTS) $(SCRIPT_HELPERS) $(TOOLS)
-TESTS = $(SOURCE_TESTS) $(UNIT_TESTS) $(SCRIPT_TESTS)
+ALL_TESTS = $(SOURCE_TESTS) $(UNIT_TESTS) $(SCRIPT_TESTS)
+TESTS = $(ALL_TESTS)
+# These only compute and have no time limits, so quickstart runs them while the others wait.
+BACKGROUND_TESTS = tests/source/lint.py tests/sim/test_sim_member tests/sim/test_sim_cluster
+FOREGROUND_TESTS = $(filter-out $(BACKGROUND_TESTS),$(ALL_TESTS))
 EXTRA_DIST += $(SOURCE_TESTS) $(SCRIPT_TESTS) tests/source/compile_commands.py
 $(addsuffix .log,$(SCRIPT_TESTS)): $(SCRIPT_HELPERS)
 # `make tests` builds all tests beforehand, because a compiler would disturb those that depend on timeouts.
