@@ -10,9 +10,11 @@
  *
  * tail.py writes a line to standard input at the end of each phase, and then reads:
  *
- *     puts COUNT MEDIAN 99% 99.9% LONGEST          milliseconds
+ *     puts COUNT MEDIAN 99% 99.9% LONGEST DUE      milliseconds
  *     ranges ...
  *     events ...                                   from the time at which the put was due
+ *
+ * DUE tells when the longest one was due, in seconds of CLOCK_MONOTONIC, to find it in a trace of the kernel.
  */
 #include "base/container.h"
 #include "base/duration.h"
@@ -21,6 +23,8 @@
 #include "base/wire.h"
 #include "net/grpc_client.h"
 
+#include <limits.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -45,9 +49,14 @@ enum {
 
 enum kind { PUTS, RANGES, EVENTS, KINDS };
 
+/* Times in microseconds, counted in buckets that are less than 1 % wide. Sorting the times of a phase, or
+ * making room for them, would stop the load for many milliseconds. */
+enum { EXACT_BITS = 8, STEPS = 1 << (EXACT_BITS - 1), BUCKETS = 64 * STEPS };
+
 struct samples {
-    uint32_t *took; /* in microseconds */
-    size_t count, capacity;
+    uint32_t buckets[BUCKETS];
+    size_t count;
+    int64_t longest, longest_due;
 };
 
 /* The beginning of a value, from which the watcher calculates the delay. */
@@ -79,15 +88,29 @@ static struct {
     atomic_bool is_ticking;
 } load;
 
+static size_t bucket_of(uint64_t microseconds)
+{
+    size_t shift = 0;
+    while (microseconds >> shift >> EXACT_BITS != 0) shift++;
+    return shift * STEPS + (microseconds >> shift);
+}
+
+static uint64_t least_in(size_t bucket)
+{
+    size_t shift = bucket / STEPS > 0 ? bucket / STEPS - 1 : 0;
+    return (bucket - shift * STEPS) << shift;
+}
+
 static void take_sample(enum kind kind, int64_t due)
 {
     bool is_ending = load.ending_under_way > 0 && due < load.ends_at;
     struct samples *samples = is_ending ? &load.ending[kind] : &load.samples[kind];
-    if (samples->count == samples->capacity) {
-        samples->capacity = samples->capacity == 0 ? 1 << 16 : samples->capacity * 2;
-        samples->took = mem_realloc(samples->took, samples->capacity * sizeof(*samples->took));
-    }
-    samples->took[samples->count++] = (uint32_t)((clock_monotonic() - due) / MICROSECOND);
+    int64_t took = clock_monotonic() - due;
+    samples->buckets[bucket_of((uint64_t)(took / MICROSECOND))]++;
+    samples->count++;
+    if (took <= samples->longest) return;
+    samples->longest = took;
+    samples->longest_due = due;
 }
 
 static void print_phase(void);
@@ -277,24 +300,19 @@ static void watch(void)
 
 /* ---- phases ---- */
 
-static int compare(const void *left, const void *right)
+/* The milliseconds that only one in so many requests has exceeded. */
+static double exceeded_by(const struct samples *samples, size_t one_in)
 {
-    uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
-    return (a > b) - (a < b);
+    size_t bucket = BUCKETS, slower = 0;
+    while (bucket > 0 && slower <= samples->count / one_in) slower += samples->buckets[--bucket];
+    return (double)least_in(bucket) / 1e3;
 }
 
-static void print(const char *name, struct samples *samples)
+static void print(const char *name, const struct samples *samples)
 {
-    size_t count = samples->count;
-    const uint32_t *took = samples->took;
-    if (count == 0) {
-        printf("%s 0 0 0 0 0\n", name);
-        return;
-    }
-    qsort(samples->took, count, sizeof(*took), compare);
-    printf("%s %zu %.3f %.3f %.3f %.3f\n", name, count, took[count / 2] / 1e3,
-           took[count - 1 - count / 100] / 1e3, took[count - 1 - count / 1000] / 1e3, took[count - 1] / 1e3);
-    samples->count = 0;
+    printf("%s %zu %.3f %.3f %.3f %.3f %.6f\n", name, samples->count, exceeded_by(samples, 2),
+           exceeded_by(samples, 100), exceeded_by(samples, 1000), (double)samples->longest / MILLISECOND,
+           (double)samples->longest_due / SECOND);
 }
 
 static void print_phase(void)
@@ -309,11 +327,8 @@ static void end_phase(struct loop *loop, struct loop_task *task)
 {
     (void)loop;
     (void)task;
-    for (enum kind i = 0; i < KINDS; i++) {
-        struct samples empty = load.ending[i];
-        load.ending[i] = load.samples[i];
-        load.samples[i] = empty;
-    }
+    memcpy(load.ending, load.samples, sizeof(load.ending));
+    memset(load.samples, 0, sizeof(load.samples));
     load.ending_under_way = load.under_way;
     load.ends_at = load.next;
     /* Requests that are due but held back belong to this phase, too. */
@@ -334,6 +349,17 @@ static void *read_lines(void *argument)
     exit(0);
 }
 
+/* Each request that a delay leaves open needs memory. New pages are slow in a virtual machine, so the load
+ * would fall further behind by itself. */
+static void prepare_memory(void)
+{
+    enum { BLOCKS = 1024, BLOCK_SIZE = 64 * 1024 };
+    void *blocks[BLOCKS];
+    mallopt(M_TRIM_THRESHOLD, INT_MAX);
+    for (size_t i = 0; i < BLOCKS; i++) blocks[i] = memset(mem_alloc(BLOCK_SIZE), 1, BLOCK_SIZE);
+    for (size_t i = 0; i < BLOCKS; i++) free(blocks[i]);
+}
+
 int main(int argc, char **argv)
 {
     long rate = argc >= 4 ? strtol(argv[2], NULL, 10) : -1;
@@ -347,6 +373,7 @@ int main(int argc, char **argv)
     load.interval = rate == 0 ? 0 : SECOND / rate;
     load.tick.run = begin_due_requests;
     load.phase.run = end_phase;
+    prepare_memory();
     rng_init(&load.rng, 1);
     load.loop = loop_new();
     const struct grpc_channel_config config = {.address = argv[1]};

@@ -265,7 +265,7 @@ def measure(side, disturb, prepare):
 
 def print_rows(title, results):
     for kind in KINDS:
-        numbers = [result[kind][1:] if result else None for result in results]
+        numbers = [result[kind][1:5] if result else None for result in results]
         text = f"{title:30} {kind:7}"
         for figures in numbers:
             text += " " + ("".join(f"{number:9.2f}" for number in figures) if figures else f"{'-':>36}")
