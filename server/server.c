@@ -22,16 +22,15 @@
 
 static size_t choose_io_loops(const struct options *options)
 {
-    size_t processors = (size_t)sysconf(_SC_NPROCESSORS_ONLN);
-    size_t wanted = options->io_threads != 0 ? options->io_threads : processors / 2;
+    size_t wanted = options->io_threads != 0 ? options->io_threads : parallel_processors() / 2;
     return wanted < 1 ? 1 : wanted > IO_LOOPS_MAX ? IO_LOOPS_MAX : wanted;
 }
 
 /* Half of the processors, so that logins cannot use the whole machine. */
 static size_t choose_helpers(void)
 {
-    long processors = sysconf(_SC_NPROCESSORS_ONLN);
-    return processors < 4 ? 1 : (size_t)processors / 2;
+    size_t processors = parallel_processors();
+    return processors < 4 ? 1 : processors / 2;
 }
 
 /* Time limit for one request, here and at other members. */

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/metrics_writer.h"
+#include "base/parallel.h"
 #include "config.h"
 #include "server/options/options.h"
 #include "server/process/allocator.h"
@@ -580,7 +581,7 @@ static void write_go(struct metrics_writer *writer)
     const double values[] = {
         [GO_ZERO] = 0,
         [GO_THREADS] = count_threads(),
-        [GO_PROCESSORS] = (double)sysconf(_SC_NPROCESSORS_ONLN),
+        [GO_PROCESSORS] = (double)parallel_processors(),
         [GO_ALLOCATED] = (double)heap.used,
         [GO_FREE] = (double)heap.free,
         [GO_HEAP] = (double)heap.system,

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/parallel.h"
 #include "cluster/url.h"
 #include "config.h"
 
@@ -130,7 +131,7 @@ static void show_as(struct shown *shown, const char *name, struct log_field fiel
 
 static void show_program(struct shown *shown, bool member_initialized, const struct utsname *system)
 {
-    long processors = sysconf(_SC_NPROCESSORS_ONLN);
+    int64_t processors = (int64_t)parallel_processors();
     show(shown, LOG_STRING("etcd-version", ETCD_VERSION));
     show(shown, LOG_STRING("git-sha", PACKAGE_NAME "-" PACKAGE_VERSION));
     show(shown, LOG_STRING("go-version", "none"));

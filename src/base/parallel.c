@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <sched.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <unistd.h>
@@ -13,10 +14,18 @@ void parallel_leave_half(void)
     atomic_store(&leaves_half, true);
 }
 
+size_t parallel_processors(void)
+{
+    cpu_set_t allowed; /* too small for a machine with more than 1024 */
+    long count = sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? CPU_COUNT(&allowed)
+                                                                      : sysconf(_SC_NPROCESSORS_ONLN);
+    return count < 1 ? 1 : (size_t)count;
+}
+
 size_t parallel_threads(uint64_t work, uint64_t least)
 {
-    long processors = sysconf(_SC_NPROCESSORS_ONLN) / (atomic_load(&leaves_half) ? 2 : 1);
-    uint64_t most = processors < 1 ? 1 : processors > PARALLEL_MAX ? PARALLEL_MAX : (uint64_t)processors;
+    size_t processors = parallel_processors() / (atomic_load(&leaves_half) ? 2 : 1);
+    uint64_t most = processors < 1 ? 1 : processors > PARALLEL_MAX ? PARALLEL_MAX : processors;
     uint64_t useful = work / least;
     return (size_t)(useful < 1 ? 1 : useful < most ? useful : most);
 }

@@ -7,6 +7,9 @@
 
 enum { PARALLEL_MAX = 8 };
 
+/* The processors that the calling thread may use: in a container or under taskset, fewer than the machine
+ * has. At least 1. */
+size_t parallel_processors(void);
 /* The number of threads for `work` if a thread is worth its cost for `least` of it: from 1 to PARALLEL_MAX,
  * and not more than there are processors. */
 size_t parallel_threads(uint64_t work, uint64_t least);

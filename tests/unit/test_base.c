@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mailbox.h"
 #include "base/memory.h"
+#include "base/parallel.h"
 #include "base/rng.h"
 #include "tests/unit/buf_fixture.h"
 
@@ -690,6 +691,23 @@ static void mailbox_keeps_each_senders_order_and_wakes_once_per_batch(void **sta
     assert_int_equal(mailbox_waiting(&mailbox), 0);
 }
 
+/* --- parallel --- */
+
+static void parallel_counts_only_the_processors_that_may_be_used(void **state)
+{
+    (void)state;
+    cpu_set_t before, one;
+    assert_int_equal(sched_getaffinity(0, sizeof(before), &before), 0);
+    CPU_ZERO(&one);
+    CPU_SET((size_t)sched_getcpu(), &one);
+    assert_int_equal(sched_setaffinity(0, sizeof(one), &one), 0);
+    size_t processors = parallel_processors(), threads = parallel_threads(1000, 1);
+    assert_int_equal(sched_setaffinity(0, sizeof(before), &before), 0);
+    assert_int_equal(processors, 1);
+    assert_int_equal(threads, 1);
+    assert_int_equal(parallel_processors(), CPU_COUNT(&before));
+}
+
 /* --- rng --- */
 
 static void rng_repeats_with_its_seed(void **state)
@@ -787,6 +805,7 @@ int main(void)
         cmocka_unit_test(log_levels_have_zap_names),
         cmocka_unit_test(mailbox_gives_everything_at_once_oldest_first),
         cmocka_unit_test(mailbox_keeps_each_senders_order_and_wakes_once_per_batch),
+        cmocka_unit_test(parallel_counts_only_the_processors_that_may_be_used),
         cmocka_unit_test(rng_repeats_with_its_seed),
         cmocka_unit_test(rng_is_the_published_generator),
         cmocka_unit_test(rng_below_is_uniform_and_bounded),
