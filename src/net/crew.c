@@ -157,6 +157,12 @@ bool crew_is_needed(void)
     return own.last != NULL || !STAILQ_EMPTY(&own.next);
 }
 
+void crew_pass_next_on(void)
+{
+    struct crew_job *job;
+    while ((job = next_taken()) != NULL) pass_on(job);
+}
+
 struct crew_job *crew_add(struct crew *crew, const struct crew_job_config *config)
 {
     struct crew_job *job = mem_zalloc(1, sizeof(*job));

@@ -52,6 +52,8 @@ struct crew_job *crew_add(struct crew *crew, const struct crew_job_config *confi
 void crew_offer(struct crew_job *job);
 /* Whether the calling thread has another job to do, so that it should not continue this one for long. */
 bool crew_is_needed(void);
+/* Wakes other threads for the jobs that the calling thread was to do next, because this one takes long. */
+void crew_pass_next_on(void);
 /* Waits until nobody does the job. It does not run afterwards; work that is left is the caller's. Not on a
  * thread of the crew. */
 void crew_remove(struct crew_job *job);

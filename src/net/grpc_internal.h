@@ -15,7 +15,7 @@ struct grpc_connection;
 struct http2_exchange;
 
 enum {
-    CALL_POOL_MAX = 256,
+    CALL_POOL_MAX = 1024,
     OUTPUT_HIGH = 256 * 1024, /* the session pauses while the transport holds more bytes */
     CONNECTION_WINDOW = 1024 * 1024,
     STREAM_WINDOW = 65535,

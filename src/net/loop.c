@@ -486,6 +486,15 @@ static void run_in_crew(void *context)
     if (uv_backend_timeout(&loop->uv) == 0) wake_crew(loop); /* it has work that is no event */
 }
 
+void loop_end_long_turn(struct loop *loop)
+{
+    if (loop->job == NULL || clock_monotonic() - loop_now(loop) < LOOP_TURN_MAX) return;
+    loop->has_taken_mail = false;
+    take_mail(loop);
+    run_deferred(loop);
+    crew_pass_next_on();
+}
+
 void loop_join_crew(struct loop *loop, struct crew *crew)
 {
     assert(!loop->started && loop->job == NULL);

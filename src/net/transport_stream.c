@@ -51,8 +51,11 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *buffer)
 {
     struct stream *stream = handle->data;
+    struct loop *loop = stream->transport.loop;
     if (size > 0) {
+        (void)loop_now(loop); /* the turn has begun by now */
         transport_read_bytes(&stream->transport, bytes_of(buffer->base, (size_t)size));
+        loop_end_long_turn(loop);
     } else if (size == UV_EOF) {
         /* A peer that has only closed its sending side still receives pending responses. */
         if (stream->transport.state == TRANSPORT_OPEN) stream_flush(&stream->transport);

@@ -34,6 +34,7 @@ def steps(state, step, counted):
         yield following, 0, state
     elif step == "do_job":
         yield "run", state.claims, state
+        yield "pass_on", 0, state  # crew_pass_next_on
     elif step == "run":
         yield "take_input", counted, state._replace(work=False)
     elif step == "take_input":

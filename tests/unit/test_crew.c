@@ -319,6 +319,88 @@ static void a_busy_loop_takes_its_mail(void **state)
     sem_destroy(&busy.has_ended);
 }
 
+/* Connections that have input at the same time. Each takes a whole turn to read, and asks for a write to the
+ * disk and for deferred work, as a put does. */
+enum { SENDERS = 3 };
+
+struct rush {
+    struct loop *loop;
+    struct loop_task begin;
+    struct loop_deferred flush;
+    struct crew_job *disk;
+    int ends[SENDERS][2];
+    size_t read, flushed;
+    sem_t is_written, is_closed;
+};
+
+static void write_for_rush(void *context)
+{
+    sem_post(&((struct rush *)context)->is_written);
+}
+
+static void flush_rush(struct loop *loop, struct loop_deferred *flush)
+{
+    (void)loop;
+    CONTAINER(flush, struct rush, flush)->flushed++;
+}
+
+static void read_slowly(void *context, struct bytes bytes)
+{
+    struct rush *rush = context;
+    (void)bytes;
+    assert_int_equal(rush->flushed, rush->read);
+    if (rush->read++ > 0) assert_posted(&rush->is_written);
+    for (int64_t end = clock_monotonic() + LOOP_TURN_MAX; clock_monotonic() < end;) continue;
+    loop_defer(rush->loop, &rush->flush);
+    crew_offer(rush->disk);
+}
+
+static void leave_rush(void *context, const struct error *error)
+{
+    (void)error;
+    sem_post(&((struct rush *)context)->is_closed);
+}
+
+static void begin_rush(struct loop *loop, struct loop_task *task)
+{
+    static const struct transport_handler handler = {.on_read = read_slowly, .on_close = leave_rush};
+    struct rush *rush = CONTAINER(task, struct rush, begin);
+    for (size_t i = 0; i < SENDERS; i++) {
+        struct transport *transport = transport_stream_new(loop, rush->ends[i][0]);
+        transport_set_handler(transport, &handler, rush);
+        transport_start(transport);
+    }
+}
+
+static void responses_and_the_disk_do_not_wait_until_all_connections_are_read(void **state)
+{
+    (void)state;
+    struct crew *crew = crew_new();
+    struct rush rush = {.begin.run = begin_rush, .flush.run = flush_rush};
+    sem_init(&rush.is_written, 0, 0);
+    sem_init(&rush.is_closed, 0, 0);
+    rush.disk = crew_add(crew, &(const struct crew_job_config){.run = write_for_rush,
+                                                               .context = &rush,
+                                                               .descriptor = -1,
+                                                               .blocks = true});
+    rush.loop = loop_new();
+    loop_join_crew(rush.loop, crew);
+    assert_null(crew_start(crew, 2, "test"));
+    for (size_t i = 0; i < SENDERS; i++) {
+        assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, rush.ends[i]), 0);
+        assert_int_equal(write(rush.ends[i][1], "x", 1), 1);
+        close(rush.ends[i][1]);
+    }
+    loop_post(rush.loop, &rush.begin);
+    for (size_t i = 0; i < SENDERS; i++) assert_posted(&rush.is_closed);
+    crew_stop(crew);
+    assert_int_equal(rush.flushed, SENDERS);
+    loop_free(rush.loop);
+    crew_free(crew);
+    sem_destroy(&rush.is_written);
+    sem_destroy(&rush.is_closed);
+}
+
 /* Two jobs that give each other and themselves more work, until a second thread has joined in. */
 struct pair {
     struct crew_job *jobs[2];
@@ -359,6 +441,7 @@ int main(void)
         cmocka_unit_test(a_slow_disk_does_not_stop_the_loops),
         cmocka_unit_test(a_loop_watches_what_its_last_callback_has_opened),
         cmocka_unit_test(a_busy_loop_takes_its_mail),
+        cmocka_unit_test(responses_and_the_disk_do_not_wait_until_all_connections_are_read),
         cmocka_unit_test(one_thread_does_not_keep_two_busy_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
