@@ -113,19 +113,26 @@ void node_propose_due_checkpoints(struct node *node)
     }
 }
 
+/* Ids are consecutive, so their lowest bits fill the table evenly, and neighbours share a cache line. */
+static unsigned hash_of(uint64_t id)
+{
+    return (unsigned)id;
+}
+
 void node_register_waiter(struct node *node, struct node_request *request, uint64_t id,
                           struct node_request_queue *queue)
 {
     request->node.id = id;
     request->node.registered = true;
-    HASH_ADD(node.waiter, node->waiters, node.id, sizeof(request->node.id), request);
+    HASH_ADD_BYHASHVALUE(node.waiter, node->waiters, node.id, sizeof(id), hash_of(id), request);
     node_queue_put(queue, request);
 }
 
 struct node_request *node_take_waiter(struct node *node, uint64_t id)
 {
-    struct node_request *request = NULL;
-    HASH_FIND(node.waiter, node->waiters, &id, sizeof(id), request);
+    struct node_request *request = TAILQ_FIRST(&node->proposed); /* nearly always the right one */
+    if (request == NULL || request->node.id != id)
+        HASH_FIND_BYHASHVALUE(node.waiter, node->waiters, &id, sizeof(id), hash_of(id), request);
     if (request == NULL) return NULL;
     HASH_DELETE(node.waiter, node->waiters, request);
     request->node.registered = false;
