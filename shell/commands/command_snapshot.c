@@ -30,14 +30,14 @@ struct download {
 /* Updates the digest with everything except the last CHECKSUM_SIZE bytes received. */
 static void digest_chunk(struct download *download, struct bytes chunk)
 {
-    struct buf joined = {0};
-    buf_append(&joined, download->tail, download->tail_size);
-    buf_append_bytes(&joined, chunk);
-    size_t kept = joined.size < CHECKSUM_SIZE ? joined.size : CHECKSUM_SIZE;
-    if (joined.size > kept) EVP_DigestUpdate(download->digest, joined.data, joined.size - kept);
-    if (kept > 0) memcpy(download->tail, joined.data + joined.size - kept, kept);
-    download->tail_size = kept;
-    buf_deinit(&joined);
+    if (chunk.size == 0) return;
+    size_t all = download->tail_size + chunk.size, due = all > CHECKSUM_SIZE ? all - CHECKSUM_SIZE : 0;
+    size_t of_tail = due < download->tail_size ? due : download->tail_size, of_chunk = due - of_tail;
+    EVP_DigestUpdate(download->digest, download->tail, of_tail);
+    EVP_DigestUpdate(download->digest, chunk.data, of_chunk);
+    memmove(download->tail, download->tail + of_tail, download->tail_size - of_tail);
+    memcpy(download->tail + download->tail_size - of_tail, chunk.data + of_chunk, chunk.size - of_chunk);
+    download->tail_size = all - due;
 }
 
 static struct error *take_chunk(struct download *download, const Etcdserverpb__SnapshotResponse *response)
