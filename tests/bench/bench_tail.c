@@ -3,8 +3,8 @@
  *
  * A request is sent when it is due, even if earlier ones have no response yet, and its time counts from that
  * moment. If a member is blocked for a second, that affects all requests of this second, not just one.
- * Requests that an overloaded server refuses or gives up are repeated until they succeed. Each put is followed
- * by an event, because the first request is sent once the watch is created.
+ * Requests that an overloaded server refuses or gives up are repeated until they succeed. Each put is
+ * followed by an event, because the first request is sent once the watch is created.
  *
  * With RATE 0 the same requests are sent as fast as they are answered, to find out what the member can do.
  *

@@ -2,18 +2,22 @@
 """Measures the slowest requests: how long small puts, gets and events take during other work, with our etcd and a real one.
 
 usage: tail.py --ours DIR/etcd [--peer etcd] [--megabytes M] [--rate R] [--seconds S] [--only WORD,...]
-               [--data FOLDER] [--elsewhere FOLDER] [--settle S]
+               [--rounds N] [--data FOLDER] [--elsewhere FOLDER] [--settle S]
 
 bench_tail.c sends requests at a constant rate, by default 30 % of what each server can do. Meanwhile a disturbance runs,
 first on one server and then on the other. The database has M megabytes, of which half is free after the compaction.
 
-The output contains the median, 99 %, 99.9 % and the longest time of each kind in milliseconds, and the ratios ours / peer of
-the last two. "floor" is the time that the machine itself needs: for an fdatasync of a few hundred bytes in the data folder,
-and for a round trip on loopback. The rows "beside" show how long the disturbance took, and what a bystander saw meanwhile:
-its longest fdatasync, its latest wake-up, and how scarce the processors were (Probe in machine.py).
-A * marks an fdatasync during which a virtual machine returned memory to its host.
+The output contains the median, 99 %, 99.9 % and the longest time of each kind in milliseconds, our 99.9 % in proportion to
+the undisturbed ones, and the ratios ours / peer of the last two. "floor" is the time that the machine itself needs: for an
+fdatasync of a few hundred bytes in the data folder, and for a round trip on loopback. The rows "beside" show how long the
+disturbance took, and what a bystander saw meanwhile: its longest fdatasync, its latest wake-up, and how scarce the
+processors were (Probe in machine.py). A * marks an fdatasync during which a virtual machine returned memory to its host.
+
+One pause of the machine is enough to decide a row. So with N rounds, everything is repeated on new servers, and a last table
+has the medians.
 """
 import argparse
+import collections
 import os
 import shutil
 import statistics
@@ -35,6 +39,7 @@ READ_BYTES, READ_RATE = 20 * 10**6, 300 * 10**6
 LOG_VALUE, LOG_RATE = 100 * 1000, 20 * 10**6  # fills the log, whose segments have 64 MB
 SHARE = 0.3  # of the highest rate
 KINDS = ("puts", "ranges", "events")
+MEDIAN, TAIL, LONGEST = 1, 3, 4  # columns of bench_tail; the tail is 99.9 %
 
 
 def program(name, *words, **options):
@@ -223,9 +228,11 @@ def logins(side):
         list(people.map(go_on, range(4)))
 
 
+UNDISTURBED = "undisturbed"
+
 # The name, the function that is measured, and the one that prepares it.
 DISTURBANCES = [
-    ("undisturbed", nothing, None),
+    (UNDISTURBED, nothing, None),
     ("300 MB/s of large ranges", large_ranges, None),
     ("hash of the whole database", hash_of_everything, None),
     ("snapshot onto the same disk", snapshot_beside_the_data, None),
@@ -263,18 +270,34 @@ def measure(side, disturb, prepare):
     return figures
 
 
-def print_rows(title, results):
+def median_of(results):
+    """Combines the results of several rounds. None: no round has one."""
+    results = [result for result in results if result]
+    if not results:
+        return None
+    return {kind: [statistics.median(column) for column in zip(*(result[kind] for result in results), strict=True)]
+            for kind in KINDS}
+
+
+def ratio(ours, other, kind, column):
+    is_known = ours and other and other[kind][column]
+    return f"{ours[kind][column] / other[kind][column]:9.3f}" if is_known else f"{'-':>9}"
+
+
+def print_rows(title, results, undisturbed):
+    """`results` has the figures of each side, or None for one that failed."""
     for kind in KINDS:
-        numbers = [result[kind][1:5] if result else None for result in results]
         text = f"{title:30} {kind:7}"
-        for figures in numbers:
-            text += " " + ("".join(f"{number:9.2f}" for number in figures) if figures else f"{'-':>36}")
-        if len(numbers) == 2 and all(numbers):
-            text += "  " + "".join(f"{ours / peer:9.3f}" if peer else "" for ours, peer in list(zip(*numbers, strict=True))[2:])
+        for result in results:
+            text += " " + ("".join(f"{took:9.2f}" for took in result[kind][MEDIAN:LONGEST + 1]) if result else f"{'-':>36}")
+        text += "    " + ratio(results[0], undisturbed, kind, TAIL)
+        if len(results) == 2:
+            text += "  " + ratio(*results, kind, TAIL) + ratio(*results, kind, LONGEST)
         print(text, flush=True)
         title = ""
-    for result in filter(None, results):
-        print(f"{'':30} {result['machine']}", flush=True)
+    for result in results:
+        if result and "machine" in result:
+            print(f"{'':30} {result['machine']}", flush=True)
 
 
 # ---- single puts ----
@@ -304,35 +327,52 @@ def print_single_puts(sides, options, rounds=7):
                       for side, put in zip(sides, puts, strict=True)))
 
 
-def print_head(sides, options):
-    print(f"{options.megabytes} MB; milliseconds\n")
-    print(" " * 39 + "".join(f"{side.server.name}, {side.rate} requests a second".center(37) for side in sides)
-          + "    ours / peer" * (len(sides) - 1))
-    print(" " * 38 + f" {'50 %':>9}{'99 %':>9}{'99.9 %':>9}{'longest':>9}" * len(sides)
+def print_head(title, sides):
+    print(f"\n{title}; milliseconds")
+    print(" " * 39 + "".join(side.center(37) for side in sides) + "       ours /" + "        ours / peer" * (len(sides) - 1))
+    print(" " * 38 + f" {'50 %':>9}{'99 %':>9}{'99.9 %':>9}{'longest':>9}" * len(sides) + f"{'undisturbed':>13}"
           + f"{'99.9 %':>11}{'longest':>9}" * (len(sides) - 1), flush=True)
 
 
-def run(sides, options, steps):
+def run(sides, options, steps, table):
+    """Measures one round, and adds its results to table[disturbance][side]."""
     sides = [side for side in sides if steps.attempt(side.server.name, side.server.start)]
     if not sides:
         return
     steps.attempt("single puts", print_single_puts, sides, options)
     for side in sides:
         side.rate = options.rate or round(SHARE * side.highest_rate())
-    print_head(sides, options)
+    print_head(f"{options.megabytes} MB", [f"{side.server.name}, {side.rate} requests a second" for side in sides])
     disk = Disk(options.data, options.settle)
     for side in sides:
         side.fill()
     for title, disturb, prepare in DISTURBANCES:
-        if not any(word in title for word in ["undisturbed", *options.only.split(",")]):
+        if not any(word in title for word in [UNDISTURBED, *options.only.split(",")]):
             continue
         results = []
         for side in sides:
             disk.settle()
             results.append(steps.attempt(f"{side.server.name}: {title}", measure, side, disturb, prepare))
-        print_rows(title, results)
+            table[title][side.server.name].append(results[-1])
+        print_rows(title, results, table[UNDISTURBED][sides[0].server.name][-1])
     if disk.longest:
         print("the disk without load, longest fdatasync of each rest:", *(f"{took:.0f}" for took in disk.longest))
+
+
+def run_round(options, work, steps, table):
+    sides = [Side(name, path, work, options) for name, path in (("ours", options.ours), ("peer", options.peer)) if path]
+    try:
+        steps.attempt("the rest", run, sides, options, steps, table)
+    finally:
+        for side in sides:
+            side.stop()
+
+
+def print_medians(table, rounds):
+    names = list(table[UNDISTURBED])
+    print_head(f"medians of {rounds} rounds", names)
+    for title, results in table.items():
+        print_rows(title, [median_of(results[name]) for name in names], median_of(table[UNDISTURBED][names[0]]))
 
 
 def main():
@@ -344,6 +384,7 @@ def main():
     parser.add_argument("--settle", type=int, default=15, help="seconds of rest for the disk after a gigabyte was written")
     parser.add_argument("--seconds", type=int, default=10, help="how long a disturbance goes on that has no end of its own")
     parser.add_argument("--only", default="", help="words of the disturbances to measure, with commas between them")
+    parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--data", help="where the data lie; default: a new folder in $TMPDIR")
     parser.add_argument("--elsewhere", default="/dev/shm", help="a folder on another disk")
     options = parser.parse_args()
@@ -353,13 +394,14 @@ def main():
     work = tempfile.mkdtemp(prefix="etcd-tail")
     options.data = options.data or work
     steps = Steps("bench-tail")
-    sides = [Side(name, path, work, options) for name, path in (("ours", options.ours), ("peer", options.peer)) if path]
+    table = collections.defaultdict(lambda: collections.defaultdict(list))
     try:
-        steps.attempt("the rest", run, sides, options, steps)
+        for _ in range(options.rounds):
+            run_round(options, work, steps, table)
     finally:
-        for side in sides:
-            side.stop()
         shutil.rmtree(work, ignore_errors=True)
+    if options.rounds > 1 and table:
+        print_medians(table, options.rounds)
     sys.exit(steps.status())
 
 
