@@ -3,6 +3,7 @@
 #include "base/background.h"
 #include "base/claim.h"
 #include "base/duration.h"
+#include "base/parallel.h"
 #include "config.h"
 
 #include "member/log.h"
@@ -61,8 +62,15 @@ struct next_segment {
     atomic_bool is_made;
 };
 
-/* A thread that has other work, too, runs the node only if at most this many tasks wait. */
-enum { TASKS_HERE_MAX = 16 };
+/* A loop offers a turn to the node after this many tasks at the latest. */
+enum { GATHERED_MAX = 128 };
+
+/* A thread that has other work, too, runs the node only if at most this many tasks wait. On two processors
+ * the node thread would only displace it, or the one that writes the log. */
+static size_t choose_tasks_here_max(void)
+{
+    return parallel_processors() <= 2 ? GATHERED_MAX : 16;
+}
 
 struct engine {
     struct engine_config config;
@@ -73,8 +81,9 @@ struct engine {
     struct node_ready ready; /* results of the last turn; belongs to the thread that has the claim */
     int64_t sleeps_until;    /* the node thread takes the claim at this time; only this thread sets it */
     atomic_bool is_due;      /* the node thread waits for the claim */
+    size_t tasks_here_max;
     struct backend *backend;
-    struct member_log log; /* used by log_job */
+    struct member_log log; /* its WAL is used by log_job */
     struct worker node_worker, backend_worker, fetch_worker, segment_worker;
     struct commit commit; /* at most one at a time, and none while a database is being installed */
     struct install install;
@@ -407,7 +416,7 @@ static void run_turn_here(struct engine *engine)
 static void offer_turn(struct engine *engine, bool here)
 {
     if (!claim_take(&engine->node_claim)) return;
-    if (here && mailbox_waiting(&engine->node_worker.mailbox) <= TASKS_HERE_MAX)
+    if (here && mailbox_waiting(&engine->node_worker.mailbox) <= engine->tasks_here_max)
         run_turn_here(engine);
     else
         pass_to_node_thread(engine);
@@ -482,7 +491,7 @@ static void write_log(void *context)
     }
     if (was_empty) {
         mailbox_put(&engine->node_worker.mailbox, &engine->log_done.mail);
-        offer_turn(engine, entries <= TASKS_HERE_MAX && mailbox_waiting(&engine->log_writes) == 0);
+        offer_turn(engine, entries <= engine->tasks_here_max && mailbox_waiting(&engine->log_writes) == 0);
     }
     look_ahead(engine);
 }
@@ -503,8 +512,6 @@ void engine_post(struct engine *engine, struct engine_task *task)
 }
 
 /* Tasks that a loop's thread has posted without offering a turn. */
-enum { GATHERED_MAX = 64 };
-
 static _Thread_local struct {
     struct loop_deferred turn;
     struct engine *engine;
@@ -560,6 +567,7 @@ struct error *engine_start(const struct engine_config *config, struct engine **r
     engine->config = *config;
     engine->node_config = *config->node;
     engine->snap_directory = mem_strdup(config->snap_directory);
+    engine->tasks_here_max = choose_tasks_here_max();
     engine->backend = config->recovery.backend;
     engine->log = (struct member_log){
         .wal = config->wal,

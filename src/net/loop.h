@@ -100,8 +100,8 @@ void loop_defer_slow(struct loop *loop, struct loop_deferred *deferred);
 void loop_defer_cancel(struct loop *loop, struct loop_deferred *deferred);
 
 /* Call this after handling an event, when no other callback is running. If a loop of a crew has been busy for
- * LOOP_TURN_MAX, the turn ends here: tasks and deferred work run before the next event. Otherwise the first of
- * a thousand busy connections would wait until the last has been read, and so would the log. */
+ * LOOP_TURN_MAX, the turn ends here: tasks and deferred work run before the next event. Otherwise the first
+ * of a thousand busy connections would wait until the last has been read, and so would the log. */
 #define LOOP_TURN_MAX (200 * MICROSECOND)
 void loop_end_long_turn(struct loop *loop);
 
