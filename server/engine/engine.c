@@ -36,6 +36,7 @@ struct commit {
     struct work work;
     struct engine_task done;
     struct backend_batch *batch;
+    struct raft_snapshot snapshot; /* its file is saved after the batch; index 0: none */
 };
 
 /* A received database on its way to the backend thread and back. Afterwards the previous state is freed
@@ -166,11 +167,17 @@ static void *run_works(void *argument)
 
 /* ---- backend thread ---- */
 
+static struct error *write_commit(struct engine *engine)
+{
+    TRY(backend_commit(engine->backend, engine->commit.batch));
+    return snap_save(&engine->log.snap, engine->snap_directory, &engine->commit.snapshot);
+}
+
 static void commit_batch(struct engine *engine, struct work *work)
 {
     (void)work;
-    struct error *error =
-        atomic_load(&engine->failed) ? NULL : backend_commit(engine->backend, engine->commit.batch);
+    struct error *error = atomic_load(&engine->failed) ? NULL : write_commit(engine);
+    raft_snapshot_deinit(&engine->commit.snapshot);
     if (error != NULL) engine_fail(engine, error);
     if (!atomic_load(&engine->failed)) engine_post(engine, &engine->commit.done);
 }
@@ -296,6 +303,7 @@ static void hand_out_to_backend(struct engine *engine, struct node_ready *ready)
     if (ready->batch != NULL) {
         assert(engine->commit.batch == NULL && engine->install.index == 0);
         engine->commit.batch = ready->batch;
+        if (ready->snapshot_file != NULL) raft_snapshot_copy(&engine->commit.snapshot, ready->snapshot_file);
         worker_put(&engine->backend_worker, &engine->commit.work.mail);
     }
     if (ready->fetch != NULL) {

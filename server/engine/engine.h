@@ -1,6 +1,6 @@
 /* engine: the threads around the node.
  *
- *     I/O loops ──engine_post_from──▶ ┌──────┐ ──log writes──▶ a thread of the crew (WAL, .snap)
+ *     I/O loops ──engine_post_from──▶ ┌──────┐ ──log writes──▶ a thread of the crew (WAL)
  *                                     │ node │ ──batches─────▶ backend thread (bolt commits)
  *     I/O loops ◀─────loop_post────── └──────┘ ◀────────────── both post their completions back
  *
@@ -15,8 +15,9 @@
  * All waiting log entries are written together, with a single fdatasync. The segment thread prepares the next
  * file for this. The fetch thread reads pages that the node has missed in the page cache (node_ready.fetch).
  *
- * The backend thread also installs a database that was received from another member (node_ready.install) and
- * builds the node's new state from it. No commits happen in the meantime.
+ * The backend thread also saves .snap files (node_ready.snapshot_file). It installs a database that was
+ * received from another member (node_ready.install), too, and builds the node's new state from it. No commits
+ * happen in the meantime.
  *
  * A disk failure is fatal: no write may be acknowledged that could be lost, and the result of a failed fsync
  * is unknown. on_failed is called once, on the thread that detected the failure. The process must then end.
@@ -80,7 +81,7 @@ struct error *engine_start(const struct engine_config *config, struct engine **e
 /* Runs a task on the node thread. Any thread. */
 void engine_post(struct engine *engine, struct engine_task *task);
 /* Like engine_post, for the thread that runs this loop. The node runs once for all tasks of a turn of the
- * loop, or for every few dozen. */
+ * loop, or for every hundred or so. */
 void engine_post_from(struct engine *engine, struct loop *loop, struct engine_task *task);
 /* The number of tasks waiting for the node thread, to limit the load. Any thread. */
 size_t engine_waiting(struct engine *engine);

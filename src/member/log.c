@@ -2,11 +2,13 @@
 
 #include "node/node.h"
 
-static struct error *save_snapshot(struct member_log *log, const struct raft_snapshot *snapshot)
+/* If the file exists, this is the member's own snapshot. What follows it in the log does not depend on it. */
+static struct error *save_snapshot(struct member_log *log, const struct node_log_write *write)
 {
-    TRY(snap_save(&log->snap, log->snap_directory, snapshot));
+    const struct raft_snapshot *snapshot = write->snapshot;
+    if (!write->has_snapshot_file) TRY(snap_save(&log->snap, log->snap_directory, snapshot));
     TRY(wal_save_snapshot(log->wal, snapshot->index, snapshot->term, &snapshot->conf_state));
-    return wal_sync(log->wal);
+    return write->has_snapshot_file ? NULL : wal_sync(log->wal);
 }
 
 struct error *member_log_write(struct member_log *log, const struct mail *writes)
@@ -17,7 +19,7 @@ struct error *member_log_write(struct member_log *log, const struct mail *writes
         const struct node_log_write *write = (const struct node_log_write *)(const void *)mail;
         must_sync = must_sync || write->must_sync;
         if (write->snapshot != NULL) {
-            TRY(save_snapshot(log, write->snapshot));
+            TRY(save_snapshot(log, write));
             snapshot_index = write->snapshot->index;
         }
         TRY(wal_save(log->wal, &write->hard_state, write->entries, write->entry_count, &must_sync));

@@ -2,7 +2,7 @@
  * file and a WAL record.
  *
  * All waiting writes are made together, followed by a single sync. A snapshot's file is durable before the
- * WAL record that makes it valid, and that record is durable before anything that follows.
+ * WAL record that makes it valid. The record of a received snapshot is durable before anything that follows.
  */
 #ifndef MEMBER_LOG_H
 #define MEMBER_LOG_H

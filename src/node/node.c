@@ -576,6 +576,7 @@ void node_collect(struct node *node, struct node_ready *ready)
     node->membership_changed = false;
     if (node->sealed != NULL && !node->batch_collected) {
         ready->batch = node->sealed;
+        ready->snapshot_file = node_snapshot_file(node);
         node->batch_collected = true;
     }
     if (node_backend_is_away(node) && !node->install_collected) {

@@ -332,7 +332,8 @@ struct node_log_write {
     /* If not NULL, save this snapshot's .snap file first and its WAL record next. Once the whole write is
      * durable, release older files. `data` is what members of 3.4 to 3.6 expect in the file. */
     struct raft_snapshot *snapshot;
-    void *state; /* private to the node */
+    bool has_snapshot_file; /* it was saved as node_ready.snapshot_file, so only the record is left */
+    void *state;            /* private to the node */
 };
 
 struct node_peer_message {
@@ -357,6 +358,9 @@ struct node_ready {
      * image, then call node_snapshot_reported. */
     struct mail *snapshots;
     struct backend_batch *batch; /* commit it, then call node_backend_committed; NULL: none */
+    /* Only together with `batch`. If not NULL, save its .snap file between these two steps, so that the log
+     * does not have to wait for the file. Copy it before the next call to the node. */
+    const struct raft_snapshot *snapshot_file;
     /* If not NULL, pass it to backend_fetch and then call node_fetched. Until then it stays valid, and no other
      * one is handed out. */
     const struct node_fetch *fetch;

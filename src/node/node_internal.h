@@ -156,7 +156,8 @@ struct node {
     uint64_t snapshot_index; /* index of the newest one on disk */
     /* Being saved; it waits until the backend is committed up to its index. index 0: none. */
     struct raft_snapshot snapshot;
-    bool snapshot_written; /* it was handed out to be written */
+    bool snapshot_has_file; /* it was handed out as node_ready.snapshot_file */
+    bool snapshot_written;  /* it was handed out in a log write */
     /* Snapshots sent to other members */
     struct node_held_snapshots snapshots_held;   /* waiting for the backend to be sealed */
     struct node_held_snapshots snapshots_sealed; /* waiting for the sealed batch to be committed */
@@ -447,6 +448,8 @@ void node_keep_log(struct node *node);
 /* ---- snapshot.c ---- */
 /* Saves a snapshot if enough entries were applied since the last one. */
 void node_snapshot_when_due(struct node *node);
+/* For node_ready.snapshot_file, when the sealed batch is handed out. */
+const struct raft_snapshot *node_snapshot_file(struct node *node);
 /* The snapshot with this index is on disk, both its file and its WAL record. */
 void node_snapshot_saved(struct node *node, uint64_t index);
 /* Takes a RAFT_SNAP message from raft. */

@@ -6,6 +6,9 @@
  *     applied - last snapshot > snapshot_count ─▶ seal the backend ─▶ committed ─▶ .snap + WAL record ─▶
  *     old segments are removed
  *
+ * The .snap file needs two syncs, for which all writes would wait. So it is saved together with the commit,
+ * unless that is already under way.
+ *
  * Sent. Raft's RAFT_SNAP only says that a member needs a snapshot. The message is held until the backend is
  * sealed. It then gets the applied index at that moment, which is also the index of the sealed batch. So the
  * image that is read after the commit has exactly this index. If the image were newer, the receiver would
@@ -58,10 +61,19 @@ static void begin_own(struct node *node)
     node->seal_now = true;
 }
 
+const struct raft_snapshot *node_snapshot_file(struct node *node)
+{
+    if (!own_in_progress(node) || node->snapshot_written || node->sealed_index < node->snapshot.index)
+        return NULL;
+    node->snapshot_has_file = true;
+    return &node->snapshot;
+}
+
 static void write_own(struct node *node)
 {
     struct node_log_write *write = mem_zalloc(1, sizeof(*write));
     write->snapshot = &node->snapshot;
+    write->has_snapshot_file = node->snapshot_has_file;
     write->must_sync = true;
     node_write_log(node, write);
     node->snapshot_written = true;
@@ -69,7 +81,7 @@ static void write_own(struct node *node)
 
 static void end_own(struct node *node)
 {
-    node->snapshot_written = false;
+    node->snapshot_has_file = node->snapshot_written = false;
     raft_snapshot_deinit(&node->snapshot);
     node->snapshot = (struct raft_snapshot){0};
 }

@@ -38,10 +38,11 @@ struct sim_member {
 
     struct {
         struct mail *oldest, **end;
-    } writes;                    /* waiting log writes */
-    int64_t writes_done;         /* when the current batch is durable; INT64_MAX: none */
-    struct mail *writing;        /* current batch of log writes */
-    struct backend_batch *batch; /* current commit */
+    } writes;                           /* waiting log writes */
+    int64_t writes_done;                /* when the current batch is durable; INT64_MAX: none */
+    struct mail *writing;               /* current batch of log writes */
+    struct backend_batch *batch;        /* current commit */
+    struct raft_snapshot snapshot_file; /* saved after it; index 0: none */
     int64_t batch_done;
     const struct node_fetch *fetch; /* current fetch */
     int64_t fetch_done;
@@ -284,6 +285,9 @@ static struct error *end_commit(struct sim_member *member)
     member->batch = NULL;
     member->batch_done = INT64_MAX;
     struct error *error = backend_commit(member->member.backend, batch);
+    if (error == NULL)
+        error = snap_save(&member->log.snap, member->log.snap_directory, &member->snapshot_file);
+    raft_snapshot_deinit(&member->snapshot_file);
     struct error *second = node_backend_committed(member->node, batch);
     if (error == NULL) return second;
     error_free(second);
@@ -494,6 +498,8 @@ static struct error *collect(struct sim_member *member)
         member->batch = member->ready.batch;
         member->batch_done = member->now + write_time(member);
     }
+    if (member->ready.snapshot_file != NULL)
+        raft_snapshot_copy(&member->snapshot_file, member->ready.snapshot_file);
     if (member->ready.fetch != NULL) {
         member->fetch = member->ready.fetch;
         member->fetch_done = member->now + long_time(member, member->options.fetch_time);
@@ -529,6 +535,7 @@ static void fall(struct sim_member *member)
     take_peer_messages(member, false);
     error_free(take_snapshots(member, false));
     drop_readings(member);
+    raft_snapshot_deinit(&member->snapshot_file);
     node_free(member->node);
     member->node = NULL;
     member->member.recovery.log = NULL;

@@ -426,6 +426,37 @@ static void a_stop_does_not_wait_for_a_compaction(void **state)
     buf_deinit(&call.raw);
 }
 
+struct snapshot_files {
+    const struct node *node;
+    unsigned created, in_log_writes;
+};
+
+static bool count_snapshot_file(void *context, enum fs_sim_operation operation, const char *path)
+{
+    struct snapshot_files *files = context;
+    if (operation != FS_SIM_CREATE || strstr(path, ".snap") == NULL) return true;
+    files->created++;
+    files->in_log_writes += files->node->snapshot_written;
+    return true;
+}
+
+/* Every put behind a log write would wait for the two syncs of the file. */
+static void the_log_does_not_wait_for_the_file_of_a_snapshot(void **state)
+{
+    struct world *world = *state;
+    struct node *node = sim_member_node(world->member);
+    struct snapshot_files files = {.node = node};
+    uint64_t usual = node->config.snapshot_count, applied = node->applied;
+    fs_sim_set_hook(world->disk, count_snapshot_file, &files);
+    node->config.snapshot_count = applied - node->snapshot_index + 50;
+    put_keys(world, 100, VALUE_SIZE);
+    node->config.snapshot_count = usual;
+    fs_sim_set_hook(world->disk, NULL, NULL);
+    assert_int_equal(files.created, 1);
+    assert_int_equal(files.in_log_writes, 0);
+    assert_true(node->snapshot_index > applied + 50);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -439,6 +470,7 @@ int main(void)
         cmocka_unit_test_teardown(a_range_keeps_its_turn_during_a_fetch, keep_pages),
         cmocka_unit_test(a_transaction_counts_keys_without_visiting_them),
         cmocka_unit_test_teardown(a_compaction_continues_after_a_fetch, keep_pages),
+        cmocka_unit_test(the_log_does_not_wait_for_the_file_of_a_snapshot),
         cmocka_unit_test(a_compaction_removes_small_portions),
         cmocka_unit_test(a_stop_does_not_wait_for_a_compaction),
     };
