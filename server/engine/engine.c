@@ -519,6 +519,12 @@ void engine_post(struct engine *engine, struct engine_task *task)
     offer_turn(engine, false);
 }
 
+void engine_post_and_run(struct engine *engine, struct engine_task *task)
+{
+    mailbox_put(&engine->node_worker.mailbox, &task->mail);
+    offer_turn(engine, true);
+}
+
 /* Tasks that a loop's thread has posted without offering a turn. */
 static _Thread_local struct {
     struct loop_deferred turn;

@@ -9,8 +9,8 @@
  * "Node thread" in a header means the thread that runs the node at this moment.
  *
  * The node has a thread of its own, which keeps its time and works beside the others when there is much to
- * do. If nobody runs the node, a thread of the crew (net/crew.h) that brings only a few tasks runs it itself,
- * instead of waking that thread and being woken by it again.
+ * do. If nobody runs the node, a thread that brings only a few tasks runs it itself, instead of waking that
+ * thread and being woken by it again. These are the crew (net/crew.h) and the loop for other members.
  *
  * All waiting log entries are written together, with a single fdatasync. The segment thread prepares the next
  * file for this. The fetch thread reads pages that the node has missed in the page cache (node_ready.fetch).
@@ -83,6 +83,9 @@ void engine_post(struct engine *engine, struct engine_task *task);
 /* Like engine_post, for the thread that runs this loop. The node runs once for all tasks of a turn of the
  * loop, or for every hundred or so. */
 void engine_post_from(struct engine *engine, struct loop *loop, struct engine_task *task);
+/* Like engine_post, but the calling thread runs the node at once if nobody else does. For a loop that has
+ * collected the work of its turn in one task; not within another callback. */
+void engine_post_and_run(struct engine *engine, struct engine_task *task);
 /* The number of tasks waiting for the node thread, to limit the load. Any thread. */
 size_t engine_waiting(struct engine *engine);
 /* Completes pending requests with API_ERROR_STOPPED, commits the last writes, ends the threads and closes the

@@ -107,14 +107,20 @@ static void step_batch(struct engine *engine, struct node *node, struct engine_t
     loop_post(batch->peers->config.loop, &batch->counted);
 }
 
-static void post_batch(struct loop *loop, struct loop_deferred *deferred)
+static void post_batch(struct peers *peers, void (*post)(struct engine *engine, struct engine_task *task))
 {
-    struct peers *peers = CONTAINER(deferred, struct peers, hand_in);
     struct peer_batch *batch = peers->batch;
-    (void)loop;
     if (batch == NULL) return;
     peers->batch = NULL;
-    engine_post(peers->engine, &batch->task);
+    post(peers->engine, &batch->task);
+}
+
+/* A read or a write passes the node of a member twice. Waking its thread each time would cost more than the
+ * work. */
+static void hand_in(struct loop *loop, struct loop_deferred *deferred)
+{
+    (void)loop;
+    post_batch(CONTAINER(deferred, struct peers, hand_in), engine_post_and_run);
 }
 
 /* Returns NULL if the batch already holds messages from too many members. */
@@ -131,7 +137,7 @@ static struct peer_share *share_in_batch(struct peers *peers, uint64_t id)
 {
     struct peer_share *share = peers->batch == NULL ? NULL : share_of(peers->batch, id);
     if (share != NULL) return share;
-    post_batch(peers->config.loop, &peers->hand_in);
+    post_batch(peers, engine_post);
     peers->batch = mem_zalloc(1, sizeof(*peers->batch));
     peers->batch->peers = peers;
     peers->batch->task.run = step_batch;
@@ -597,7 +603,7 @@ struct peers *peers_new(const struct peers_config *config)
     LIST_INIT(&peers->receivings);
     LIST_INIT(&peers->forwards);
     peers->wake.run = on_wake;
-    peers->hand_in.run = post_batch;
+    peers->hand_in.run = hand_in;
     peers->alive.run = on_alive;
     peer_handlers_router(&peers->router, peers);
     loop_timer_set(config->loop, &peers->alive, clock_monotonic() + PEER_ALIVE_INTERVAL);
@@ -617,7 +623,7 @@ const struct http_router *peers_router(const struct peers *peers)
 void peers_close(struct peers *peers)
 {
     assert(!peers->closed);
-    post_batch(peers->config.loop, &peers->hand_in);
+    post_batch(peers, engine_post);
     loop_defer_cancel(peers->config.loop, &peers->hand_in);
     peers->closed = true;
     loop_timer_clear(peers->config.loop, &peers->alive);
