@@ -208,6 +208,15 @@ class Attached(Case):
         lab.send("h")
         lab.wait(re.compile(r"x=2 +x=2 +x=2"), absent="✗")
 
+    def test_a_leader_is_shown_with_the_term_in_which_it_leads(self):
+        """The logs are read at other moments than the answers arrive. With the term of its log, a new leader may seem no newer
+        than the one that was cut off, and "leader" then names the wrong one. Here the logs are never found."""
+        for name in self.members:
+            wal = os.path.join(self.folder, name + ".etcd", "member", "wal")
+            os.rename(wal, wal + ".hidden")
+        lab = self.lab("--attach", self.folder)
+        lab.wait(re.compile(r"S\d LEADER"), re.compile(r"(term [1-9].*){3}"))
+
     def test_other_processes_are_none_of_its_business(self):
         with tempfile.TemporaryDirectory() as empty:
             lab = Terminal("lab", "--attach", empty)

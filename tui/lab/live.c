@@ -32,7 +32,8 @@ struct live_member {
     struct process *process;
     uint64_t id; /* 0: not yet known */
     struct lab_member shown;
-    uint64_t first_entry; /* index of shown.entries[0] */
+    uint64_t first_entry;   /* index of shown.entries[0] */
+    uint64_t answered_term; /* of shown.role and shown.leader; shown.term and shown.vote are from the log */
     bool asks_status, asks_keys;
     bool is_frozen; /* by the laboratory */
 };
@@ -132,6 +133,7 @@ static void on_status(void *context, struct client_reply *reply)
     member->asks_status = false;
     if (status != NULL) {
         member->id = status->header->member_id;
+        member->answered_term = status->raftterm;
         member->shown.applied = status->raftappliedindex;
         member->shown.is_learner = status->islearner;
         leader = place_of(live, status->leader);
@@ -251,6 +253,18 @@ void live_free(struct live *live)
     free(live);
 }
 
+/* The log and the last answer are from different moments. What the one with the older term says is over. */
+static void show_newest_term(struct lab_member *shown, uint64_t answered_term)
+{
+    if (answered_term > shown->term) {
+        shown->term = answered_term;
+        shown->vote = LAB_NOBODY;
+    } else if (answered_term < shown->term) {
+        shown->role = RAFT_FOLLOWER;
+        shown->leader = LAB_NOBODY;
+    }
+}
+
 void live_observe(const struct live *live, struct lab_frame *frame)
 {
     *frame = (struct lab_frame){
@@ -270,6 +284,7 @@ void live_observe(const struct live *live, struct lab_frame *frame)
         const struct live_member *member = &live->members[i];
         struct lab_member *shown = &frame->member[i];
         *shown = member->shown;
+        show_newest_term(shown, member->answered_term);
         memset(shown->entries, 0, sizeof(shown->entries));
         for (uint64_t k = 0; k < LAB_ENTRIES_MAX; k++) {
             uint64_t index = frame->first_entry + k;
