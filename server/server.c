@@ -376,6 +376,7 @@ static struct error *start_engine(struct server *server)
     parallel_leave_half(); /* only the start may take all processors */
     server->member.wal = NULL;
     server->member.recovery.log = NULL;
+    server->member.recovery.keys = NULL;
     return error;
 }
 

@@ -44,7 +44,7 @@ struct engine_task {
 
 struct engine_config {
     const struct node_config *node; /* copied */
-    struct node_recovery recovery;  /* the engine takes over its log */
+    struct node_recovery recovery;  /* the engine takes over its log and keys */
     struct fs *fs;
     struct wal *wal; /* owned by the engine */
     struct snap_metrics *snap_metrics;

@@ -348,6 +348,14 @@ void backend_read_end(struct backend_reader *reader)
     *reader = (struct backend_reader){0};
 }
 
+static void note_sizes(struct backend *backend)
+{
+    struct bolt_stats stats;
+    bolt_stats(backend->view.file->bolt, &stats);
+    backend->size = stats.size;
+    backend->size_in_use = stats.in_use;
+}
+
 /* Moves reads to the last committed state. */
 struct error *backend_refresh(struct backend *backend)
 {
@@ -355,10 +363,7 @@ struct error *backend_refresh(struct backend *backend)
     TRY(backend_read_begin(backend, &backend->view));
     for (enum backend_bucket i = 0; i < BUCKET_COUNT; i++)
         TRY(backend_open_bucket(backend->view.tx, i, &backend->buckets[i]));
-    struct bolt_stats stats;
-    bolt_stats(backend->view.file->bolt, &stats);
-    backend->size = stats.size;
-    backend->size_in_use = stats.in_use;
+    note_sizes(backend);
     return NULL;
 }
 
@@ -443,6 +448,7 @@ struct error *backend_open(struct fs *fs, const char *path, const struct backend
         .no_sync = options->no_sync,
         .read_only = options->read_only,
         .any_rows = options->any_rows,
+        .verify_later = options->verify_later,
         .lock = true,
     };
     struct bolt *bolt;
@@ -471,6 +477,14 @@ struct error *backend_open(struct fs *fs, const char *path, const struct backend
         return error_wrap(error, "open backend %s", path);
     }
     *backend = opened;
+    return NULL;
+}
+
+struct error *backend_verify(struct backend *backend)
+{
+    struct error *error = bolt_verify(backend->file->bolt);
+    if (error != NULL) return error_wrap(error, "open %s", backend->path);
+    note_sizes(backend);
     return NULL;
 }
 

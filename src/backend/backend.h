@@ -56,6 +56,7 @@ struct backend_options {
     uint64_t initial_map_size; /* address space to reserve, in bytes; 0: 10 GiB (more than fs_sim can map) */
     bool no_sync;              /* --unsafe-no-fsync */
     bool any_rows;             /* do not verify the checksum of the rows (bolt.h) */
+    bool verify_later;         /* leave backend_verify to the caller */
     /* The file must exist and have all buckets. Batches cannot be sealed. Other processes may read
      * the file too. */
     bool read_only;
@@ -80,6 +81,9 @@ struct blob;
 /* Opens and locks the bolt file at `path`. Creates the file and any bucket that is missing. */
 struct error *backend_open(struct fs *fs, const char *path, const struct backend_options *options,
                            struct backend **backend) __attribute__((warn_unused_result));
+/* Checks all pages and rows (bolt_verify). Belongs to the node side, but other threads may scan meanwhile.
+ * What they have read must not be used if this fails. */
+struct error *backend_verify(struct backend *backend) __attribute__((warn_unused_result));
 /* Belongs to the node side. No batch may be in flight. The active batch is dropped; commit it
  * before to keep it. */
 struct error *backend_close(struct backend *backend) __attribute__((warn_unused_result));
@@ -105,6 +109,8 @@ typedef bool backend_visit(void *context, struct bytes key, struct bytes value);
 struct error *backend_scan(struct backend *backend, enum backend_bucket bucket, struct bytes from,
                            struct bytes to, backend_visit *visit, void *context)
     __attribute__((warn_unused_result));
+/* Whether it is worth a thread of its own to read all rows. */
+bool backend_is_large(const struct backend *backend);
 /* Visits all rows of a bucket. Several threads share a large one: part i calls visit(contexts[i], ...) on a
  * thread of its own, and its rows precede those of part i + 1. Small buckets have only part 0. */
 enum { BACKEND_PARTS_MAX = PARALLEL_MAX };

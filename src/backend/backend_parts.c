@@ -48,12 +48,22 @@ static struct error *check_seam(const struct part *left, const struct part *righ
                      backend_bucket_name(left->bucket));
 }
 
+static uint64_t pages_in_use(const struct backend *backend)
+{
+    struct bolt_stats stats;
+    bolt_stats(backend->view.file->bolt, &stats);
+    return stats.in_use / stats.page_size;
+}
+
+bool backend_is_large(const struct backend *backend)
+{
+    return pages_in_use(backend) >= BOLT_THREAD_PAGES;
+}
+
 /* Returns the number of parts in *count. */
 static struct error *divide(const struct part *whole, struct part parts[BACKEND_PARTS_MAX], size_t *count)
 {
-    struct bolt_stats stats;
-    bolt_stats(whole->backend->view.file->bolt, &stats);
-    size_t wanted = parallel_threads(stats.in_use / stats.page_size, BOLT_THREAD_PAGES);
+    size_t wanted = parallel_threads(pages_in_use(whole->backend), BOLT_THREAD_PAGES);
     parts[0] = *whole;
     for (*count = 1; *count < wanted; ++*count) {
         struct bytes from;

@@ -63,6 +63,7 @@ struct bolt_options {
     bool no_sync;   /* do not sync, like etcd's --unsafe-no-fsync */
     /* Open the file even if its rows do not match their checksum, to recover what is left. */
     bool any_rows;
+    bool verify_later; /* leave bolt_verify to the caller */
     /* Lock the file: exclusively, or shared if read_only. If another process holds the lock, this returns
      * ERROR_LOCKED at once. */
     bool lock;
@@ -70,12 +71,14 @@ struct bolt_options {
 
 /* Opens `path`. If the file is missing or empty, it is created, unless read_only is set. A new file is
  * written and synced as PATH.tmp.new before it gets its name, so a crash cannot leave half a file. `options`
- * NULL means all zeros. When opening for writing, all reachable pages are read once, in file order, to find
- * the free ones. If we were the last to write the file, the rows are also compared with their checksum.
- * Returns ERROR_CORRUPT if there is no valid meta page, if the file is shorter than its meta page says, or if
- * any damage is found. */
+ * NULL means all zeros. When opening for writing, this includes bolt_verify. Returns ERROR_CORRUPT if there
+ * is no valid meta page, if the file is shorter than its meta page says, or if any damage is found. */
 struct error *bolt_open(struct fs *fs, const char *path, const struct bolt_options *options, struct bolt **db)
     __attribute__((warn_unused_result));
+/* Reads all reachable pages once, in file order, to find the free ones. If we were the last to write the
+ * file, the rows are also compared with their checksum. Other threads may read meanwhile. Does nothing after
+ * it has succeeded; until then, bolt_begin_write calls it. */
+struct error *bolt_verify(struct bolt *db) __attribute__((warn_unused_result));
 /* Always frees `db`. Accepts NULL. */
 struct error *bolt_close(struct bolt *db) __attribute__((warn_unused_result));
 /* The same for a file that has no name any more: see fs_file_discard. */

@@ -197,9 +197,7 @@ static struct error *open_state(struct bolt *db, const struct bolt_options *opti
     TRY(bolt_map_reserve(db, db->meta.high_water * db->page_size));
     if (db->read_only) return NULL;
     freelist_extend(&db->freelist, db->meta.high_water);
-    TRY(bolt_find_free_pages(db));
-    bolt_publish_free_counts(db);
-    return NULL;
+    return options->verify_later ? NULL : bolt_verify(db);
 }
 
 struct error *bolt_open(struct fs *fs, const char *path, const struct bolt_options *options,

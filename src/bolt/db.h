@@ -62,6 +62,7 @@ struct bolt {
     uint32_t page_size;
 
     /* Writer's thread only */
+    bool is_verified; /* the next two fields are valid */
     struct freelist freelist;
     uint32_t rows; /* checksum of all rows, as of the last commit */
     struct bolt_tx *writer;
@@ -93,10 +94,6 @@ void bolt_map_release(struct bolt *db, struct bolt_map *map);
 void bolt_publish_free_counts(struct bolt *db);
 
 /* ---- scan.c ---- */
-
-/* Reads the whole file and adds the pages that are not in use to the freelist. Returns ERROR_CORRUPT if pages
- * or rows are damaged. */
-struct error *bolt_find_free_pages(struct bolt *db) __attribute__((warn_unused_result));
 
 /* ---- residency.c ---- */
 

@@ -165,6 +165,9 @@ static void add_unseen(struct scan *scan)
         assert(added);
         start = 0;
     }
+    pthread_mutex_lock(&scan->db->mutex);
+    bolt_publish_free_counts(scan->db);
+    pthread_mutex_unlock(&scan->db->mutex);
 }
 
 /* A stored freelist is only checked against the scan, because a list that names used pages would destroy the
@@ -194,7 +197,6 @@ static struct error *scan_file(struct scan *scan)
                              "page %" PRIu64 ": the freelist names page %" PRIu64 ", which is in use",
                              scan->db->meta.freelist, id);
     }
-    add_unseen(scan);
     return NULL;
 }
 
@@ -211,14 +213,18 @@ static struct error *check_rows(struct bolt *db, uint32_t found)
                      found, told);
 }
 
-struct error *bolt_find_free_pages(struct bolt *db)
+struct error *bolt_verify(struct bolt *db)
 {
+    assert(!db->read_only);
+    if (db->is_verified) return NULL;
     struct scan scan = {.db = db, .words = (size_t)(db->meta.high_water / 64 + 1)};
     scan.seen = mem_zalloc(scan.words, sizeof(*scan.seen));
     scan.now = mem_zalloc(scan.words, sizeof(*scan.now));
     scan.next = mem_zalloc(scan.words, sizeof(*scan.next));
     struct error *error = scan_file(&scan);
     if (error == NULL) error = check_rows(db, scan.rows);
+    if (error == NULL) add_unseen(&scan);
+    db->is_verified = error == NULL;
     free(scan.seen);
     free(scan.now);
     free(scan.next);

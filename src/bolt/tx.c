@@ -59,6 +59,7 @@ struct error *bolt_begin_write(struct bolt *db, struct bolt_tx **result)
     if (db->failure != NULL)
         return error_new(ERROR_IO, "%s: no longer writable, because a commit failed (%s)", db->path,
                          db->failure);
+    TRY(bolt_verify(db));
     struct bolt_tx *tx = mem_zalloc(1, sizeof(*tx));
     tx->db = db;
     tx->writable = true;

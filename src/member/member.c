@@ -4,6 +4,7 @@
 #include "member/first_log.h"
 #include "member/force.h"
 #include "member/membership.h"
+#include "member/preload.h"
 #include "raft/memory_storage.h"
 #include "wal/snap.h"
 
@@ -11,9 +12,12 @@
 
 #include "etcdserver.pb-c.h"
 
-static struct error *open_backend(const struct member_options *options, struct member *member)
+/* Begins to read the keys, unless `preload` is NULL. It must then be ended after an error, too. */
+static struct error *open_backend(const struct member_options *options, struct member *member,
+                                  struct preload *preload)
 {
     struct backend_options backend = {
+        .verify_later = true,
         .no_sync = options->no_sync,
         .logger = options->logger,
         .now = options->now,
@@ -22,6 +26,8 @@ static struct error *open_backend(const struct member_options *options, struct m
     /* Reserve enough address space for a file that reaches its quota. */
     if (options->quota_bytes > UINT64_C(2) << 30) backend.initial_map_size = options->quota_bytes / 10 * 11;
     struct error *error = backend_open(options->fs, member->directory.database, &backend, &member->backend);
+    if (error == NULL && preload != NULL) preload_begin(preload, member->backend);
+    if (error == NULL) error = backend_verify(member->backend);
     if (error_is(error, ERROR_CORRUPT))
         return error_wrap(error,
                           "the database cannot be used: remove this member from the cluster, empty its data "
@@ -120,7 +126,7 @@ static struct error *start_new(const struct member_options *options, struct memb
     if (error == NULL)
         error = options->initial_cluster_exists ? join_cluster(options, member, &initial)
                                                 : found_cluster(options, member, &initial, first);
-    if (error == NULL) error = open_backend(options, member);
+    if (error == NULL) error = open_backend(options, member, NULL);
     if (error == NULL) error = check_is_fresh(member);
     if (error == NULL) error = write_first_log(first, member);
     if (error == NULL)
@@ -257,10 +263,11 @@ static struct error *check_membership(const struct member_options *options, cons
 }
 
 static struct error *load_log(const struct member_options *options, struct member *member,
-                              const struct raft_snapshot *snapshot)
+                              struct preload *preload, const struct raft_snapshot *snapshot)
 {
     struct wal_content content = {0};
     TRY(open_log(member, snapshot, &content));
+    member->recovery.keys = preload_end(preload); /* check_membership may write to the backend */
     struct error *error = take_metadata(member, buf_bytes(&content.metadata));
     if (error == NULL) error = check_reaches_commit(member, snapshot, &content);
     if (error == NULL) error = check_membership(options, member, snapshot, &content);
@@ -317,23 +324,35 @@ static struct error *blame_broken_snapshot(const struct member_options *options,
     return error;
 }
 
-static struct error *restart(const struct member_options *options, struct member *member)
+static struct error *load_snapshot_and_log(const struct member_options *options, struct member *member,
+                                           struct preload *preload)
 {
     struct raft_snapshot snapshot = {0};
-    bool had_database = false;
-    TRY(fs_exists(options->fs, member->directory.database, &had_database));
-    /* The database's lock protects the whole directory, so do not read anything else before it is held. */
-    if (had_database) TRY(open_backend(options, member));
+    bool had_database = member->backend != NULL;
     struct error *error = load_snapshot(options, member, &snapshot);
     if (error == NULL && snapshot.index > 0 && !had_database)
         error = error_new(ERROR_NOT_FOUND, "database file (%s) of the backend is missing",
                           member->directory.database);
-    if (error == NULL && !had_database) error = open_backend(options, member);
-    if (error == NULL && backend_consistent_index(member->backend) < snapshot.index)
+    if (error == NULL && !had_database) error = open_backend(options, member, NULL);
+    if (error == NULL && backend_consistent_index(member->backend) < snapshot.index) {
+        mvcc_stored_keys_free(preload_end(preload)); /* they are from the database that is replaced */
         error = install_received(options, member, &snapshot);
-    if (error == NULL) error = load_log(options, member, &snapshot);
+    }
+    if (error == NULL) error = load_log(options, member, preload, &snapshot);
     if (error != NULL) error = blame_broken_snapshot(options, member, snapshot.index, error);
     raft_snapshot_deinit(&snapshot);
+    return error;
+}
+
+static struct error *restart(const struct member_options *options, struct member *member)
+{
+    struct preload preload = {0};
+    bool has_database = false;
+    TRY(fs_exists(options->fs, member->directory.database, &has_database));
+    /* The database's lock protects the whole directory, so do not read anything else before it is held. */
+    struct error *error = has_database ? open_backend(options, member, &preload) : NULL;
+    if (error == NULL) error = load_snapshot_and_log(options, member, &preload);
+    mvcc_stored_keys_free(preload_end(&preload)); /* it runs only after an error */
     return error;
 }
 
@@ -395,6 +414,7 @@ struct error *member_close(struct member *member)
     }
     if (member->recovery.log != NULL) raft_memory_storage_deinit(member->recovery.log);
     free(member->recovery.log);
+    mvcc_stored_keys_free(member->recovery.keys);
     datadir_deinit(&member->directory);
     *member = (struct member){0};
     return error;

@@ -63,7 +63,7 @@ struct member {
     struct wal_options wal_options; /* borrowed by the log */
     struct wal *wal;                /* NULL after another owner has taken it */
     struct backend *backend;
-    struct node_recovery recovery; /* recovery.log is NULL after another owner has taken it */
+    struct node_recovery recovery; /* its log and keys are NULL after another owner has taken them */
 };
 
 /* After an error everything is closed. Returns ERROR_LOCKED, without touching anything, if another process

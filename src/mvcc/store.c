@@ -4,86 +4,20 @@
 #include "backend/backend.h"
 #include "base/memory.h"
 #include "base/wire.h"
-#include "mvcc/index_load.h"
 #include "mvcc/store_state.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/* ---- opening: rebuilding the index from the rows ---- */
+/* ---- opening and closing ---- */
 
-/* One thread's part of the rows. */
-struct restore {
-    struct index_rows rows;
-    struct mvcc_revision first, last;
-    struct error *error;
-};
-
-static struct error *restore_row(struct restore *restore, struct bytes row, struct bytes value)
+static struct error *load_keys(struct mvcc_store *store, struct mvcc_stored_keys *given)
 {
-    struct mvcc_revision revision;
-    bool tombstone;
-    if (!mvcc_row_key_parse(row, &revision, &tombstone) || revision.main == 0 ||
-        revision.main > MVCC_MAIN_MAX || mvcc_revision_compare(restore->last, revision) >= 0)
-        return error_new(ERROR_CORRUPT, "bucket key: a row of %zu bytes is not a revision", row.size);
-    struct mvcc_key_value key_value;
-    /* Restoring a snapshot with a raised revision leaves an empty row. */
-    if (!mvcc_key_value_parse(value, &key_value) || key_value.key.size > MVCC_KEY_MAX ||
-        (key_value.key.size == 0 && value.size > 0) || key_value.version < 0 ||
-        key_value.version > MVCC_MAIN_MAX)
-        return error_new(ERROR_CORRUPT, "bucket key: revision %lld.%lld is not a KeyValue",
-                         (long long)revision.main, (long long)revision.sub);
-    index_rows_add(&restore->rows, key_value.key, revision, tombstone, key_value.created, key_value.version,
-                   key_value.lease);
-    if (restore->last.main == 0) restore->first = revision;
-    restore->last = revision;
+    struct mvcc_stored_keys *own = NULL;
+    if (given == NULL) TRY(mvcc_stored_keys_read(store->backend, &own));
+    mvcc_stored_keys_move(given == NULL ? own : given, store);
+    mvcc_stored_keys_free(own);
     return NULL;
-}
-
-static bool visit_restored(void *context, struct bytes row, struct bytes value)
-{
-    struct restore *restore = context;
-    restore->error = restore_row(restore, row, value);
-    return restore->error == NULL;
-}
-
-/* Moves the rows of all parts to the first one. */
-static struct error *join(struct restore parts[BACKEND_PARTS_MAX])
-{
-    struct restore *all = &parts[0];
-    struct error *error = all->error;
-    for (size_t i = 1; i < BACKEND_PARTS_MAX; i++) {
-        struct restore *part = &parts[i];
-        if (error != NULL)
-            error_free(part->error);
-        else
-            error = part->error;
-        if (error == NULL && part->rows.count > 0 && mvcc_revision_compare(all->last, part->first) >= 0)
-            error = error_new(ERROR_CORRUPT, "bucket key: revision %lld.%lld occurs twice",
-                              (long long)part->first.main, (long long)part->first.sub);
-        if (part->rows.count > 0) all->last = part->last;
-        index_rows_join(&all->rows, &part->rows);
-    }
-    return error;
-}
-
-static struct error *restore_rows(struct mvcc_store *store)
-{
-    struct restore parts[BACKEND_PARTS_MAX] = {0};
-    void *contexts[BACKEND_PARTS_MAX];
-    for (size_t i = 0; i < BACKEND_PARTS_MAX; i++) contexts[i] = &parts[i];
-    struct error *error = backend_scan_parts(store->backend, BUCKET_KEY, visit_restored, contexts);
-    struct error *second = join(parts);
-    if (error == NULL)
-        error = second;
-    else
-        error_free(second);
-    if (error == NULL) {
-        index_rows_load(&parts[0].rows, store->index, &store->leases);
-        if (parts[0].last.main > store->revision) store->revision = parts[0].last.main;
-    }
-    index_rows_deinit(&parts[0].rows);
-    return error;
 }
 
 struct error *mvcc_open(struct backend *backend, const struct mvcc_options *options,
@@ -93,11 +27,10 @@ struct error *mvcc_open(struct backend *backend, const struct mvcc_options *opti
     opened->backend = backend;
     opened->leases = options->leases;
     opened->logger = options->logger == NULL ? &log_discard : options->logger;
-    opened->index = mvcc_index_new();
     opened->revision = 1;
     opened->compact_revision = -1;
     opened->finished = -1;
-    struct error *error = restore_rows(opened);
+    struct error *error = load_keys(opened, options->keys);
     if (error == NULL) error = mvcc_compact_recover(opened);
     if (error != NULL) {
         mvcc_close(opened);

@@ -24,6 +24,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "mvcc/index.h"
+#include "mvcc/stored_keys.h"
 
 struct backend;
 struct buf;
@@ -49,6 +50,9 @@ struct mvcc_leases {
 
 struct mvcc_options {
     struct mvcc_leases leases;
+    /* Already read from the backend in its present state; NULL: mvcc_open reads them. The store takes their
+     * content, and the caller frees the rest. */
+    struct mvcc_stored_keys *keys;
     const struct logger *logger; /* NULL: no logging */
 };
 

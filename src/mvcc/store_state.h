@@ -73,4 +73,7 @@ void mvcc_remember_hash(struct mvcc_store *store, const struct mvcc_hash *hash);
 struct error *mvcc_compact_recover(struct mvcc_store *store) __attribute__((warn_unused_result));
 void mvcc_compact_deinit(struct mvcc_store *store);
 
+/* Gives a new store its index and revision, and attaches the keys to their leases. */
+void mvcc_stored_keys_move(struct mvcc_stored_keys *keys, struct mvcc_store *store);
+
 #endif

@@ -61,6 +61,7 @@ struct buf;
 struct cluster;
 struct watch_stream;
 struct backend_batch;
+struct mvcc_stored_keys;
 struct node;
 struct node_log_write;
 
@@ -226,7 +227,8 @@ struct node_recovery {
     struct backend *backend; /* open; the node uses its node side, the caller keeps ownership */
     /* Snapshot, hard state and entries as read from the WAL. The node takes ownership. */
     struct raft_memory_storage *log;
-    uint64_t snapshot_index; /* index of the newest snapshot on disk; 0: none */
+    uint64_t snapshot_index;       /* index of the newest snapshot on disk; 0: none */
+    struct mvcc_stored_keys *keys; /* NULL: the node reads them from the backend */
 };
 
 /* Builds the applied state from the backend and raft from the log. Entries up to the backend's consistent
@@ -361,7 +363,8 @@ struct node_ready {
     /* Only together with `batch`. If not NULL, save its .snap file between these two steps, so that the log
      * does not have to wait for the file. Copy it before the next call to the node. */
     const struct raft_snapshot *snapshot_file;
-    /* If not NULL, pass it to backend_fetch and then call node_fetched. Until then it stays valid, and no other
+    /* If not NULL, pass it to backend_fetch and then call node_fetched. Until then it stays valid, and no
+     * other
      * one is handed out. */
     const struct node_fetch *fetch;
     /* If not 0, replace the backend by the database received for this index: call backend_install,

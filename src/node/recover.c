@@ -65,7 +65,7 @@ int64_t node_request_timeout(const struct node_config *config)
 
 /* Loads leases before keys, because keys attach themselves to their leases. */
 static struct error *load_state(const struct node_config *config, struct backend *backend,
-                                struct node_state *state)
+                                struct mvcc_stored_keys *keys, struct node_state *state)
 {
     struct lessor_options leases = {
         .min_ttl = lessor_min_ttl(config->election_ticks, config->tick),
@@ -80,7 +80,9 @@ static struct error *load_state(const struct node_config *config, struct backend
         .logger = config->logger,
     };
     TRY(lessor_open(backend, &leases, &state->lessor));
-    struct mvcc_options store = {.leases = lessor_leases(state->lessor), .logger = config->logger};
+    struct mvcc_options store = {.leases = lessor_leases(state->lessor),
+                                 .keys = keys,
+                                 .logger = config->logger};
     TRY(mvcc_open(backend, &store, &state->store));
     log_info(config->logger, "kvstore restored", LOG_INT("current-rev", mvcc_revision(state->store)));
     state->cluster = cluster_new(&cluster);
@@ -91,17 +93,23 @@ static struct error *load_state(const struct node_config *config, struct backend
     return NULL;
 }
 
-struct error *node_state_open(const struct node_config *config, struct backend *backend,
-                              struct node_state **state)
+static struct error *open_state(const struct node_config *config, struct backend *backend,
+                                struct mvcc_stored_keys *keys, struct node_state **state)
 {
     struct node_state *opened = mem_zalloc(1, sizeof(*opened));
-    struct error *error = load_state(config, backend, opened);
+    struct error *error = load_state(config, backend, keys, opened);
     if (error != NULL) {
         node_state_free(opened);
         return error_wrap(error, "database %s", backend_path(backend));
     }
     *state = opened;
     return NULL;
+}
+
+struct error *node_state_open(const struct node_config *config, struct backend *backend,
+                              struct node_state **state)
+{
+    return open_state(config, backend, NULL, state);
 }
 
 void node_state_free(struct node_state *state)
@@ -131,10 +139,10 @@ void node_exchange_state(struct node *node, struct node_state *state)
     *state = former;
 }
 
-static struct error *build_state(struct node *node)
+static struct error *build_state(struct node *node, struct mvcc_stored_keys *keys)
 {
     struct node_state *state = NULL;
-    TRY(node_state_open(&node->config, node->backend, &state));
+    TRY(open_state(&node->config, node->backend, keys, &state));
     node_exchange_state(node, state);
     node_state_free(state);
     node->may_advance_ticks = node->config.initial_tick_advance;
@@ -234,7 +242,9 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
     init_queues(node);
     node_init_histograms(&node->metrics);
     struct error *error = check_indexes(node, recovery->snapshot_index);
-    if (error == NULL) error = build_state(node);
+    if (error == NULL) error = build_state(node, recovery->keys);
+    mvcc_stored_keys_free(recovery->keys);
+    recovery->keys = NULL;
     if (error == NULL) error = check_versions(node);
     if (error == NULL) error = build_raft(node);
     if (error != NULL) {

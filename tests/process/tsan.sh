@@ -11,12 +11,13 @@ cd "$build"
     tail -5 configure.log
     exit 1
 }
-make proto/.stamp >make.log 2>&1 && make -j2 etcd etcdctl >>make.log 2>&1 || {
+make proto/.stamp >make.log 2>&1 && make -j2 etcd etcdctl tests/unit/test_preload >>make.log 2>&1 || {
     tail -20 make.log
     exit 1
 }
 export TSAN_OPTIONS="suppressions=$source/tests/process/tsan.supp"
 for round in $(seq "${TSAN_ROUNDS:-1}"); do
+    tests/unit/test_preload
     ETCD_BIN=$build/etcd "$source/tests/process/load.py"
     ETCD35_BIN= CLUSTER_KILLS=${TSAN_KILLS:-3} ETCD_BIN=$build/etcd "$source/tests/process/cluster.py"
     ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/auth.py"
