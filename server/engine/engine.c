@@ -13,6 +13,7 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <time.h>
@@ -391,14 +392,31 @@ static void wait_for_turn(struct engine *engine)
     atomic_store(&engine->is_due, false);
 }
 
+/* Call this between the slices of long work. The kernel often wakes an I/O thread on the node's processor,
+ * and would let it wait there for milliseconds with the responses. Afterwards the node works for longer than
+ * it was away, so that other programs cannot starve it. */
+static void give_way(int64_t *not_before)
+{
+    const int64_t least_work = 100 * MICROSECOND;
+    int64_t began = clock_monotonic();
+    if (began < *not_before) return;
+    sched_yield();
+    int64_t now = clock_monotonic();
+    *not_before = now + (now - began) + least_work;
+}
+
 static void *run_node(void *argument)
 {
     struct engine *engine = ((struct worker *)argument)->engine;
+    int64_t gives_way_at = 0;
     for (;;) {
         size_t seen = claim_count(&engine->node_claim);
         run_turn(engine);
         if (engine->stopping && is_drained(engine)) return NULL;
-        if (engine->ready.more) continue;
+        if (engine->ready.more) {
+            give_way(&gives_way_at);
+            continue;
+        }
         engine->sleeps_until = engine->ready.wake_at;
         if (claim_return(&engine->node_claim, seen)) wait_for_turn(engine);
     }
