@@ -156,8 +156,14 @@ def applied(server):
     return int(server.post("/v3/maintenance/status", {}, timeout=10).get("raftAppliedIndex", 0))
 
 
-def has_caught_up(side):
-    return applied(side.learner) + side.rate >= applied(side.server)
+def catch_up(side):
+    """Starts the learner. If it stays behind, it is ended, because it would disturb all later rows of both servers."""
+    side.learner.spawn()
+    try:
+        side.learner.wait_until("up to date", lambda: applied(side.learner) + side.rate >= applied(side.server))
+    except Failure:
+        side.learner.kill()
+        raise
 
 
 def member_joins(side):
@@ -168,8 +174,7 @@ def member_joins(side):
     learner.joins = True
     learner.launcher = ["nice"]  # in a real cluster it would not take processors from the leader
     side.learner = learner
-    learner.spawn()
-    learner.wait_until("up to date", lambda: has_caught_up(side))
+    catch_up(side)
 
 
 def member_rejoins(side):
@@ -177,8 +182,7 @@ def member_rejoins(side):
         member_joins(side)
     side.learner.stop()
     time.sleep(side.options.seconds / 2)
-    side.learner.spawn()
-    side.learner.wait_until("up to date", lambda: has_caught_up(side))
+    catch_up(side)
     side.learner.stop()
 
 
