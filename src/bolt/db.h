@@ -93,8 +93,6 @@ void bolt_map_release(struct bolt *db, struct bolt_map *map);
 /* Updates the counts for bolt_stats. Call it on the writer's thread, with the mutex held. */
 void bolt_publish_free_counts(struct bolt *db);
 
-/* ---- scan.c ---- */
-
 /* ---- residency.c ---- */
 
 /* Returns ERROR_WOULD_BLOCK unless so many pages from `id` on are cached. Requires tx->residency. */

@@ -56,9 +56,9 @@ struct mvcc_options {
     const struct logger *logger; /* NULL: no logging */
 };
 
-/* Builds the index from the backend's rows in a single scan, and resumes an unfinished compaction. Leases
- * must be loaded before: the keys are attached to them through leases.attach. The backend must outlive the
- * store. Returns ERROR_CORRUPT if rows are invalid. */
+/* Builds the index from the backend's rows (stored_keys.h), and resumes an unfinished compaction. Leases must
+ * be loaded before: the keys are attached to them through leases.attach. The backend must outlive the store.
+ * Returns ERROR_CORRUPT if rows are invalid. */
 struct error *mvcc_open(struct backend *backend, const struct mvcc_options *options,
                         struct mvcc_store **store) __attribute__((warn_unused_result));
 /* All pins, hash jobs and sliced ranges must be finished. Accepts NULL. */

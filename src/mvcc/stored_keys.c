@@ -1,6 +1,5 @@
 #include "mvcc/stored_keys.h"
 
-#include "api/keys.h"
 #include "backend/backend.h"
 #include "base/arena.h"
 #include "base/memory.h"
