@@ -12,7 +12,7 @@ without a majority must not acknowledge anything.
 
 HANDOVER_CELLS: number of cells to try, 0 for all; HANDOVER_SEED selects them; HANDOVER_ONLY="3.5 promoted"
 tries the cells with all of these words; HANDOVER_AT_ONCE: cells at a time. The programs are in ETCD34_BIN
-(/usr/bin), ETCD35_BIN, ETCD36_BIN, ETCD37_BIN and OLD_RELEASE_BIN, the folder of our last release; "make soak" has
+(/usr/bin), ETCD35_BIN, ETCD36_BIN, ETCD37_BIN and OLD_RELEASE_BIN, the folder of one of our releases; "make soak" has
 tests/process/old_release.sh build that if there is a git checkout. Cells whose programs are missing are left
 out.
 """
