@@ -26,7 +26,7 @@ static void on_accept(void *context, size_t index, struct transport *transport)
 /* Returns the address to bind to, as a new string. */
 static char *address_of(const struct cluster_url *url)
 {
-    if (bytes_equal(url->host, BYTES_LITERAL("localhost")))
+    if (!cluster_url_is_socket(url) && bytes_equal(url->host, BYTES_LITERAL("localhost")))
         return mem_printf("127.0.0.1:%.*s", (int)url->port.size, url->port.data);
     return cluster_url_address(url);
 }

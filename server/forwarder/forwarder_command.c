@@ -40,7 +40,7 @@ static struct error *add_target(struct command *command, const char *address, un
     char *host = NULL, *port = NULL;
     if (command->target_count == FORWARDER_TARGETS_MAX)
         return error_new(ERROR_LIMIT, "more than %d endpoints", FORWARDER_TARGETS_MAX);
-    struct error *error = address_split(address, &host, &port);
+    struct error *error = address_unix_path(address) != NULL ? NULL : address_split(address, &host, &port);
     free(host);
     free(port);
     if (error != NULL) return error_wrap(error, "error parsing endpoint \"%s\"", address);
@@ -85,14 +85,19 @@ static struct error *find_targets(struct command *command)
     if (*domain != '\0') return discover(command, domain);
     const struct flag_value *endpoints = flag_find(command->flags, "endpoints");
     for (size_t i = 0; i < endpoints->list_size; i++) {
-        const char *one = endpoints->list[i], *scheme = strstr(one, "://"),
-                   *address = scheme == NULL ? one : scheme + 3;
-        if (*one == '\0') continue;
-        if (scheme != NULL) /* drop a path */
-            address = arena_string(command->memory, bytes_of(address, strcspn(address, "/?#")));
+        const char *address = endpoints->list[i], *scheme = strstr(address, "://");
+        if (*address == '\0') continue;
+        if (scheme != NULL && address_unix_path(address) == NULL) /* drop the scheme and a path */
+            address = arena_string(command->memory, bytes_of(scheme + 3, strcspn(scheme + 3, "/?#")));
         TRY(add_target(command, address, 0, 0));
     }
     return NULL;
+}
+
+static struct error *refuse_loop(const char *address, const char *listen_address)
+{
+    return error_new(ERROR_INVALID, "SRV or endpoint (%s) should not resolve to the gateway listen addr (%s)",
+                     address, listen_address);
 }
 
 /* If the gateway connected to itself, its own connections would exhaust it. */
@@ -100,6 +105,10 @@ static struct error *check_target(const struct command *command, const char *add
 {
     char *host = NULL, *port = NULL, *own_host = NULL, *own_port = NULL;
     const char *listen_address = flag_string(command->flags, "listen-addr");
+    const char *own_file = address_unix_path(listen_address), *file = address_unix_path(address);
+    if (own_file != NULL && file != NULL && strcmp(own_file, file) == 0)
+        return refuse_loop(address, listen_address);
+    if (own_file != NULL || file != NULL) return NULL;
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *own = NULL, *its = NULL;
     struct error *error = address_split(listen_address, &own_host, &own_port);
     if (error == NULL) error = address_split(address, &host, &port);
@@ -110,9 +119,7 @@ static struct error *check_target(const struct command *command, const char *add
     for (struct addrinfo *a = own; error == NULL && a != NULL; a = a->ai_next)
         for (struct addrinfo *b = its; error == NULL && b != NULL; b = b->ai_next)
             if (a->ai_addrlen == b->ai_addrlen && memcmp(a->ai_addr, b->ai_addr, a->ai_addrlen) == 0)
-                error = error_new(ERROR_INVALID,
-                                  "SRV or endpoint (%s) should not resolve to the gateway listen addr (%s)",
-                                  address, listen_address);
+                error = refuse_loop(address, listen_address);
     if (own != NULL) freeaddrinfo(own);
     if (its != NULL) freeaddrinfo(its);
     free(host);

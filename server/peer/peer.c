@@ -267,9 +267,13 @@ struct http1_client *peer_client_for(struct loop *loop, const char *url,
                      bytes_equal(parts.scheme, BYTES_LITERAL("unixs"));
     if (is_secure && security == NULL) return NULL;
     char *address = cluster_url_address(&parts);
+    /* The certificate behind unixs://HOST:PORT is that of HOST. */
+    bool names_host = cluster_url_is_socket(&parts) && parts.port.size > 0;
+    char *server_name = names_host ? mem_printf("%.*s", (int)parts.host.size, parts.host.data) : NULL;
     struct tunnel_proxy proxy = proxy_for(address, is_secure);
     struct http1_client_config config = {
         .address = address,
+        .server_name = server_name,
         .proxy = &proxy,
         .proxy_security = security,
         .security = is_secure ? security : NULL,
@@ -278,6 +282,7 @@ struct http1_client *peer_client_for(struct loop *loop, const char *url,
     bool is_reachable = proxy.kind != TUNNEL_HTTPS || security != NULL;
     struct http1_client *client = is_reachable ? http1_client_new(loop, &config) : NULL;
     tunnel_proxy_deinit(&proxy);
+    free(server_name);
     free(address);
     return client;
 }

@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "base/start_command.h"
+#include "client/endpoint.h"
 #include "net/address.h"
 #include "net/dns.h"
 #include "net/self_signed.h"
@@ -12,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 static const struct flag flags[] = {
     {"advertise-client-url", 0, FLAG_STRING, "127.0.0.1:23790",
@@ -225,6 +227,9 @@ static struct error *set_tls(struct command *command)
             return error_new(ERROR_INVALID,
                              "--client-crl-file and --listen-cipher-suites need --cert-file and "
                              "--key-file, or --auto-tls");
+        if (strncasecmp(command->config.listen_address, "unixs:", strlen("unixs:")) == 0)
+            return error_new(ERROR_INVALID, "--listen-addr %s needs --cert-file and --key-file",
+                             command->config.listen_address);
         return NULL;
     }
     if (!has_files) TRY(make_certificate(command, &tls));
@@ -241,15 +246,18 @@ static struct error *set_metrics_address(struct command *command)
     struct proxy_config *config = &command->config;
     config->metrics_address = "";
     if (*url == '\0') return NULL;
-    config->metrics_are_secure = strncmp(url, "https://", 8) == 0;
-    if (!config->metrics_are_secure && strncmp(url, "http://", 7) != 0)
+    struct endpoint endpoint;
+    if (!endpoint_parse(url, &endpoint)) return NULL;
+    bool has_scheme = strcmp(endpoint.address, endpoint.text) != 0 || address_unix_path(url) != NULL;
+    config->metrics_are_secure = endpoint.tls == ENDPOINT_TLS_ALWAYS;
+    config->metrics_address = arena_string(command->memory, bytes_from_string(endpoint.address));
+    endpoint_deinit(&endpoint);
+    if (!has_scheme)
         return error_new(ERROR_INVALID, "cannot parse \"%s\": --metrics-addr is a URL, http://HOST:PORT",
                          url);
     if (config->metrics_are_secure && config->tls == NULL)
         return error_new(ERROR_INVALID, "--metrics-addr %s needs --cert-file and --key-file, or --auto-tls",
                          url);
-    const char *host = strstr(url, "://") + 3;
-    config->metrics_address = arena_string(command->memory, bytes_of(host, strcspn(host, "/")));
     return NULL;
 }
 

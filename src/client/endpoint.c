@@ -61,6 +61,13 @@ static struct bytes authority_of(struct bytes rest)
     return at == NULL ? rest : bytes_of(at + 1, rest.size - (size_t)(at + 1 - rest.data));
 }
 
+/* Returns the name of the file from the part of a URL after "unix:" or "unix://". */
+static struct bytes socket_of(struct bytes rest)
+{
+    while (bytes_starts_with(rest, BYTES_LITERAL("//"))) rest = bytes_of(rest.data + 1, rest.size - 1);
+    return up_to(rest, "?#");
+}
+
 bool endpoint_parse(const char *text, struct endpoint *endpoint)
 {
     struct bytes whole = trim(bytes_from_string(text));
@@ -76,11 +83,14 @@ bool endpoint_parse(const char *text, struct endpoint *endpoint)
         rest = bytes_of(whole.data + prefix.size, whole.size - prefix.size);
         break;
     }
-    if (!found.is_unix && found.tls != ENDPOINT_TLS_IF_CONFIGURED) rest = authority_of(rest);
+    if (found.is_unix)
+        rest = socket_of(rest);
+    else if (found.tls != ENDPOINT_TLS_IF_CONFIGURED)
+        rest = authority_of(rest);
     *endpoint = (struct endpoint){.text = string_of(whole), .tls = found.tls};
     endpoint->address =
         found.is_unix ? mem_printf("unix:%.*s", (int)rest.size, (const char *)rest.data) : string_of(rest);
-    endpoint->server_name = string_of(found.is_unix ? last_element(rest) : host_of(rest));
+    endpoint->server_name = string_of(host_of(found.is_unix ? last_element(rest) : rest));
     return true;
 }
 

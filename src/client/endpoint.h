@@ -22,7 +22,7 @@ enum endpoint_tls {
 struct endpoint {
     char *text;        /* as written, without surrounding blanks; for output */
     char *address;     /* for net/transport.h: "host:port" or "unix:path" */
-    char *server_name; /* name expected in the certificate: the host, or the file name of the socket */
+    char *server_name; /* expected in the certificate: the host, or the socket's file name without a port */
     enum endpoint_tls tls;
 };
 

@@ -201,7 +201,7 @@ static bool normalize_scheme(struct bytes *scheme)
     return false;
 }
 
-static bool is_socket(const struct cluster_url *url)
+bool cluster_url_is_socket(const struct cluster_url *url)
 {
     return bytes_starts_with(url->scheme, BYTES_LITERAL("unix"));
 }
@@ -227,36 +227,37 @@ struct error *cluster_url_parse(struct bytes given, struct cluster_url *url)
     size_t end = find(rest, '#');
     if (find(rest, '?') < end) end = find(rest, '?');
     rest.size = end;
+    url->socket = rest;
     if (bytes_starts_with(rest, BYTES_LITERAL("//"))) {
         rest = cut(rest, 2);
         struct bytes authority = bytes_of(rest.data, find(rest, '/'));
         rest = cut(rest, authority.size);
         size_t at = find(authority, '@');
         if (at < authority.size) authority = cut(authority, at + 1);
+        url->socket = bytes_of(authority.data, authority.size + rest.size);
         TRY(split_port(text, authority, url, &has_port));
         TRY(check_escapes(text, authority));
     }
     url->path = rest;
     if (!normalize_scheme(&url->scheme))
         return refuse(text, "URL scheme must be http, https, unix, or unixs");
-    if (is_socket(url)) return NULL;
+    if (cluster_url_is_socket(url)) return NULL;
     if (!has_port) return refuse(text, "URL address does not have the form \"host:port\"");
     if (url->path.size > 0) return refuse(text, "URL must not contain a path");
     return NULL;
 }
 
+static char *socket_address(struct bytes name)
+{
+    /* Templates put an absolute path behind "unix:///". In an address, two slashes would belong to "unix:". */
+    while (bytes_starts_with(name, BYTES_LITERAL("//"))) name = cut(name, 1);
+    return mem_printf("unix:%.*s", (int)name.size, (const char *)name.data);
+}
+
 char *cluster_url_address(const struct cluster_url *url)
 {
-    struct bytes host = url->host, port = url->port, path = url->path;
-    if (is_socket(url)) {
-        struct buf whole = {0};
-        buf_printf(&whole, "unix:%.*s", (int)host.size, (const char *)host.data);
-        if (port.size > 0) buf_printf(&whole, ":%.*s", (int)port.size, (const char *)port.data);
-        buf_append_bytes(&whole, path);
-        char *address = mem_strdup(buf_string(&whole));
-        buf_deinit(&whole);
-        return address;
-    }
+    struct bytes host = url->host, port = url->port;
+    if (cluster_url_is_socket(url)) return socket_address(url->socket);
     if (find(host, ':') == host.size)
         return mem_printf("%.*s:%.*s", (int)host.size, host.data, (int)port.size, port.data);
     /* In a URL, "%25" precedes the zone of an IPv6 address. */
@@ -365,7 +366,7 @@ struct error *cluster_url_check_bind(const char *text)
 {
     struct cluster_url url;
     TRY(cluster_url_parse(bytes_from_string(text), &url));
-    if (bytes_starts_with(url.scheme, BYTES_LITERAL("unix"))) return NULL;
+    if (cluster_url_is_socket(&url)) return NULL;
     if (bytes_equal(url.host, BYTES_LITERAL("localhost")) || is_ipv4(url.host) || is_ipv6(url.host))
         return NULL;
     return error_new(ERROR_INVALID, "expected IP in URL for binding (%s)", text);

@@ -31,12 +31,16 @@ struct cluster_url {
     struct bytes host;   /* unix: the part between // and the path, usually empty */
     struct bytes port;
     struct bytes path;
+    struct bytes socket; /* unix: host, port and path together, which are the name of the file */
 };
 enum { CLUSTER_URL_MAX = 4096 }; /* bytes */
 
 /* Returns ERROR_INVALID with etcd's text, such as `URL must not contain a path: http://a:1/x`. */
 struct error *cluster_url_parse(struct bytes text, struct cluster_url *url)
     __attribute__((warn_unused_result));
+/* Whether the URL names a socket file. It does even if it looks like a port: unix://localhost:2379 is the file
+ * "localhost:2379" in the working directory. */
+bool cluster_url_is_socket(const struct cluster_url *url);
 /* The address to connect to, without user or query: "host:port", "[v6]:port" or "unix:PATH". New string. */
 char *cluster_url_address(const struct cluster_url *url) __attribute__((returns_nonnull));
 /* Trims and checks all URLs, appends them to `urls` and sorts it. The list must not be empty. */

@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/un.h>
 
 char *address_text(const struct sockaddr_storage *address, socklen_t size)
@@ -42,7 +43,7 @@ const char *address_unix_path(const char *address)
     static const char *const schemes[] = {"unix://", "unixs://", "unix:", "unixs:"};
     for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
         size_t size = strlen(schemes[i]);
-        if (strncmp(address, schemes[i], size) == 0) return address + size;
+        if (strncasecmp(address, schemes[i], size) == 0) return address + size;
     }
     return NULL;
 }

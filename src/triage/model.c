@@ -3,6 +3,7 @@
 #include "api/errors.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "client/endpoint.h"
 #include "triage/model_internal.h"
 
 #include <assert.h>
@@ -86,17 +87,14 @@ static void remove_member(struct model *model, struct model_member *member)
     free(member);
 }
 
-/* "host:port" of an endpoint, with or without scheme and path. Not null-terminated. */
-static struct bytes address_of(const char *endpoint)
-{
-    const char *scheme = strstr(endpoint, "://");
-    const char *host = scheme == NULL ? endpoint : scheme + 3;
-    return bytes_of(host, strcspn(host, "/"));
-}
-
 bool model_same_endpoint(const char *a, const char *b)
 {
-    return bytes_equal(address_of(a), address_of(b));
+    struct endpoint one = {0}, other = {0};
+    bool has_one = endpoint_parse(a, &one), has_other = endpoint_parse(b, &other);
+    bool same = has_one && has_other ? strcmp(one.address, other.address) == 0 : has_one == has_other;
+    endpoint_deinit(&one);
+    endpoint_deinit(&other);
+    return same;
 }
 
 void model_add_endpoint(struct model *model, const char *endpoint)

@@ -25,7 +25,9 @@ static void endpoints_are_read_in_every_form(void **state)
         {"https://[fe80::1]:1", "https://[fe80::1]:1", "[fe80::1]:1", "fe80::1", ENDPOINT_TLS_ALWAYS},
         {"unix:rel/sock", "unix:rel/sock", "unix:rel/sock", "sock", ENDPOINT_TLS_IF_CONFIGURED},
         {"unix://rel", "unix://rel", "unix:rel", "rel", ENDPOINT_TLS_IF_CONFIGURED},
-        {"unix:///a/s:0", "unix:///a/s:0", "unix:/a/s:0", "s:0", ENDPOINT_TLS_IF_CONFIGURED},
+        {"unix:///a/s:0", "unix:///a/s:0", "unix:/a/s:0", "s", ENDPOINT_TLS_IF_CONFIGURED},
+        {"unix:////a/s?x", "unix:////a/s?x", "unix:/a/s", "s", ENDPOINT_TLS_IF_CONFIGURED},
+        {"unixs://localhost:1", "unixs://localhost:1", "unix:localhost:1", "localhost", ENDPOINT_TLS_ALWAYS},
         {"unixs:/a/s", "unixs:/a/s", "unix:/a/s", "s", ENDPOINT_TLS_ALWAYS},
         {"nonsense", "nonsense", "nonsense", "nonsense", ENDPOINT_TLS_IF_CONFIGURED},
     };

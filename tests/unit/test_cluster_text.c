@@ -46,7 +46,10 @@ static void urls_are_split_into_their_parts(void **state)
         {"http://:2380", "http", "", "2380", ":2380"},
         {"http://u@h:1?x=1#f", "http", "h", "1", "h:1"},
         {"unix://localhost:1", "unix", "localhost", "1", "unix:localhost:1"},
+        {"unix://[::1]:1", "unix", "::1", "1", "unix:[::1]:1"},
+        {"unix://u@run/socket?x", "unix", "run", "", "unix:run/socket"},
         {"unix:///tmp/socket", "unix", "", "", "unix:/tmp/socket"},
+        {"unix:////tmp/socket", "unix", "", "", "unix:/tmp/socket"},
         {"unixs:/tmp/socket", "unixs", "", "", "unix:/tmp/socket"},
         {"unix:socket", "unix", "", "", "unix:socket"},
     };
