@@ -10,7 +10,7 @@
  * ignored. Otherwise a flag overrides the default, and so does a variable. Setting both for the same option
  * is an error, even if they are equal.
  *
- * The table also has rows for removed features (the v2 API, its proxy and its discovery). Their values are
+ * The table also has rows for removed features (the v2 API and its proxy). Their values are
  * parsed and checked like all others; asking for such a feature prevents startup or logs a warning. An option
  * that affects security is never ignored silently.
  */
@@ -79,6 +79,7 @@ struct options {
     const char *metrics; /* "basic" or "extensive" */
     const char *auto_compaction_mode;
     const char *auto_compaction_retention;
+    const char *discovery_url, *discovery_proxy;
     const char *discovery_srv, *discovery_srv_name;
     const char *discovery_token, *discovery_endpoints; /* set both or neither */
     const char *discovery_cert, *discovery_key, *discovery_cacert;

@@ -213,6 +213,9 @@ struct node {
     /* If not 0, an etcd of the cluster's version may be unable to replay the log up to this index, so
      * a snapshot must cover it. */
     uint64_t newer_index;
+    uint64_t v2_index;         /* last entry with a request of the v2 API that was applied or skipped */
+    uint64_t bare_v2_index;    /* the same for one that is not inside an InternalRaftRequest */
+    uint64_t unreadable_index; /* an etcd that may join the cluster cannot read the log up to here */
 
     /* Requests whose user is unknown until more entries are applied */
     struct node_request_queue unidentified;
@@ -509,6 +512,10 @@ char *node_stored_version(struct node *node, char text[NODE_VERSION_SIZE]);
 /* The same, but without a stored version it is derived from the rest of the database. */
 char *node_storage_version(struct node *node, char text[NODE_VERSION_SIZE]);
 void node_follow_cluster_version(struct node *node);
+/* Remembers an entry with a request of the v2 API, which etcd 3.7 cannot read. */
+void node_note_v2_entry(struct node *node, const struct raft_entry *entry);
+/* Whether this member presents itself as the given release or a later one. */
+bool node_is_release(const struct node *node, struct version release);
 /* Whether this member supports clusters and data of this version. */
 bool node_accepts_version(const struct node *node, struct version version);
 /* Fails if it does not. */
