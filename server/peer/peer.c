@@ -396,11 +396,16 @@ static void peer_leaves(struct peer *peer)
     loop_timer_set(peer->peers->config.loop, &peer->leaving, clock_monotonic() + PEER_LEAVING);
 }
 
-static void update_peer(struct peer *peer, const struct cluster_member *member)
+/* Another member may get the old address, so no client may keep it. Open streams stay: they were accepted by
+ * this member. So do the pipeline's clients, which any other member refuses. */
+static void update_peer(struct peer *peer, const struct cluster_urls *urls)
 {
-    if (cluster_urls_equal(&peer->urls, &member->peer_urls)) return;
-    cluster_urls_copy(&peer->urls, &member->peer_urls);
-    peer->url = peer->prober.url = 0;
+    if (cluster_urls_equal(&peer->urls, urls)) return;
+    cluster_urls_copy(&peer->urls, urls);
+    peer->url = 0;
+    peer_streams_hurry(peer);
+    peer_prober_moved(peer);
+    peer_forward_stop(peer);
     log_info(peer->peers->logger, "updated remote peer", LOG_STRING("remote-peer-id", peer->id_text),
              LOG_STRINGS("updated-remote-peer-urls", (const char *const *)peer->urls.items,
                          peer->urls.count));
@@ -432,7 +437,7 @@ static void take_membership(struct peers *peers, struct cluster *cluster)
         struct peer *peer = peers_find(peers, member->id);
         if (member->id == peers->config.member_id) continue;
         if (peer == NULL) peer = add_peer(peers, member->id, &member->peer_urls);
-        update_peer(peer, member);
+        update_peer(peer, &member->peer_urls);
         if (peer->is_remote) start_peer(peer);
     }
 }
@@ -450,10 +455,13 @@ void peers_add_remote(struct peers *peers, uint64_t id, const struct cluster_url
     struct peer *peer;
     if (id == RAFT_NONE || id == peers->config.member_id || urls->count == 0) return;
     if (peers->cluster != NULL && cluster_is_removed(peers->cluster, id)) return;
-    LIST_FOREACH (peer, &peers->list, link) {
-        if (peer->id == id) return;
-        remotes += peer->is_remote;
+    peer = peers_find(peers, id);
+    if (peer != NULL) {
+        if (!peer->has_streams)
+            update_peer(peer, urls); /* it has moved before we learned that it was added */
+        return;
     }
+    LIST_FOREACH (peer, &peers->list, link) remotes += peer->is_remote;
     if (remotes == PEER_REMOTES_MAX) return;
     peer = add_peer(peers, id, urls);
     log_info(peers->logger, "added remote peer", LOG_STRING("remote-peer-id", peer->id_text),

@@ -61,7 +61,7 @@ struct peers *peers_new(const struct peers_config *config)
 /* Sets the receiver of incoming messages. Call it before the loop runs. */
 void peers_set_engine(struct peers *peers, struct engine *engine);
 /* Adds a remote: a member with known URLs that is not in the member list yet. It gets answers to its
- * messages, but we open no streams to it. Call it before the loop runs, or on the loop's thread. */
+ * messages, at the newest URLs, but we open no streams to it. Call it before the loop runs, or on it. */
 void peers_add_remote(struct peers *peers, uint64_t id, const struct cluster_urls *urls);
 /* Adds a member of the cluster that this member is joining. Opens our streams to it at once, because it may
  * take long to connect to a member that was not running until now. */

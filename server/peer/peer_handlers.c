@@ -79,9 +79,9 @@ static void remember_sender(struct http_exchange *exchange)
     struct bytes from, list;
     struct cluster_urls urls = {0};
     uint64_t id;
-    if (!http_request_header(exchange, "x-server-from", &from) || !peer_parse_id(from, &id) ||
-        peers_find(peers_of(exchange), id) != NULL || !http_request_header(exchange, "x-peerurls", &list))
-        return;
+    if (!http_request_header(exchange, "x-server-from", &from) || !peer_parse_id(from, &id)) return;
+    const struct peer *known = peers_find(peers_of(exchange), id);
+    if ((known != NULL && known->has_streams) || !http_request_header(exchange, "x-peerurls", &list)) return;
     char *text = mem_printf("%.*s", (int)list.size, (const char *)list.data);
     struct error *error = cluster_urls_parse(text, &urls);
     if (error == NULL) peers_add_remote(peers_of(exchange), id, &urls);

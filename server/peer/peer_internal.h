@@ -98,6 +98,7 @@ struct peer_prober {
     int64_t asked_at;
     int64_t smoothed; /* smoothed round-trip time in nanoseconds */
     bool told_drift;
+    bool has_moved;                  /* `client` has an old address */
     char failure[256];               /* why the last round failed; empty: it did not */
     char version[PEER_VERSION_SIZE]; /* "": unknown */
 };
@@ -229,6 +230,8 @@ void peer_prober_init(struct peer *peer);
 void peer_prober_start(struct peer *peer);
 /* The member is reachable: if its version is unknown, requests it at once. */
 void peer_prober_hurry(struct peer *peer);
+/* The member has new URLs. */
+void peer_prober_moved(struct peer *peer);
 void peer_prober_stop(struct peer *peer);
 /* Parses the response to GET /version and appends the two versions. Returns false if it is malformed or the
  * server's version is invalid. */

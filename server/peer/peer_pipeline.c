@@ -17,7 +17,8 @@ static void post_failed(struct peer_post *post, const char *why)
     peer_queue_drop(&peer->posts_waiting);
     peer->posts_after = clock_monotonic() + backoff_next(&peer->posts_backoff, &peer->peers->rng);
     peer_url_failed(peer, post->url);
-    peer_became_inactive(peer, why);
+    /* A POST may time out long after the member has come back and opened its streams. */
+    if (peer->writers[PEER_STREAM_MESSAGE].exchange == NULL) peer_became_inactive(peer, why);
     peer_report_unreachable(peer);
 }
 

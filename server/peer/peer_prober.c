@@ -192,6 +192,12 @@ static void on_next(struct loop *loop, struct loop_timer *timer)
 {
     struct peer_prober *prober = CONTAINER(timer, struct peer_prober, next);
     (void)loop;
+    if (prober->has_moved) {
+        http1_client_free(prober->client);
+        prober->client = NULL;
+        prober->url = 0;
+        prober->has_moved = false;
+    }
     if (prober->client == NULL) prober->client = peer_client(prober->peer, prober->url);
     if (prober->client == NULL)
         round_failed(prober, "the address cannot be used");
@@ -216,6 +222,12 @@ void peer_prober_hurry(struct peer *peer)
     struct peer_prober *prober = &peer->prober;
     if (prober->version[0] == '\0' && loop_timer_is_set(&prober->next))
         loop_timer_set(peer->peers->config.loop, &prober->next, clock_monotonic());
+}
+
+void peer_prober_moved(struct peer *peer)
+{
+    peer->prober.has_moved = true;
+    peer_prober_hurry(peer);
 }
 
 void peer_prober_stop(struct peer *peer)

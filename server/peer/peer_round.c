@@ -1,6 +1,6 @@
 /* Sends the same GET request to all other members at once. For each member it tries one URL after the other
  * until one responds. A member counts as silent if none does, or if it leaves the cluster in the meantime.
- */
+ * Remotes and removed members are not asked. */
 #include "server/peer/peer_internal.h"
 
 #include <stdlib.h>
@@ -105,7 +105,8 @@ void peer_round_begin(struct peers *peers, const struct peer_round_kind *kind, s
     round->deadline = deadline;
     buf_append(&round->body, body.data, body.size);
     LIST_FOREACH (peer, &peers->list, link)
-        round->questions[round->count++] = (struct round_question){.round = round, .member_id = peer->id};
+        if (peers->cluster != NULL && cluster_member(peers->cluster, peer->id) != NULL)
+            round->questions[round->count++] = (struct round_question){.round = round, .member_id = peer->id};
     LIST_INSERT_HEAD(&peers->rounds, round, link);
     round->waiting = round->count + 1;
     for (size_t i = 0; i < round->count; i++) ask(&round->questions[i]);

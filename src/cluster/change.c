@@ -225,11 +225,12 @@ void cluster_apply_change(struct cluster *cluster, struct backend *backend,
 
 /* ---- --strict-reconfig-check ---- */
 
-/* The number of voters, except `except`: all of them, those that have a name, and those that have been
- * connected for long enough. */
+/* The number of voters, except `except`: all of them, those that have a name, those that are connected, and
+ * those that have been connected for long enough. */
 struct tally {
     size_t voters;
     size_t started;
+    size_t reachable;
     size_t connected;
 };
 
@@ -242,8 +243,10 @@ static struct tally count_voters(const struct cluster *cluster, uint64_t except,
         if (member->is_learner || member->id == except) continue;
         tally.voters++;
         tally.started += cluster_member_has_started(member);
-        tally.connected +=
-            member->id == cluster->options.local_id || connected_for(context, member->id) >= LONG_ENOUGH;
+        int64_t time =
+            member->id == cluster->options.local_id ? LONG_ENOUGH : connected_for(context, member->id);
+        tally.reachable += time >= 0;
+        tally.connected += time >= LONG_ENOUGH;
     }
     return tally;
 }
@@ -270,11 +273,23 @@ static enum api_error check_strict_remove(const struct cluster *cluster, uint64_
     if (member != NULL && member->is_learner) return API_OK;
     struct tally others = count_voters(cluster, id, connected_for, context);
     if (others.started < quorum_of(others.voters)) return API_ERROR_MEMBER_NOT_ENOUGH_STARTED;
-    /* Removing a member that is down loses nothing. */
-    if (id != cluster->options.local_id && connected_for(context, id) < 0) return API_OK;
+    /* Removing a member that is down loses nothing. An unknown one is refused later. */
+    if (member == NULL || (id != cluster->options.local_id && connected_for(context, id) < 0)) return API_OK;
     struct tally all = count_voters(cluster, RAFT_NONE, connected_for, context);
     size_t needed = 2 + (all.voters - 1) / 2;
     return all.connected < needed ? API_ERROR_UNHEALTHY : API_OK;
+}
+
+/* A learner's log may be complete although the learner is down. As a voter it would raise the quorum and not
+ * add to it. Young connections count, because a learner is promoted as soon as it has caught up. */
+static enum api_error check_strict_promote(const struct cluster *cluster, struct tally now, uint64_t id,
+                                           cluster_connected_for *connected_for, void *context)
+{
+    size_t needed = quorum_of(now.voters + 1);
+    if (now.started + 1 < needed) return API_ERROR_MEMBER_NOT_ENOUGH_STARTED;
+    const struct cluster_member *member = cluster_find(cluster, id);
+    if (member == NULL || !member->is_learner || connected_for(context, id) >= 0) return API_OK;
+    return now.reachable < needed ? API_ERROR_LEARNER_NOT_READY : API_OK;
 }
 
 enum api_error cluster_check_strict(const struct cluster *cluster, const struct cluster_change *change,
@@ -288,8 +303,7 @@ enum api_error cluster_check_strict(const struct cluster *cluster, const struct 
     case CLUSTER_REMOVE:
         return check_strict_remove(cluster, change->member.id, connected_for, context);
     case CLUSTER_PROMOTE:
-        /* The learner must have caught up before, so it counts as started. */
-        return now.started + 1 < quorum_of(now.voters + 1) ? API_ERROR_MEMBER_NOT_ENOUGH_STARTED : API_OK;
+        return check_strict_promote(cluster, now, change->member.id, connected_for, context);
     case CLUSTER_UPDATE:
         break;
     }

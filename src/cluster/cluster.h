@@ -145,8 +145,8 @@ void cluster_apply_change(struct cluster *cluster, struct backend *backend,
 
 /* How long the connection to a member has been up, in nanoseconds; negative: it is down. */
 typedef int64_t cluster_connected_for(void *context, uint64_t id);
-/* The check of --strict-reconfig-check, to be made before proposing. Returns MEMBER_NOT_ENOUGH_STARTED
- * or UNHEALTHY. */
+/* The check of --strict-reconfig-check, to be made before proposing. Returns MEMBER_NOT_ENOUGH_STARTED,
+ * UNHEALTHY, or LEARNER_NOT_READY for a learner that is down and would be needed for the quorum. */
 enum api_error cluster_check_strict(const struct cluster *cluster, const struct cluster_change *change,
                                     cluster_connected_for *connected_for, void *context);
 

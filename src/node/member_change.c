@@ -1,54 +1,20 @@
 /* Turns MemberAdd, MemberRemove, MemberUpdate and MemberPromote into configuration changes and proposes them.
- * Only checks that depend on this member are made here: whether the addresses are well-formed and whether a
- * quorum would remain (--strict-reconfig-check). members.c makes the checks on which all members must agree,
- * when the entry is applied. */
+ *
+ *     checks that depend on this member ─▶ a ReadIndex round ─▶ all checks ─▶ proposed ─▶ members.c
+ *
+ * Whether a quorum would remain (--strict-reconfig-check) depends on this member's connections. A member that
+ * has lost the quorum says so at once. The round ensures that a member which is behind judges the change by
+ * the present members, so that all give the same answer. members.c repeats the checks on which all members
+ * must agree when the entry is applied. */
 #include "node/node_internal.h"
 
-#include "base/duration.h"
 #include "base/wire.h"
-
-#define TICK_ADVANCE_PATIENCE (5 * SECOND)
 
 enum { PROMOTE_MATCH_PERCENT = 90 };
 
-int64_t node_connected_for(void *context, uint64_t id)
+bool node_is_member_change(const struct node_request *request)
 {
-    struct node *node = context;
-    for (size_t i = 0; i < node->version_count; i++)
-        if (node->versions[i].id == id && node->versions[i].active_since != 0)
-            return node->now - node->versions[i].active_since;
-    return -1;
-}
-
-/* A restarted member need not wait for a whole election timeout: other members are connected, so an existing
- * leader will be heard from within two heartbeats. */
-static void advance_initial_ticks(struct node *node)
-{
-    size_t active = 0;
-    if (!node->may_advance_ticks) return;
-    if (node->now - node->started_at > TICK_ADVANCE_PATIENCE) {
-        node->may_advance_ticks = false;
-        return;
-    }
-    for (size_t i = 0; i < node->version_count; i++) active += node->versions[i].active_since != 0;
-    if (active < 2) return;
-    node->may_advance_ticks = false;
-    unsigned ticks = node->config.election_ticks - 2;
-    log_info(node->logger, "initialized peer connections; fast-forwarding election ticks",
-             LOG_HEX("local-member-id", node->config.member_id), LOG_UINT("forward-ticks", ticks),
-             LOG_DURATION("forward-duration", (int64_t)ticks * node->config.tick),
-             LOG_UINT("election-ticks", node->config.election_ticks),
-             LOG_DURATION("election-timeout", (int64_t)node->config.election_ticks * node->config.tick),
-             LOG_UINT("active-remote-members", active));
-    for (unsigned i = 0; i < ticks && node->soft.lead == RAFT_NONE; i++) raft_tick(node->raft);
-}
-
-void node_peer_active(struct node *node, uint64_t id, int64_t since)
-{
-    struct node_member_version *known = node_find_or_add_peer(node, id);
-    if (known == NULL) return;
-    known->active_since = since;
-    if (since != 0) advance_initial_ticks(node);
+    return node_operation_row(request->operation)->submit == node_change_members;
 }
 
 /* ---- parsing requests ---- */
@@ -76,10 +42,12 @@ static enum api_error parse_add(struct node *node, const Etcdserverpb__MemberAdd
     change->member.is_learner = request->islearner;
     change->member.name = mem_strdup("");
     enum api_error error = check_urls(&change->member, request->peerurls, request->n_peerurls);
-    if (error == API_OK)
-        change->member.id = cluster_added_member_id(node->config.sha1, &change->member.peer_urls,
-                                                    (int64_t)(node->wall_ms / 1000));
-    return error;
+    if (error != API_OK) return error;
+    /* The id depends on the second. A member that is replaced within that second must not get its old id. */
+    int64_t seconds = (int64_t)(node->wall_ms / 1000);
+    do change->member.id = cluster_added_member_id(node->config.sha1, &change->member.peer_urls, seconds++);
+    while (cluster_is_removed(node->cluster, change->member.id));
+    return API_OK;
 }
 
 static enum api_error parse_update(struct node *node, const Etcdserverpb__MemberUpdateRequest *request,
@@ -138,19 +106,49 @@ static enum api_error parse_change(struct node *node, const struct node_request 
 
 /* ---- proposing ---- */
 
+static enum api_error check_change(struct node *node, const struct node_request *request,
+                                   struct cluster_change *change)
+{
+    enum api_error error = parse_change(node, request, change);
+    if (error == API_OK && node->config.strict_reconfig_check)
+        error = cluster_check_strict(node->cluster, change, node_connected_for, node);
+    return error == API_OK ? cluster_check_change(node->cluster, change) : error;
+}
+
+static void refuse(struct node *node, struct node_request *request, enum api_error error)
+{
+    request->for_leader = error == API_ERROR_NOT_LEADER;
+    request->leader = node->soft.lead;
+    node_reply(node, request, error);
+}
+
+/* Refusals that do not wait for the round, which may never end. */
+static bool is_refused_at_once(enum api_error error)
+{
+    return error == API_ERROR_MEMBER_BAD_URLS || error == API_ERROR_NOT_LEADER ||
+           error == API_ERROR_UNHEALTHY || error == API_ERROR_MEMBER_NOT_ENOUGH_STARTED;
+}
+
 /* Configuration changes have no timeout. They wait for a leader for as long as their client does. */
 void node_change_members(struct node *node, struct node_request *request)
 {
     struct cluster_change change = {0};
-    enum api_error error = parse_change(node, request, &change);
-    if (error == API_OK && node->config.strict_reconfig_check)
-        error = cluster_check_strict(node->cluster, &change, node_connected_for, node);
-    if (error == API_OK) error = cluster_check_change(node->cluster, &change);
+    enum api_error error = check_change(node, request, &change);
+    cluster_change_deinit(&change);
+    if (is_refused_at_once(error))
+        refuse(node, request, error);
+    else
+        node_queue_put(node_cannot_propose(node) ? &node->changes_held : &node->reads_waiting, request);
+    node->more = true;
+}
+
+void node_propose_member_change(struct node *node, struct node_request *request)
+{
+    struct cluster_change change = {0};
+    enum api_error error = check_change(node, request, &change);
     if (error != API_OK) {
         cluster_change_deinit(&change);
-        request->for_leader = error == API_ERROR_NOT_LEADER;
-        request->leader = node->soft.lead;
-        node_reply(node, request, error);
+        refuse(node, request, error);
         return;
     }
     if (node_cannot_propose(node)) {
@@ -164,6 +162,7 @@ void node_change_members(struct node *node, struct node_request *request)
     conf_change.id = node_next_id(node);
     request->node.member = change.member.id;
     enum raft_result result = raft_propose_conf_change(node->raft, &conf_change);
+    node->more = true; /* this run has already taken raft's output */
     buf_deinit(&context);
     cluster_change_deinit(&change);
     if (result != RAFT_OK)
@@ -172,7 +171,6 @@ void node_change_members(struct node *node, struct node_request *request)
         node_register_waiter(node, request, conf_change.id, &node->member_changes);
 }
 
-/* Checks the changes again, because the cluster may have changed since. */
 void node_release_member_changes(struct node *node)
 {
     struct node_request *request;

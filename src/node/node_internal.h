@@ -10,6 +10,7 @@
  *   log_memory.c     how much of the log stays in memory
  *   snapshot.c  snapshots: saved, sent and received
  *   members.c   configuration changes, publishing this member
+ *   peers.c     the connections to other members, and their releases
  *   versions.c  the cluster version and the version of the database schema
  *   member_change.c  MemberAdd, MemberRemove and so on, on their way into the log
  *   operation.c      the table of operations
@@ -67,8 +68,11 @@ struct alarm {
     int type; /* Etcdserverpb__AlarmType */
 };
 
+/* Room for all members, and for as many that are not known as members yet. */
+enum { NODE_PEERS_MAX = 2 * CLUSTER_MEMBERS_MAX };
+
 /* What is known about another member's process. */
-struct node_member_version {
+struct node_peer {
     uint64_t id;
     struct version version; /* zero: unknown */
     int64_t active_since;   /* time since which a connection is up; 0: none */
@@ -183,8 +187,8 @@ struct node {
     struct auth_store *auth;
     struct auth_tokens *tokens;
     bool membership_changed; /* since node_collect */
-    struct node_member_version versions[CLUSTER_MEMBERS_MAX];
-    size_t version_count;
+    struct node_peer peers[NODE_PEERS_MAX];
+    size_t peer_count;
     int64_t started_at;     /* time of the first tick */
     bool may_advance_ticks; /* the wait for a leader may still be shortened */
     struct alarm alarms[NODE_ALARMS_MAX];
@@ -497,13 +501,22 @@ void node_write_members(struct node *node, struct buf *out, uint32_t field);
 
 /* ---- member_change.c ---- */
 void node_change_members(struct node *node, struct node_request *request);
-/* Proposes the changes that waited for a leader. */
+/* Proposes the change after its ReadIndex round. */
+void node_propose_member_change(struct node *node, struct node_request *request);
+bool node_is_member_change(const struct node_request *request);
+/* Starts again with the changes that waited for a leader. */
 void node_release_member_changes(struct node *node);
+bool node_has_good_urls(const Etcdserverpb__MemberAddRequest *request);
+void node_answer_member_change(struct node *node, struct node_request *request);
+
+/* ---- peers.c ---- */
+/* NULL: nothing was reported about this id. */
+struct node_peer *node_find_peer(struct node *node, uint64_t id);
+/* NULL: there is no room. */
+struct node_peer *node_find_or_add_peer(struct node *node, uint64_t id);
 /* How long a connection to this member has been up, in nanoseconds; -1: there is none. `context` is the
  * node. */
 int64_t node_connected_for(void *context, uint64_t id);
-bool node_has_good_urls(const Etcdserverpb__MemberAddRequest *request);
-void node_answer_member_change(struct node *node, struct node_request *request);
 
 /* ---- versions.c ---- */
 void node_format_version(char text[NODE_VERSION_SIZE], struct version version);
@@ -532,8 +545,6 @@ void node_log_version(struct node *node);
 void node_check_version_soon(struct node *node);              /* a downgrade began or ended: check sooner */
 void node_downgrade_changes(struct node *node, bool enabled); /* call before the change is stored */
 void node_agree_on_version(struct node *node);
-/* The entry for another member's process; NULL if it is not a member. */
-struct node_member_version *node_find_or_add_peer(struct node *node, uint64_t id);
 
 /* ---- orders.c ---- */
 void node_move_leader(struct node *node, struct node_request *request);

@@ -76,7 +76,7 @@ void node_observe_answer(struct node *node, const struct node_request *request)
 
 void node_observe_heartbeat(struct node *node, uint64_t to)
 {
-    struct node_member_version *peer = node_find_or_add_peer(node, to);
+    struct node_peer *peer = node_find_or_add_peer(node, to);
     int64_t most = 2 * node->config.tick;
     if (peer == NULL) return;
     bool leads_since_then = peer->heartbeat_at > node->leader_since;

@@ -72,6 +72,10 @@ static void fail_all(struct node *node, struct node_request_queue *queue, enum a
     struct node_request *request;
     while ((request = TAILQ_FIRST(queue)) != NULL) {
         node_queue_remove(request);
+        if (node_is_member_change(request)) { /* it has no timeout */
+            node_queue_put(&node->changes_held, request);
+            continue;
+        }
         node_trace_given_up(node, request);
         bool is_lease =
             request->operation == NODE_LEASE_KEEP_ALIVE || request->operation == NODE_LEASE_TIME_TO_LIVE;
@@ -337,7 +341,8 @@ static struct error *serve(struct node *node, struct node_request *request)
         serve_leases(node, request);
         return NULL;
     default:
-        assert(!"a write among the reads");
+        assert(node_is_member_change(request));
+        node_propose_member_change(node, request);
         return NULL;
     }
 }

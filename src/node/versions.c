@@ -13,7 +13,6 @@
 #include "base/duration.h"
 #include "base/wire.h"
 
-#include <assert.h>
 #include <stdio.h>
 
 #define VERSION_INTERVAL (4 * SECOND)
@@ -163,44 +162,6 @@ void node_log_version(struct node *node)
 
 /* ---- other members ---- */
 
-/* Removes the versions of former members. */
-static void drop_old_versions(struct node *node)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < node->version_count; i++)
-        if (cluster_member(node->cluster, node->versions[i].id) != NULL)
-            node->versions[kept++] = node->versions[i];
-    node->version_count = kept;
-}
-
-static struct node_member_version *find_peer(struct node *node, uint64_t id)
-{
-    for (size_t i = 0; i < node->version_count; i++)
-        if (node->versions[i].id == id) return &node->versions[i];
-    return NULL;
-}
-
-struct node_member_version *node_find_or_add_peer(struct node *node, uint64_t id)
-{
-    drop_old_versions(node);
-    struct node_member_version *known = find_peer(node, id);
-    if (known != NULL || cluster_member(node->cluster, id) == NULL) return known;
-    assert(node->version_count < CLUSTER_MEMBERS_MAX);
-    known = &node->versions[node->version_count++];
-    *known = (struct node_member_version){.id = id};
-    return known;
-}
-
-void node_peer_version(struct node *node, uint64_t id, const char *version)
-{
-    struct version parsed;
-    if (version == NULL || !version_parse(bytes_from_string(version), &parsed)) parsed = (struct version){0};
-    struct node_member_version *known = node_find_or_add_peer(node, id);
-    if (known == NULL || version_compare(known->version, parsed) == 0) return;
-    known->version = parsed;
-    node->version_next = node->now;
-}
-
 /* The lowest server version among the members; zero if any of them is unknown. */
 static struct version lowest_version(struct node *node)
 {
@@ -209,7 +170,7 @@ static struct version lowest_version(struct node *node)
     for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
         uint64_t id = cluster_member_at(node->cluster, i)->id;
         if (id == node->config.member_id) continue;
-        const struct node_member_version *known = find_peer(node, id);
+        const struct node_peer *known = node_find_peer(node, id);
         if (known == NULL || version_is_zero(known->version)) return (struct version){0};
         if (version_compare(known->version, lowest) < 0) lowest = known->version;
     }
@@ -266,7 +227,7 @@ static bool all_run(struct node *node, struct version version)
     if (version_compare_minor(own, version) != 0) return false;
     for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
         uint64_t id = cluster_member_at(node->cluster, i)->id;
-        const struct node_member_version *known = find_peer(node, id);
+        const struct node_peer *known = node_find_peer(node, id);
         if (id == node->config.member_id) continue;
         if (known == NULL || version_compare_minor(known->version, version) != 0) return false;
     }

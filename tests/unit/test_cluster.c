@@ -366,6 +366,23 @@ static void promoting_counts_the_learner_as_started(void **state)
     assert_int_equal(strict(voters(3, 0), CLUSTER_UPDATE, 1, &down), API_OK);
 }
 
+static enum api_error promote_the_fifth(unsigned count, struct links links)
+{
+    struct cluster *cluster = voters(count, count);
+    do_change(cluster, NULL, CLUSTER_ADD_LEARNER, 5, "http://b:1");
+    return strict(cluster, CLUSTER_PROMOTE, 5, &links);
+}
+
+static void a_learner_that_is_down_is_promoted_only_if_the_quorum_stays(void **state)
+{
+    (void)state;
+    assert_int_equal(promote_the_fifth(1, (struct links){{[5] = 1}}), API_OK);
+    assert_int_equal(promote_the_fifth(1, (struct links){{[5] = -1}}), API_ERROR_LEARNER_NOT_READY);
+    assert_int_equal(promote_the_fifth(2, (struct links){{[5] = -1}}), API_OK);
+    assert_int_equal(promote_the_fifth(3, (struct links){{[3] = -1}}), API_OK);
+    assert_int_equal(promote_the_fifth(3, (struct links){{[3] = -1, [5] = -1}}), API_ERROR_LEARNER_NOT_READY);
+}
+
 /* ---- versions ---- */
 
 static void the_cluster_version_follows_the_lowest_member_upwards(void **state)
@@ -570,6 +587,7 @@ int main(void)
         cmocka_unit_test(adding_needs_a_quorum_of_started_and_connected_voters),
         cmocka_unit_test(removing_must_leave_a_quorum),
         cmocka_unit_test(promoting_counts_the_learner_as_started),
+        cmocka_unit_test(a_learner_that_is_down_is_promoted_only_if_the_quorum_stays),
         cmocka_unit_test(the_cluster_version_follows_the_lowest_member_upwards),
         cmocka_unit_test(a_downgrade_takes_one_minor_version_at_a_time),
         cmocka_unit_test(initial_clusters_are_grouped_by_name),

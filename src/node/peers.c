@@ -1,0 +1,90 @@
+/* What the transport has reported about the processes of other members: connections and versions.
+ *
+ * The transport reports each change once, and the node may not know the member at that time: a member that
+ * joins is connected to the others before it has applied the entries that add them. So these facts are kept
+ * apart from the list of members, and whoever uses them starts from that list. */
+#include "node/node_internal.h"
+
+#include "base/duration.h"
+
+#define TICK_ADVANCE_PATIENCE (5 * SECOND)
+
+struct node_peer *node_find_peer(struct node *node, uint64_t id)
+{
+    for (size_t i = 0; i < node->peer_count; i++)
+        if (node->peers[i].id == id) return &node->peers[i];
+    return NULL;
+}
+
+/* The id of a removed member is never used again. */
+static bool is_worth_keeping(const struct node *node, const struct node_peer *peer)
+{
+    if (cluster_member(node->cluster, peer->id) != NULL) return true;
+    if (cluster_is_removed(node->cluster, peer->id)) return false;
+    return peer->active_since != 0 || !version_is_zero(peer->version);
+}
+
+struct node_peer *node_find_or_add_peer(struct node *node, uint64_t id)
+{
+    struct node_peer *peer = node_find_peer(node, id);
+    if (peer != NULL) return peer;
+    size_t kept = 0;
+    for (size_t i = 0; i < node->peer_count; i++)
+        if (is_worth_keeping(node, &node->peers[i])) node->peers[kept++] = node->peers[i];
+    node->peer_count = kept;
+    if (node->peer_count == NODE_PEERS_MAX) return NULL;
+    peer = &node->peers[node->peer_count++];
+    *peer = (struct node_peer){.id = id};
+    return peer;
+}
+
+int64_t node_connected_for(void *context, uint64_t id)
+{
+    struct node *node = context;
+    const struct node_peer *peer = node_find_peer(node, id);
+    if (peer == NULL || peer->active_since == 0) return -1;
+    /* The transport may have read the clock after the node's last tick. */
+    return node->now > peer->active_since ? node->now - peer->active_since : 0;
+}
+
+/* A restarted member need not wait for a whole election timeout: other members are connected, so an existing
+ * leader will be heard from within two heartbeats. */
+static void advance_initial_ticks(struct node *node)
+{
+    size_t active = 0;
+    if (!node->may_advance_ticks) return;
+    if (node->now - node->started_at > TICK_ADVANCE_PATIENCE) {
+        node->may_advance_ticks = false;
+        return;
+    }
+    for (size_t i = 0; i < cluster_member_count(node->cluster); i++)
+        active += node_connected_for(node, cluster_member_at(node->cluster, i)->id) >= 0;
+    if (active < 2) return;
+    node->may_advance_ticks = false;
+    unsigned ticks = node->config.election_ticks - 2;
+    log_info(node->logger, "initialized peer connections; fast-forwarding election ticks",
+             LOG_HEX("local-member-id", node->config.member_id), LOG_UINT("forward-ticks", ticks),
+             LOG_DURATION("forward-duration", (int64_t)ticks * node->config.tick),
+             LOG_UINT("election-ticks", node->config.election_ticks),
+             LOG_DURATION("election-timeout", (int64_t)node->config.election_ticks * node->config.tick),
+             LOG_UINT("active-remote-members", active));
+    for (unsigned i = 0; i < ticks && node->soft.lead == RAFT_NONE; i++) raft_tick(node->raft);
+}
+
+void node_peer_active(struct node *node, uint64_t id, int64_t since)
+{
+    struct node_peer *peer = node_find_or_add_peer(node, id);
+    if (peer == NULL) return;
+    peer->active_since = since;
+    if (since != 0) advance_initial_ticks(node);
+}
+
+void node_peer_version(struct node *node, uint64_t id, const char *version)
+{
+    struct version parsed;
+    if (version == NULL || !version_parse(bytes_from_string(version), &parsed)) parsed = (struct version){0};
+    struct node_peer *peer = node_find_or_add_peer(node, id);
+    if (peer == NULL || version_compare(peer->version, parsed) == 0) return;
+    peer->version = parsed;
+    node->version_next = node->now;
+}
