@@ -38,6 +38,7 @@ static bool needs_round(const struct node *node, const struct node_request *requ
     case NODE_MEMBER_LIST:
         return ((const Etcdserverpb__MemberListRequest *)request->message)->linearizable;
     case NODE_AUTH_PASSWORD:
+    case NODE_BACK_UP:
         return true;
     case NODE_DOWNGRADE:
         return ((const Etcdserverpb__DowngradeRequest *)request->message)->action !=
@@ -317,6 +318,7 @@ static struct error *serve(struct node *node, struct node_request *request)
         return node_job_begin(node, request);
     case NODE_HASH:
     case NODE_SETTLE:
+    case NODE_BACK_UP:
         node_queue_put(&node->settling, request);
         return NULL;
     case NODE_STATUS:
