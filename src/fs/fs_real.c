@@ -404,7 +404,8 @@ static struct error *real_space(struct fs *fs, const char *path, uint64_t *bytes
     (void)fs;
     struct statvfs status;
     if (statvfs(path, &status) != 0) return error_system(errno, "statvfs %s", path);
-    *bytes = (uint64_t)status.f_bavail * status.f_frsize;
+    /* File systems without a limit, and some that do not know it, report a size of 0. */
+    *bytes = status.f_blocks == 0 ? UINT64_MAX : (uint64_t)status.f_bavail * status.f_frsize;
     return NULL;
 }
 

@@ -1,0 +1,26 @@
+#include "fs/space.h"
+
+#include "base/buf.h"
+#include "base/text.h"
+
+struct error *space_require(struct fs *fs, const char *directory, uint64_t size, uint64_t reserve)
+{
+    uint64_t available;
+    struct error *error = fs_space(fs, directory, &available);
+    bool may_fit = error != NULL || (available >= size && available - size >= reserve);
+    error_free(error);
+    if (may_fit) return NULL;
+    struct buf text = {0};
+    text_humanize_bytes(&text, available);
+    buf_append_string(&text, " are free, but it takes ");
+    text_humanize_bytes(&text, size);
+    if (reserve > 0) {
+        buf_append_string(&text, ", and the member needs another ");
+        text_humanize_bytes(&text, reserve);
+        buf_append_string(&text, " to go on");
+    }
+    error = error_new(ERROR_NO_SPACE, "no space left on device for %s: %s; remove files or enlarge the disk",
+                      directory, buf_string(&text));
+    buf_deinit(&text);
+    return error;
+}

@@ -1,0 +1,13 @@
+/* space: looks at the free space before a large file is written. To fill a disk and fail at the end would
+ * stop every member that has its log or its database there. */
+#ifndef FS_SPACE_H
+#define FS_SPACE_H
+
+#include "fs/fs.h"
+
+/* Returns ERROR_NO_SPACE unless the disk of `directory` has room for `size` bytes and `reserve` more. A disk
+ * that does not tell is given a try. */
+struct error *space_require(struct fs *fs, const char *directory, uint64_t size, uint64_t reserve)
+    __attribute__((warn_unused_result));
+
+#endif
