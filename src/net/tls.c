@@ -299,19 +299,35 @@ static void trust_system(SSL_CTX *context)
 }
 
 /* To decode the system's authorities takes as long as the rest of a small member's start, and most members
- * never need them. So they are loaded for the first connection. */
+ * never need them. So they are loaded for the first connection, and for the next if that found none. */
 static void trust_system_once(struct tls *tls)
 {
     pthread_mutex_lock(&tls->system_lock);
-    if (!tls->has_system) trust_system(tls->context);
-    tls->has_system = true;
+    if (!tls->has_system) {
+        X509_STORE *store = SSL_CTX_get_cert_store(tls->context);
+        trust_system(tls->context);
+        X509_STORE_lock(store);
+        tls->has_system = sk_X509_OBJECT_num(X509_STORE_get0_objects(store)) > 0;
+        X509_STORE_unlock(store);
+    }
     pthread_mutex_unlock(&tls->system_lock);
+}
+
+/* A list with only suites of TLS 1.3 allows none of TLS 1.2. OpenSSL refuses an empty list, so the version is switched off. */
+static struct error *leave_out_1_2(struct tls *tls)
+{
+    if (tls->maximum == TLS_VERSION_1_2)
+        return error_new(ERROR_INVALID, "all cipher suites are of TLS 1.3, which --tls-max-version forbids; "
+                                        "add a suite of TLS 1.2, or allow TLS 1.3");
+    tls->minimum = TLS_VERSION_1_3;
+    return NULL;
 }
 
 static struct error *set_ciphers(struct tls *tls, const char *names)
 {
     struct buf list = {0}, missing = {0};
     struct error *error = is_given(names) ? tls_ciphers_translate(names, &list, &missing) : NULL;
+    if (error == NULL && is_given(names) && list.size == 0) error = leave_out_1_2(tls);
     if (error == NULL) {
         const char *text = list.size > 0 ? buf_string(&list) : tls_ciphers_default;
         int ok = SSL_CTX_set_cipher_list(tls->context, text) &&
@@ -359,6 +375,23 @@ static void set_protocol(struct tls *tls)
     SSL_CTX_set_info_callback(context, on_event);
 }
 
+/* Such a list must not be taken for none, which admits everybody. */
+static bool names_nobody(const char *list)
+{
+    return is_given(list) && list[strspn(list, ",")] == '\0';
+}
+
+/* As in etcd, these settings alone do not make a server ask for certificates. */
+static void warn_of_unused_checks(const struct tls *tls, const struct tls_config *config)
+{
+    if (config->role != TLS_SERVER || config->require_certificate) return;
+    if (is_given(config->allowed_names) || is_given(config->allowed_hostnames) || is_given(config->crl_file))
+        log_warn(tls->logger,
+                 "allowed names and revocation lists keep nobody out while no certificate is required; set a "
+                 "trusted CA file",
+                 LOG_STRING("connections", tls->connections));
+}
+
 static struct error *set_up(struct tls *tls, const struct tls_config *config)
 {
     tls->context = SSL_CTX_new(config->role == TLS_SERVER ? TLS_server_method() : TLS_client_method());
@@ -369,9 +402,14 @@ static struct error *set_up(struct tls *tls, const struct tls_config *config)
                          is_given(config->certificate_file) ? config->certificate_file : "");
     if (config->role == TLS_SERVER && !is_given(config->certificate_file))
         return error_new(ERROR_INVALID, "KeyFile and CertFile are not presented");
+    if (names_nobody(config->allowed_names) || names_nobody(config->allowed_hostnames))
+        return error_new(
+            ERROR_INVALID,
+            "the list of allowed common names or host names has only commas; name who may connect");
+    TRY(set_ciphers(tls, config->cipher_suites));
     set_protocol(tls);
     set_callbacks(tls);
-    TRY(set_ciphers(tls, config->cipher_suites));
+    warn_of_unused_checks(tls, config);
     if (is_given(config->certificate_file))
         TRY(tls_identity_open(config->certificate_file, config->key_file, config->forbid_common_name,
                               tls->connections, tls->logger, &tls->identity));

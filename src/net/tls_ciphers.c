@@ -14,6 +14,7 @@ const char tls_ciphers_default[] = "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES1
                                    "ECDHE-ECDSA-AES256-SHA:ECDHE-RSA-AES256-SHA" LEVEL;
 const char tls_ciphers_1_3[] = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
+/* In the order of preference. As in Go, the order in which the user lists them does not matter. */
 static const struct {
     const char *go, *openssl; /* NULL: part of TLS 1.3 and always available */
 } suites[] = {
@@ -32,17 +33,17 @@ static const struct {
     {"TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA", "ECDHE-RSA-AES128-SHA"},
     {"TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA", "ECDHE-ECDSA-AES256-SHA"},
     {"TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA", "ECDHE-RSA-AES256-SHA"},
-    {"TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256", "ECDHE-ECDSA-AES128-SHA256"},
-    {"TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256", "ECDHE-RSA-AES128-SHA256"},
-    {"TLS_ECDHE_ECDSA_WITH_RC4_128_SHA", "ECDHE-ECDSA-RC4-SHA"},
-    {"TLS_ECDHE_RSA_WITH_RC4_128_SHA", "ECDHE-RSA-RC4-SHA"},
-    {"TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA", "ECDHE-RSA-DES-CBC3-SHA"},
     {"TLS_RSA_WITH_AES_128_GCM_SHA256", "AES128-GCM-SHA256"},
     {"TLS_RSA_WITH_AES_256_GCM_SHA384", "AES256-GCM-SHA384"},
     {"TLS_RSA_WITH_AES_128_CBC_SHA", "AES128-SHA"},
     {"TLS_RSA_WITH_AES_256_CBC_SHA", "AES256-SHA"},
-    {"TLS_RSA_WITH_AES_128_CBC_SHA256", "AES128-SHA256"},
+    {"TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA", "ECDHE-RSA-DES-CBC3-SHA"},
     {"TLS_RSA_WITH_3DES_EDE_CBC_SHA", "DES-CBC3-SHA"},
+    {"TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256", "ECDHE-ECDSA-AES128-SHA256"},
+    {"TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256", "ECDHE-RSA-AES128-SHA256"},
+    {"TLS_RSA_WITH_AES_128_CBC_SHA256", "AES128-SHA256"},
+    {"TLS_ECDHE_ECDSA_WITH_RC4_128_SHA", "ECDHE-ECDSA-RC4-SHA"},
+    {"TLS_ECDHE_RSA_WITH_RC4_128_SHA", "ECDHE-RSA-RC4-SHA"},
     {"TLS_RSA_WITH_RC4_128_SHA", "RC4-SHA"},
 };
 enum { SUITES = sizeof(suites) / sizeof(suites[0]) };
@@ -86,12 +87,15 @@ static struct bytes next_name(const char **rest)
 
 static struct error *translate(SSL_CTX *context, const char *names, struct buf *list, struct buf *missing)
 {
-    bool only_new = true;
+    bool only_new = true, is_named[SUITES] = {false};
     while (*names != '\0') {
         struct bytes name = next_name(&names);
         size_t i = find(name);
         if (i == SUITES) return unknown(name);
-        if (suites[i].openssl == NULL) continue;
+        is_named[i] = true;
+    }
+    for (size_t i = 0; i < SUITES; i++) {
+        if (!is_named[i] || suites[i].openssl == NULL) continue;
         only_new = false;
         if (is_served(context, suites[i].openssl))
             buf_printf(list, "%s%s", list->size == 0 ? "" : ":", suites[i].openssl);

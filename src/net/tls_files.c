@@ -21,13 +21,19 @@
 /* Much larger than any certificate file. Revocation lists can be long. */
 enum { FILE_MAX = 64 * 1024 * 1024 };
 
+/* The coarsest timestamps of a file system. Within this time, a file can change again without a new stamp. */
+enum { STAMP_SECONDS = 2 };
+
 /* ---- files ---- */
 
-struct stamp {
-    dev_t device;
-    ino_t inode;
-    off_t size;
-    struct timespec modified, changed;
+/* A file that is read again when it changes. */
+struct source {
+    char *path;
+    struct buf text; /* as it was last read */
+    struct stat stamp;
+    bool is_settled; /* `text` is current as long as the stamp is the same */
+    bool is_loaded;  /* the owner has parsed `text` and uses the result */
+    bool has_warned; /* the owner has logged that it cannot */
 };
 
 static struct error *open_failed(const char *path, int system)
@@ -39,24 +45,11 @@ static struct error *open_failed(const char *path, int system)
     return error;
 }
 
-static struct error *look_at(const char *path, struct stamp *stamp)
+static bool same(const struct stat *a, const struct stat *b)
 {
-    struct stat status;
-    memset(stamp, 0, sizeof(*stamp));
-    if (stat(path, &status) != 0) return open_failed(path, errno);
-    stamp->device = status.st_dev;
-    stamp->inode = status.st_ino;
-    stamp->size = status.st_size;
-    stamp->modified = status.st_mtim;
-    stamp->changed = status.st_ctim;
-    return NULL;
-}
-
-static bool same(const struct stamp *a, const struct stamp *b)
-{
-    return a->device == b->device && a->inode == b->inode && a->size == b->size &&
-           a->modified.tv_sec == b->modified.tv_sec && a->modified.tv_nsec == b->modified.tv_nsec &&
-           a->changed.tv_sec == b->changed.tv_sec && a->changed.tv_nsec == b->changed.tv_nsec;
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
+           a->st_mtim.tv_sec == b->st_mtim.tv_sec && a->st_mtim.tv_nsec == b->st_mtim.tv_nsec &&
+           a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
 }
 
 static struct error *read_descriptor(int descriptor, const char *path, struct buf *out)
@@ -81,6 +74,36 @@ static struct error *read_file(const char *path, struct buf *out)
     return error;
 }
 
+/* Brings the text up to date. A failure leaves the stamp as it was, so the next call tries again. */
+static struct error *source_refresh(struct source *source)
+{
+    struct stat stamp;
+    struct buf text = {0};
+    time_t now = time(NULL);
+    if (stat(source->path, &stamp) != 0) return open_failed(source->path, errno);
+    if (source->is_settled && same(&stamp, &source->stamp)) return NULL;
+    struct error *error = read_file(source->path, &text);
+    if (error == NULL) {
+        source->stamp = stamp;
+        /* A pipe can be read only once. */
+        source->is_settled = !S_ISREG(stamp.st_mode) || now - stamp.st_ctim.tv_sec > STAMP_SECONDS;
+    }
+    if (error != NULL || bytes_equal(buf_bytes(&text), buf_bytes(&source->text))) {
+        pem_forget(&text);
+        return error;
+    }
+    pem_forget(&source->text);
+    source->text = text;
+    source->is_loaded = source->has_warned = false;
+    return NULL;
+}
+
+static void source_deinit(struct source *source)
+{
+    pem_forget(&source->text);
+    free(source->path);
+}
+
 static BIO *memory(struct bytes data)
 {
     BIO *bio = BIO_new_mem_buf(data.size == 0 ? "" : (const void *)data.data, (int)data.size);
@@ -93,7 +116,7 @@ static BIO *memory(struct bytes data)
 static struct error *no_certificate(struct bytes text, const char *path)
 {
     static const char key[] = "PRIVATE KEY-----";
-    if (memmem(text.data, text.size, key, sizeof(key) - 1) != NULL)
+    if (text.size > 0 && memmem(text.data, text.size, key, sizeof(key) - 1) != NULL)
         return error_new(ERROR_INVALID, "tls: failed to find certificate PEM data in certificate input, but "
                                         "did find a private key; PEM inputs may have been switched");
     return error_new(ERROR_INVALID, "tls: failed to find any PEM data in certificate input (%s)", path);
@@ -109,31 +132,23 @@ static struct error *add_certificate(struct bytes der, const char *path, STACK_O
     return NULL;
 }
 
-/* Reads all CERTIFICATE blocks. Skips other blocks; a malformed certificate is an error. */
-static struct error *read_certificates(struct bytes text, const char *path, STACK_OF(X509) * list)
+/* Parses all CERTIFICATE blocks. Skips other blocks and those that are not valid PEM, as Go does. A malformed
+ * certificate is an error, and so is a file without any. */
+static struct error *parse_certificates(const struct source *source, STACK_OF(X509) * *certificates)
 {
-    struct bytes rest = text, type;
+    STACK_OF(X509) *list = sk_X509_new_null();
+    struct bytes text = buf_bytes(&source->text), rest = text, type;
     struct buf der = {0};
     struct error *error = NULL;
     while (error == NULL && pem_next_block(&rest, &type, &der))
         if (bytes_equal(type, BYTES_LITERAL(PEM_STRING_X509)) ||
             bytes_equal(type, BYTES_LITERAL(PEM_STRING_X509_OLD)))
-            error = add_certificate(buf_bytes(&der), path, list);
+            error = add_certificate(buf_bytes(&der), source->path, list);
     pem_forget(&der);
     ERR_clear_error();
-    if (error == NULL && sk_X509_num(list) == 0) error = no_certificate(text, path);
-    return error;
-}
-
-struct error *tls_authorities_read(const char *path, STACK_OF(X509) * *authorities)
-{
-    struct buf text = {0};
-    struct error *error = read_file(path, &text);
-    STACK_OF(X509) *list = sk_X509_new_null();
-    if (error == NULL) error = read_certificates(buf_bytes(&text), path, list);
-    buf_deinit(&text);
+    if (error == NULL && sk_X509_num(list) == 0) error = no_certificate(text, source->path);
     if (error == NULL)
-        *authorities = list;
+        *certificates = list;
     else
         sk_X509_pop_free(list, X509_free);
     return error;
@@ -168,12 +183,11 @@ static void log_renewal(const struct logger *logger, const char *message, const 
 /* ---- identities ---- */
 
 struct tls_identity_file {
-    char *certificate_file, *key_file;
+    struct source certificate_file, key_file;
     bool forbid_common_name;
     const char *connections;
     const struct logger *logger;
     pthread_mutex_t lock;
-    struct stamp certificate_stamp, key_stamp;
     X509 *certificate;
     STACK_OF(X509) * chain;
     EVP_PKEY *key;
@@ -195,20 +209,6 @@ static EVP_PKEY *parse_key(struct bytes text)
     return key;
 }
 
-static struct error *read_key(const char *path, EVP_PKEY **key)
-{
-    struct buf text = {0};
-    struct error *error = read_file(path, &text);
-    if (error == NULL) {
-        *key = parse_key(buf_bytes(&text));
-        if (*key == NULL)
-            error =
-                error_new(ERROR_INVALID, "tls: failed to find a usable private key in key input (%s)", path);
-    }
-    pem_forget(&text);
-    return error;
-}
-
 static struct error *check_no_common_name(const X509 *certificate, const char *path)
 {
     char *name = tls_names_common(certificate);
@@ -218,13 +218,16 @@ static struct error *check_no_common_name(const X509 *certificate, const char *p
     return error;
 }
 
-static struct error *read_pair(const struct tls_identity_file *identity, STACK_OF(X509) * *list,
-                               EVP_PKEY **key)
+static struct error *parse_pair(const struct tls_identity_file *identity, STACK_OF(X509) * *list,
+                                EVP_PKEY **key)
 {
-    TRY(tls_authorities_read(identity->certificate_file, list));
+    TRY(parse_certificates(&identity->certificate_file, list));
     if (identity->forbid_common_name)
-        TRY(check_no_common_name(sk_X509_value(*list, 0), identity->certificate_file));
-    TRY(read_key(identity->key_file, key));
+        TRY(check_no_common_name(sk_X509_value(*list, 0), identity->certificate_file.path));
+    *key = parse_key(buf_bytes(&identity->key_file.text));
+    if (*key == NULL)
+        return error_new(ERROR_INVALID, "tls: failed to find a usable private key in key input (%s)",
+                         identity->key_file.path);
     if (X509_check_private_key(sk_X509_value(*list, 0), *key) == 1) return NULL;
     ERR_clear_error();
     return error_new(ERROR_INVALID, "tls: private key does not match public key");
@@ -241,13 +244,18 @@ static struct error *load(struct tls_identity_file *identity)
 {
     STACK_OF(X509) *list = NULL;
     EVP_PKEY *key = NULL;
-    struct error *error = read_pair(identity, &list, &key);
+    struct error *error = parse_pair(identity, &list, &key);
     if (error != NULL) {
         sk_X509_pop_free(list, X509_free);
         EVP_PKEY_free(key);
         return error;
     }
+    if (identity->certificate != NULL)
+        log_renewal(identity->logger, "the certificate was renewed; new connections use it",
+                    identity->connections, identity->certificate_file.path,
+                    expiry_of(sk_X509_value(list, 0)));
     drop_pair(identity);
+    identity->certificate_file.is_loaded = identity->key_file.is_loaded = true;
     identity->certificate = sk_X509_shift(list);
     identity->chain = list;
     identity->key = key;
@@ -257,22 +265,16 @@ static struct error *load(struct tls_identity_file *identity)
 /* Reloads changed files. Needs the lock. */
 static struct error *refresh(struct tls_identity_file *identity)
 {
-    struct stamp certificate, key;
-    TRY(look_at(identity->certificate_file, &certificate));
-    TRY(look_at(identity->key_file, &key));
-    if (same(&certificate, &identity->certificate_stamp) && same(&key, &identity->key_stamp)) return NULL;
-    bool is_first = identity->certificate == NULL;
-    struct error *error = load(identity);
-    if (error != NULL && is_first) return error;
-    if (error == NULL && !is_first)
-        log_renewal(identity->logger, "the certificate was renewed; new connections use it",
-                    identity->connections, identity->certificate_file, expiry_of(identity->certificate));
-    if (error != NULL)
+    struct source *certificate = &identity->certificate_file, *key = &identity->key_file;
+    struct error *error = source_refresh(certificate);
+    if (error == NULL) error = source_refresh(key);
+    if (error == NULL && !(certificate->is_loaded && key->is_loaded)) error = load(identity);
+    if (error != NULL && (identity->certificate == NULL || error->system == ENOENT)) return error;
+    if (error != NULL && !(certificate->has_warned && key->has_warned))
         log_warn(identity->logger, "cannot use the new certificate; keeping the previous one",
-                 LOG_STRING("cert-file", identity->certificate_file),
-                 LOG_STRING("key-file", identity->key_file), LOG_STRING("error", error->text));
-    identity->certificate_stamp = certificate;
-    identity->key_stamp = key;
+                 LOG_STRING("cert-file", certificate->path), LOG_STRING("key-file", key->path),
+                 LOG_STRING("error", error->text));
+    certificate->has_warned = key->has_warned = error != NULL;
     error_free(error);
     return NULL;
 }
@@ -282,8 +284,8 @@ struct error *tls_identity_open(const char *certificate_file, const char *key_fi
                                 struct tls_identity_file **out)
 {
     struct tls_identity_file *identity = mem_zalloc(1, sizeof(*identity));
-    identity->certificate_file = mem_strdup(certificate_file);
-    identity->key_file = mem_strdup(key_file);
+    identity->certificate_file.path = mem_strdup(certificate_file);
+    identity->key_file.path = mem_strdup(key_file);
     identity->forbid_common_name = forbid_common_name;
     identity->connections = connections;
     identity->logger = logger;
@@ -301,8 +303,8 @@ void tls_identity_free(struct tls_identity_file *identity)
     if (identity == NULL) return;
     drop_pair(identity);
     pthread_mutex_destroy(&identity->lock);
-    free(identity->certificate_file);
-    free(identity->key_file);
+    source_deinit(&identity->certificate_file);
+    source_deinit(&identity->key_file);
     free(identity);
 }
 
@@ -329,17 +331,16 @@ int64_t tls_identity_expiry(struct tls_identity_file *identity)
 
 const char *tls_identity_path(const struct tls_identity_file *identity)
 {
-    return identity->certificate_file;
+    return identity->certificate_file.path;
 }
 
 /* ---- authorities ---- */
 
 struct tls_authorities_file {
-    char *path;
+    struct source file;
     const char *connections;
     const struct logger *logger;
     pthread_mutex_t lock;
-    struct stamp stamp;
     X509_STORE *store; /* NULL: not loaded yet */
     STACK_OF(X509_NAME) * names;
     int64_t expiry;
@@ -348,7 +349,7 @@ struct tls_authorities_file {
 static struct error *load_authorities(struct tls_authorities_file *authorities)
 {
     STACK_OF(X509) *list = NULL;
-    TRY(tls_authorities_read(authorities->path, &list));
+    TRY(parse_certificates(&authorities->file, &list));
     X509_STORE *store = X509_STORE_new();
     STACK_OF(X509_NAME) *names = sk_X509_NAME_new_null();
     assert(store != NULL && names != NULL);
@@ -356,11 +357,15 @@ static struct error *load_authorities(struct tls_authorities_file *authorities)
         X509_STORE_add_cert(store, sk_X509_value(list, i));
         sk_X509_NAME_push(names, X509_NAME_dup(X509_get_subject_name(sk_X509_value(list, i))));
     }
+    authorities->expiry = first_expiry(list);
+    if (authorities->store != NULL)
+        log_renewal(authorities->logger, "the trusted authorities were renewed; new connections use them",
+                    authorities->connections, authorities->file.path, authorities->expiry);
     X509_STORE_free(authorities->store);
     sk_X509_NAME_pop_free(authorities->names, X509_NAME_free);
     authorities->store = store;
     authorities->names = names;
-    authorities->expiry = first_expiry(list);
+    authorities->file.is_loaded = true;
     sk_X509_pop_free(list, X509_free);
     return NULL;
 }
@@ -369,22 +374,14 @@ static struct error *load_authorities(struct tls_authorities_file *authorities)
  * and logs one warning. */
 static struct error *refresh_authorities(struct tls_authorities_file *authorities)
 {
-    struct stamp stamp;
-    bool is_first = authorities->store == NULL;
-    struct error *error = look_at(authorities->path, &stamp);
-    if (!is_first && same(&stamp, &authorities->stamp)) {
-        error_free(error);
-        return NULL;
-    }
-    if (error == NULL) error = load_authorities(authorities);
-    if (is_first && error != NULL) return error;
-    authorities->stamp = stamp;
-    if (error != NULL)
+    struct source *file = &authorities->file;
+    struct error *error = source_refresh(file);
+    if (error == NULL && !file->is_loaded) error = load_authorities(authorities);
+    if (authorities->store == NULL) return error;
+    if (error != NULL && !file->has_warned)
         log_warn(authorities->logger, "cannot use the new trusted authorities; keeping the previous ones",
-                 LOG_STRING("path", authorities->path), LOG_STRING("error", error->text));
-    else if (!is_first)
-        log_renewal(authorities->logger, "the trusted authorities were renewed; new connections use them",
-                    authorities->connections, authorities->path, authorities->expiry);
+                 LOG_STRING("path", file->path), LOG_STRING("error", error->text));
+    file->has_warned = error != NULL;
     error_free(error);
     return NULL;
 }
@@ -393,7 +390,7 @@ struct error *tls_authorities_open(const char *path, const char *connections, co
                                    struct tls_authorities_file **out)
 {
     struct tls_authorities_file *authorities = mem_zalloc(1, sizeof(*authorities));
-    authorities->path = mem_strdup(path);
+    authorities->file.path = mem_strdup(path);
     authorities->connections = connections;
     authorities->logger = logger;
     pthread_mutex_init(&authorities->lock, NULL);
@@ -411,7 +408,7 @@ void tls_authorities_free(struct tls_authorities_file *authorities)
     X509_STORE_free(authorities->store);
     sk_X509_NAME_pop_free(authorities->names, X509_NAME_free);
     pthread_mutex_destroy(&authorities->lock);
-    free(authorities->path);
+    source_deinit(&authorities->file);
     free(authorities);
 }
 
@@ -435,16 +432,15 @@ int64_t tls_authorities_expiry(struct tls_authorities_file *authorities)
 
 const char *tls_authorities_path(const struct tls_authorities_file *authorities)
 {
-    return authorities->path;
+    return authorities->file.path;
 }
 
 /* ---- revoked certificates ---- */
 
 struct tls_crl_file {
-    char *path;
+    struct source file;
     const struct logger *logger;
     pthread_mutex_t lock;
-    struct stamp stamp;
     STACK_OF(X509_CRL) * lists;   /* NULL: not loaded yet */
     const ASN1_INTEGER **serials; /* from all lists, sorted */
     size_t serial_count;
@@ -453,7 +449,7 @@ struct tls_crl_file {
 struct tls_crl_file *tls_crl_open(const char *path, const struct logger *logger)
 {
     struct tls_crl_file *crl = mem_zalloc(1, sizeof(*crl));
-    crl->path = mem_strdup(path);
+    crl->file.path = mem_strdup(path);
     crl->logger = logger;
     pthread_mutex_init(&crl->lock, NULL);
     return crl;
@@ -465,7 +461,7 @@ void tls_crl_free(struct tls_crl_file *crl)
     sk_X509_CRL_pop_free(crl->lists, X509_CRL_free);
     pthread_mutex_destroy(&crl->lock);
     free(crl->serials);
-    free(crl->path);
+    source_deinit(&crl->file);
     free(crl);
 }
 
@@ -525,20 +521,16 @@ static void gather_serials(struct tls_crl_file *crl)
 /* Reloads a changed file. Needs the lock. If the list cannot be read, all certificates are refused. */
 static struct error *refresh_lists(struct tls_crl_file *crl)
 {
-    struct stamp stamp;
-    TRY(look_at(crl->path, &stamp));
-    if (crl->lists != NULL && same(&stamp, &crl->stamp)) return NULL;
-    struct buf text = {0};
     STACK_OF(X509_CRL) *lists = NULL;
-    struct error *error = read_file(crl->path, &text);
-    if (error == NULL) error = tls_crl_parse(buf_bytes(&text), &lists);
-    buf_deinit(&text);
-    if (error != NULL) return error;
+    TRY(source_refresh(&crl->file));
+    if (crl->file.is_loaded) return NULL;
+    TRY(tls_crl_parse(buf_bytes(&crl->file.text), &lists));
     if (crl->lists != NULL)
-        log_info(crl->logger, "the list of revoked certificates was reloaded", LOG_STRING("path", crl->path));
+        log_info(crl->logger, "the list of revoked certificates was reloaded",
+                 LOG_STRING("path", crl->file.path));
     sk_X509_CRL_pop_free(crl->lists, X509_CRL_free);
     crl->lists = lists;
-    crl->stamp = stamp;
+    crl->file.is_loaded = true;
     gather_serials(crl);
     return NULL;
 }

@@ -2,8 +2,9 @@
  * time.
  *
  * etcd reads the certificate and its key at every handshake, so they can be renewed without a restart. This
- * module does the same, and also for the trusted authorities. It parses a file again only if its device,
- * inode, size or timestamps have changed. Any thread; all handshakes share one cache.
+ * module does the same, and also for the trusted authorities. It reads a file again if its device,
+ * inode, size or timestamps have changed, or are so recent that they could hide a change. A reload that fails is tried again at
+ * every handshake. Any thread; all handshakes share one cache.
  */
 #ifndef NET_TLS_FILES_H
 #define NET_TLS_FILES_H
@@ -25,8 +26,8 @@ struct error *tls_identity_open(const char *certificate_file, const char *key_fi
                                 struct tls_identity_file **identity) __attribute__((warn_unused_result));
 /* NULL is allowed. */
 void tls_identity_free(struct tls_identity_file *identity);
-/* Configures a connection with the current certificate. As in etcd, a missing file is an error. If
- * certificate and key do not match, as happens while the two files are being replaced, the previous pair
+/* Configures a connection with the current certificate. As in etcd, a missing file is an error. If a file
+ * cannot be read, or certificate and key do not match, as happens while they are being replaced, the previous pair
  * stays in use and one warning is logged. */
 struct error *tls_identity_use(struct tls_identity_file *identity, SSL *connection)
     __attribute__((warn_unused_result));
@@ -52,11 +53,6 @@ struct error *tls_crl_parse(struct bytes data, STACK_OF(X509_CRL) * *lists)
     __attribute__((warn_unused_result));
 
 /* ---- trusted authorities ---- */
-
-/* Reads all certificates of a PEM file. A malformed certificate is an error, and so is a file without any.
- * Blocks that are not valid PEM are skipped, as in Go. */
-struct error *tls_authorities_read(const char *path, STACK_OF(X509) * *authorities)
-    __attribute__((warn_unused_result));
 
 /* The trusted authorities for connections. */
 struct tls_authorities_file;

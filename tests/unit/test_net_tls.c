@@ -15,6 +15,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -575,6 +576,9 @@ static void test_refused_protocols(void **state)
     client.cipher_suites = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
     refused(&server, &client, "server.test", "tls: no cipher suite supported by both client and server",
             "remote error: tls: handshake failure");
+    server.cipher_suites = "TLS_AES_256_GCM_SHA384";
+    refused(&server, &client, "server.test", "tls: client offered only unsupported versions",
+            "remote error: tls: protocol version not supported");
 }
 
 /* One end uses TLS, the other does not. */
@@ -770,6 +774,63 @@ static void test_renewal(void **state)
     tls_free(new_tls);
 }
 
+/* Makes the settings look at their files while no file can be opened. Whether the client gets in does not matter. */
+static void connect_without_descriptors(struct tls *server, struct tls *client)
+{
+    struct rlimit before;
+    struct pair pair = {.loop = loop_new()};
+    logged[0] = 0;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, before.rlim_max}), 0);
+    end_start(&pair, &pair.server, server, NULL);
+    end_start(&pair, &pair.client, client, "server.test");
+    turn(&pair);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    pair_stop(&pair);
+}
+
+static void test_failed_reload_is_repeated(void **state)
+{
+    (void)state;
+    copy_file(file("ca.pem"), file("live-ca.pem"));
+    copy_file(file("old.pem"), file("live.pem"));
+    copy_file(file("old.key"), file("live.key"));
+    struct tls_config server = server_config(), client = client_config();
+    show(&client, "alice");
+    struct tls *alice = tls_of(&client);
+    show(&client, "mallory");
+    struct tls *mallory = tls_of(&client);
+    server.certificate_file = file("live.pem");
+    server.key_file = file("live.key");
+    server.authorities_file = file("live-ca.pem");
+    server.require_certificate = true;
+    struct tls *server_tls = tls_of(&server);
+    copy_file(file("other.pem"), file("live-ca.pem"));
+    copy_file(file("server.pem"), file("live.pem"));
+    copy_file(file("server.key"), file("live.key"));
+    connect_without_descriptors(server_tls, alice);
+    assert_non_null(strstr(logged, "too many open files"));
+    assert_true(gets_in(server_tls, mallory));
+    assert_false(gets_in(server_tls, alice));
+    tls_free(server_tls);
+    tls_free(alice);
+    tls_free(mallory);
+}
+
+static void test_system_authorities_are_tried_again(void **state)
+{
+    (void)state;
+    struct tls_config server = server_config(), client = client_config();
+    assert_int_equal(setenv("SSL_CERT_FILE", client.authorities_file, 1), 0);
+    client.authorities_file = NULL;
+    struct tls *server_tls = tls_of(&server), *client_tls = tls_of(&client);
+    connect_without_descriptors(server_tls, client_tls);
+    assert_true(gets_in(server_tls, client_tls));
+    assert_int_equal(unsetenv("SSL_CERT_FILE"), 0);
+    tls_free(server_tls);
+    tls_free(client_tls);
+}
+
 static void expect_refusal(const struct tls_config *config, const char *text)
 {
     struct tls *tls;
@@ -802,6 +863,12 @@ static void test_bad_files(void **state)
     config = server_config();
     config.cipher_suites = "TLS_AES_128_GCM_SHA256,NOPE";
     expect_refusal(&config, "unexpected TLS cipher suite \"NOPE\" (known suites: TLS_AES_128_GCM_SHA256, ");
+    config.cipher_suites = "TLS_AES_128_GCM_SHA256";
+    config.maximum = TLS_VERSION_1_2;
+    expect_refusal(&config, "all cipher suites are of TLS 1.3");
+    config = server_config();
+    config.allowed_names = ",";
+    expect_refusal(&config, "has only commas");
 }
 
 static void test_self_signed(void **state)
@@ -946,6 +1013,10 @@ static void test_cipher_names(void **state)
     assert_string_equal(buf_string(&list), "ECDHE-RSA-AES128-GCM-SHA256:@SECLEVEL=1");
     assert_int_equal(missing.size, 0);
     buf_clear(&list);
+    assert_null(tls_ciphers_translate("TLS_RSA_WITH_AES_128_CBC_SHA,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+                                      &list, &missing));
+    assert_string_equal(buf_string(&list), "ECDHE-RSA-AES128-GCM-SHA256:AES128-SHA:@SECLEVEL=1");
+    buf_clear(&list);
     assert_null(tls_ciphers_translate("TLS_AES_256_GCM_SHA384", &list, &missing));
     assert_int_equal(list.size, 0);
     /* OpenSSL's names of the ciphers are refused. */
@@ -975,6 +1046,8 @@ int main(void)
         cmocka_unit_test(test_too_many_handshakes),
         cmocka_unit_test(test_slow_work_is_shared_out),
         cmocka_unit_test(test_renewal),
+        cmocka_unit_test(test_failed_reload_is_repeated),
+        cmocka_unit_test(test_system_authorities_are_tried_again),
         cmocka_unit_test(test_bad_files),
         cmocka_unit_test(test_self_signed),
         cmocka_unit_test(test_name_matching),
