@@ -30,6 +30,7 @@ enum error_kind {
     ERROR_TLS,         /* one side does not accept the other, or only one speaks TLS */
     ERROR_EXPIRED,     /* the same, as a certificate is out of date */
     ERROR_WOULD_BLOCK, /* the caller has asked not to wait for a disk, and would have to */
+    ERROR_FENCED,      /* the member's data do not fit its cluster, so it must take no part in it */
 };
 
 struct error {
