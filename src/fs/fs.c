@@ -4,6 +4,7 @@
 #include "base/memory.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 
 struct error *fs_open(struct fs *fs, const char *path, unsigned flags, struct fs_file **file)
@@ -60,7 +61,24 @@ struct error *fs_remove_tree(struct fs *fs, const char *path)
 
 struct error *fs_sync_directory(struct fs *fs, const char *path)
 {
-    return fs->vtable->sync_directory(fs, path);
+    struct error *error = fs->vtable->sync_directory(fs, path);
+    int system = error == NULL ? 0 : error->system;
+    if (system != EINVAL && system != ENOTSUP && system != ENOSYS && system != EBADF) return error;
+    error_free(error);
+    return NULL;
+}
+
+/* EROFS is harmless only here. After a change, it means that the file system has given up on its disk. */
+struct error *fs_settle_directory(struct fs *fs, const char *path)
+{
+    TRY(fs_sync_directory(fs, path));
+    char *parent = fs_parent(path);
+    struct error *error = fs_sync_directory(fs, parent);
+    free(parent);
+    int system = error == NULL ? 0 : error->system;
+    if (system != EROFS && system != EACCES && system != EPERM) return error;
+    error_free(error);
+    return NULL;
 }
 
 struct error *fs_exists(struct fs *fs, const char *path, bool *exists)

@@ -127,7 +127,13 @@ void fs_names_sort(char **names, size_t count);
 struct error *fs_rename(struct fs *fs, const char *from, const char *to) __attribute__((warn_unused_result));
 struct error *fs_remove(struct fs *fs, const char *path) __attribute__((warn_unused_result));
 struct error *fs_remove_tree(struct fs *fs, const char *path) __attribute__((warn_unused_result));
+/* Makes the names in a folder durable. The folder need not be readable. If its file system has no fsync for
+ * folders, as some network and FUSE file systems, there is nothing more to do, so that is no error. */
 struct error *fs_sync_directory(struct fs *fs, const char *path) __attribute__((warn_unused_result));
+/* A process that was killed may have left names that can be read but would be lost in a power failure. Syncs
+ * those in an existing folder, and the folder's own name, unless its parent is closed to this process or
+ * read-only: then that name is not of our making. */
+struct error *fs_settle_directory(struct fs *fs, const char *path) __attribute__((warn_unused_result));
 struct error *fs_exists(struct fs *fs, const char *path, bool *exists) __attribute__((warn_unused_result));
 struct error *fs_mode(struct fs *fs, const char *path, unsigned *mode) __attribute__((warn_unused_result));
 struct error *fs_space(struct fs *fs, const char *path, uint64_t *bytes) __attribute__((warn_unused_result));

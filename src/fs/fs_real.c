@@ -370,10 +370,22 @@ static struct error *real_remove_tree(struct fs *fs, const char *path)
     return result == 0 ? NULL : error_system(result, "remove %s", path);
 }
 
+/* A folder that cannot be read cannot be opened for fsync. So its whole file system is synced, through a
+ * file without a name. If no file can be made there, this process has not changed any names there either. */
+static struct error *sync_unreadable_directory(const char *path)
+{
+    int descriptor = open(path, O_WRONLY | O_TMPFILE | O_CLOEXEC, FILE_MODE);
+    if (descriptor < 0) return errno == EACCES ? NULL : error_system(errno, "open %s", path);
+    struct error *error = syncfs(descriptor) == 0 ? NULL : error_system(errno, "syncfs %s", path);
+    close(descriptor);
+    return error;
+}
+
 static struct error *real_sync_directory(struct fs *fs, const char *path)
 {
     (void)fs;
     int descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (descriptor < 0 && errno == EACCES) return sync_unreadable_directory(path);
     if (descriptor < 0) return error_system(errno, "open %s", path);
     struct error *error = NULL;
     if (fsync(descriptor) != 0) error = error_system(errno, "fsync %s", path);

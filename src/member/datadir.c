@@ -84,41 +84,33 @@ struct error *datadir_make_folder(struct fs *fs, const char *directory)
     return error;
 }
 
-/* A process that was killed may have left names that it had not synced yet, such as a renamed segment or
- * a new file. They can be read now but would be lost in a power failure, so sync them before anything
- * relies on them. */
-static struct error *settle_names(struct fs *fs, const char *directory)
-{
-    char *parent = fs_parent(directory);
-    struct error *error = fs_sync_directory(fs, directory);
-    if (error == NULL) error = fs_sync_directory(fs, parent);
-    free(parent);
-    return error;
-}
-
 static struct error *touch_directory(struct fs *fs, const char *directory, const struct logger *logger)
 {
     bool exists = false;
     TRY(fs_exists(fs, directory, &exists));
     if (exists) {
         TRY(warn_of_mode(fs, directory, logger));
-        TRY(settle_names(fs, directory));
+        TRY(fs_settle_directory(fs, directory));
     } else {
         TRY(datadir_make_folder(fs, directory));
     }
     return probe(fs, directory);
 }
 
-static struct error *settle_log(struct fs *fs, const char *directory)
+/* Once the log's folder exists, its parent does not matter: it may be the read-only root of a container. */
+static struct error *touch_log(const struct datadir *datadir, struct fs *fs, const struct logger *logger)
 {
     bool exists = false;
-    TRY(fs_exists(fs, directory, &exists));
-    return exists ? settle_names(fs, directory) : NULL;
+    TRY(fs_exists(fs, datadir->wal, &exists));
+    if (exists) return touch_directory(fs, datadir->wal, logger);
+    char *parent = fs_parent(datadir->wal);
+    struct error *error = strcmp(parent, datadir->member) == 0 ? NULL : touch_directory(fs, parent, logger);
+    free(parent);
+    return error;
 }
 
 struct error *datadir_create(const struct datadir *datadir, struct fs *fs, const struct logger *logger)
 {
-    char *wal_parent = fs_parent(datadir->wal);
     const struct {
         const char *path;
         const char *what;
@@ -126,17 +118,13 @@ struct error *datadir_create(const struct datadir *datadir, struct fs *fs, const
         {datadir->root, "cannot access data directory"},
         {datadir->member, "cannot access member directory"},
         {datadir->snap, "failed to create snapshot directory"},
-        {wal_parent, "cannot access the WAL's parent directory"},
     };
-    struct error *error = NULL;
-    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]) && error == NULL; i++) {
-        bool is_member_again = i == 3 && strcmp(wal_parent, datadir->member) == 0;
-        if (!is_member_again) error = touch_directory(fs, directories[i].path, logger);
-        if (error != NULL) error = error_wrap(error, "%s", directories[i].what);
+    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++) {
+        struct error *error = touch_directory(fs, directories[i].path, logger);
+        if (error != NULL) return error_wrap(error, "%s", directories[i].what);
     }
-    if (error == NULL) error = settle_log(fs, datadir->wal);
-    free(wal_parent);
-    return error;
+    struct error *error = touch_log(datadir, fs, logger);
+    return error == NULL ? NULL : error_wrap(error, "cannot access WAL directory");
 }
 
 static bool is_leftover(const char *name)
@@ -173,8 +161,8 @@ struct error *datadir_is_empty(struct fs *fs, const char *directory, bool *empty
     char **names = NULL;
     size_t count = 0;
     struct error *error = fs_list(fs, directory, &names, &count);
+    *empty = count == 0 || (count == 1 && strcmp(names[0], "lost+found") == 0);
     fs_names_free(names, count);
-    *empty = count == 0;
     if (!error_is(error, ERROR_NOT_FOUND)) return error;
     error_free(error);
     return NULL;

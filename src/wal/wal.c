@@ -533,19 +533,6 @@ static struct error *clear_after_tail(struct wal *wal, const struct wal_tail *ta
     return wal->options.no_sync ? NULL : fs_file_sync(file);
 }
 
-/* If a process is killed between a rename and the following sync, the new name can be read but is lost in a
- * power failure, together with everything written later. This applies to the newest segment and to the folder
- * itself, so sync both names. */
-static struct error *sync_names(const struct wal *wal)
-{
-    if (wal->options.no_sync) return NULL;
-    TRY(fs_sync_directory(wal->options.fs, wal->directory));
-    char *parent = fs_parent(wal->directory);
-    struct error *error = fs_sync_directory(wal->options.fs, parent);
-    free(parent);
-    return error;
-}
-
 /* Removes segments that an earlier process prepared and did not use. Without their space, a member whose disk
  * is full could not start again. */
 static struct error *remove_spares(const struct wal *wal)
@@ -576,7 +563,7 @@ static struct error *open_at(struct wal *wal, uint64_t index, uint64_t term, str
     buf_reserve(&wal->metadata, content->metadata.size + 1);
     buf_append_bytes(&wal->metadata, buf_bytes(&content->metadata));
     TRY(clear_after_tail(wal, &tail));
-    TRY(sync_names(wal));
+    if (!wal->options.no_sync) TRY(fs_settle_directory(fs, wal->directory));
     if (tail.offset > 0) return NULL;
     /* The newest segment is empty, so write its first records. */
     append_head(wal);

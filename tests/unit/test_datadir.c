@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static bool exists(struct fs *fs, const char *path)
 {
@@ -80,6 +81,72 @@ static void an_unwritable_directory_is_reported(void **state)
     fs_sim_free(sim);
 }
 
+static void fail_at(struct fs_sim *sim, unsigned operations, const char *pattern, int system)
+{
+    fs_sim_add_fault(sim,
+                     &(struct fs_sim_fault){.operations = operations, .pattern = pattern, .system = system});
+}
+
+static void volumes_under_a_closed_root_can_be_used(void **state)
+{
+    (void)state;
+    static const int refusals[] = {EROFS, EACCES, EPERM, EINVAL};
+    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+        struct fs_sim *sim = fs_sim_new(&(struct fs_sim_options){.seed = 1});
+        struct fs *fs = fs_sim_fs(sim);
+        struct datadir datadir;
+        datadir_init(&datadir, "/data", "/log");
+        must(fs_make_directory(fs, "/data"));
+        must(fs_make_directory(fs, "/log"));
+        fail_at(sim, FS_SIM_SYNC_DIRECTORY | FS_SIM_LIST, "/", refusals[i]);
+        fail_at(sim, FS_SIM_CREATE, "/.touch", refusals[i]);
+        must(datadir_create(&datadir, fs, &log_discard));
+        datadir_deinit(&datadir);
+        fs_sim_free(sim);
+    }
+}
+
+static void only_a_missing_fsync_for_folders_is_no_error(void **state)
+{
+    (void)state;
+    struct fs_sim *sim = fs_sim_new(&(struct fs_sim_options){.seed = 1});
+    struct fs *fs = fs_sim_fs(sim);
+    struct datadir datadir;
+    datadir_init(&datadir, "/d", NULL);
+    fail_at(sim, FS_SIM_SYNC_DIRECTORY, NULL, EINVAL);
+    must(datadir_create(&datadir, fs, &log_discard));
+    fs_sim_clear_faults(sim);
+    fail_at(sim, FS_SIM_SYNC_DIRECTORY, "/", EIO);
+    fail_at(sim, FS_SIM_SYNC_DIRECTORY, "/d/member", EROFS);
+    must_fail(datadir_create(&datadir, fs, &log_discard), ERROR_IO, "cannot access data directory");
+    must_fail(fs_sync_directory(fs, "/d/member"), ERROR_IO, "/d/member");
+    datadir_deinit(&datadir);
+    fs_sim_free(sim);
+}
+
+/* Root may read every folder, so this runs as another user. */
+static void the_parent_need_not_be_readable(void **state)
+{
+    (void)state;
+    enum { NOBODY = 65534 };
+    uid_t user = geteuid();
+    if (user == 0 && seteuid(NOBODY) != 0) skip();
+    char parent[] = "/tmp/test-datadir-XXXXXX";
+    assert_non_null(mkdtemp(parent));
+    char *root = mem_printf("%s/data", parent);
+    struct datadir datadir;
+    datadir_init(&datadir, root, NULL);
+    assert_int_equal(chmod(parent, 0300), 0);
+    must(datadir_create(&datadir, fs_real(), &log_discard));
+    assert_int_equal(chmod(parent, 0100), 0);
+    must(datadir_create(&datadir, fs_real(), &log_discard));
+    assert_int_equal(chmod(parent, 0700), 0);
+    must(fs_remove_tree(fs_real(), parent));
+    assert_int_equal(seteuid(user), 0);
+    datadir_deinit(&datadir);
+    free(root);
+}
+
 static void two_members_may_probe_one_directory(void **state)
 {
     (void)state;
@@ -132,6 +199,9 @@ static void an_empty_directory_is_recognized(void **state)
     must(fs_make_directory(fs, "/d"));
     must(datadir_is_empty(fs, "/d", &empty));
     assert_true(empty);
+    must(fs_make_directory(fs, "/d/lost+found"));
+    must(datadir_is_empty(fs, "/d", &empty));
+    assert_true(empty);
     touch(fs, "/d/file");
     must(datadir_is_empty(fs, "/d", &empty));
     assert_false(empty);
@@ -177,6 +247,9 @@ int main(void)
         cmocka_unit_test(paths_match_etcds),
         cmocka_unit_test(a_new_directory_survives_a_power_cut),
         cmocka_unit_test(an_unwritable_directory_is_reported),
+        cmocka_unit_test(volumes_under_a_closed_root_can_be_used),
+        cmocka_unit_test(only_a_missing_fsync_for_folders_is_no_error),
+        cmocka_unit_test(the_parent_need_not_be_readable),
         cmocka_unit_test(two_members_may_probe_one_directory),
         cmocka_unit_test(leftovers_are_removed_and_nothing_else),
         cmocka_unit_test(an_empty_directory_is_recognized),
