@@ -12,26 +12,19 @@ static enum api_error keys(const struct auth_check *check, enum auth_access acce
                            message_bytes(range_end));
 }
 
-struct key_visit {
-    const struct auth_check *check;
-    enum auth_access access;
-    enum api_error error;
-};
-
-static bool visit_key(void *context, struct bytes key)
-{
-    struct key_visit *visit = context;
-    visit->error =
-        auth_check_keys(visit->check->store, visit->check->identity, visit->access, key, BYTES_EMPTY);
-    return visit->error == API_OK;
-}
-
+/* Every put with a lease asks this. So only the first of the lease's keys in each permitted range is checked. */
 enum api_error auth_check_lease(const struct auth_check *check, int64_t lease, enum auth_access access)
 {
-    struct key_visit visit = {.check = check, .access = access, .error = API_OK};
+    struct bytes from = BYTES_EMPTY, key;
     if (lease == 0 || auth_check_admin(check->store, check->identity) == API_OK) return API_OK;
-    (void)lessor_each_key(check->lessor, lease, visit_key, &visit);
-    return visit.error;
+    while (lessor_key_from(check->lessor, lease, from, &key)) {
+        enum api_error error = auth_check_keys(check->store, check->identity, access, key, BYTES_EMPTY);
+        if (error != API_OK) return error;
+        if (!auth_ranges_end(&auth_find_user(check->store, check->identity->user)->ranges[access], key,
+                             &from))
+            break;
+    }
+    return API_OK;
 }
 
 enum api_error auth_check_leases(const struct auth_check *check)

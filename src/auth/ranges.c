@@ -4,6 +4,7 @@
 #include "auth/interval_tree.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 void auth_ranges_deinit(struct auth_ranges *ranges)
@@ -85,6 +86,14 @@ static const struct auth_range *find(const struct auth_ranges *ranges, struct by
             high = middle;
     }
     return low == 0 ? NULL : &ranges->items[low - 1];
+}
+
+bool auth_ranges_end(const struct auth_ranges *ranges, struct bytes key, struct bytes *end)
+{
+    const struct auth_range *range = find(ranges, key);
+    assert(range != NULL);
+    *end = range->end;
+    return !range->is_open;
 }
 
 bool auth_ranges_cover(const struct auth_ranges *ranges, struct bytes key, struct bytes range_end)

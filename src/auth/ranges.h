@@ -39,5 +39,7 @@ void auth_ranges_merge(struct auth_ranges *ranges);
 /* Whether the set contains every key of the range. If the range is empty because its end is not greater than
  * its key, the result is that of etcd, which may differ from the result for its key (interval_tree.h). */
 bool auth_ranges_cover(const struct auth_ranges *ranges, struct bytes key, struct bytes range_end);
+/* Finds the first key after `key`, which is in the set, that is not in it. Returns false if there is none. */
+bool auth_ranges_end(const struct auth_ranges *ranges, struct bytes key, struct bytes *end);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/wire.h"
+#include "lease/lease_keys.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,8 +23,6 @@ enum {
     SPREAD_PER_SECOND = 750,
 };
 
-struct lease_key;
-
 struct lease {
     int64_t id;
     int64_t ttl;
@@ -33,24 +32,16 @@ struct lease {
     struct heap_node checkpoint; /* when to make the next checkpoint */
     /* A checkpoint was reported since the last reset and may not be applied yet. It would undo a renewal. */
     bool is_checkpointed;
-    int64_t reset_until; /* a reset was proposed and may be pending until then; 0: none */
-    TAILQ_HEAD(, lease_key) keys;
+    int64_t reset_until;    /* a reset was proposed and may be pending until then; 0: none */
+    struct lease_key *keys; /* a tree */
     size_t key_count;
     UT_hash_handle hh;
-};
-
-struct lease_key {
-    struct lease *lease;
-    TAILQ_ENTRY(lease_key) link;
-    UT_hash_handle hh;
-    size_t size;
-    uint8_t bytes[];
 };
 
 struct lessor {
     struct backend *backend;
     struct lessor_options options;
-    bool primary;
+    bool primary;           /* if not, the times in leases and heaps are those of an earlier term */
     struct lease *leases;   /* hash table by id */
     struct lease_key *keys; /* hash table by key */
     struct heap expiries;
@@ -108,14 +99,13 @@ static struct lease *add_lease(struct lessor *lessor, const struct lease *fields
     lease->ttl = fields->ttl > lessor->options.min_ttl ? fields->ttl : lessor->options.min_ttl;
     lease->remaining_ttl = fields->remaining_ttl;
     lease->expires_at = FOREVER;
-    TAILQ_INIT(&lease->keys);
     HASH_ADD(hh, lessor->leases, id, sizeof(lease->id), lease);
     return lease;
 }
 
 static void drop_key(struct lessor *lessor, struct lease_key *key)
 {
-    TAILQ_REMOVE(&key->lease->keys, key, link);
+    lease_keys_remove(&key->lease->keys, key);
     key->lease->key_count--;
     HASH_DEL(lessor->keys, key);
     free(key);
@@ -125,7 +115,7 @@ static void drop_lease(struct lessor *lessor, struct lease *lease)
 {
     heap_remove(&lessor->expiries, &lease->expiry);
     heap_remove(&lessor->checkpoints, &lease->checkpoint);
-    while (!TAILQ_EMPTY(&lease->keys)) drop_key(lessor, TAILQ_FIRST(&lease->keys));
+    while (lease->keys != NULL) drop_key(lessor, lease->keys);
     HASH_DEL(lessor->leases, lease);
     free(lease);
 }
@@ -243,26 +233,23 @@ void lessor_keys_deinit(struct lessor_keys *keys)
     *keys = (struct lessor_keys){0};
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* All members must delete the keys in the same order, because it determines their revisions. */
 static void sorted_keys(const struct lease *lease, struct lessor_keys *keys)
 {
-    size_t size = 0, count = 0;
-    const struct lease_key *key;
-    TAILQ_FOREACH (key, &lease->keys, link) size += key->size;
+    size_t size = 0;
+    struct bytes last = BYTES_EMPTY;
     *keys = (struct lessor_keys){.count = lease->key_count};
-    keys->items = mem_zalloc(lease->key_count, sizeof(keys->items[0]));
-    buf_reserve(&keys->memory, size);
-    TAILQ_FOREACH (key, &lease->keys, link) {
-        keys->items[count++] = bytes_of(keys->memory.data + keys->memory.size, key->size);
-        buf_append(&keys->memory, key->bytes, key->size);
+    keys->items = mem_zalloc(keys->count, sizeof(keys->items[0]));
+    for (size_t i = 0; i < keys->count; i++) {
+        last = keys->items[i] = lease_key_bytes(lease_keys_seek(lease->keys, last, true));
+        size += last.size;
     }
-    assert(count == keys->count && keys->memory.size == size);
-    if (count > 1) qsort(keys->items, count, sizeof(keys->items[0]), compare_keys);
+    buf_reserve(&keys->memory, size);
+    for (size_t i = 0; i < keys->count; i++) {
+        const uint8_t *copy = keys->memory.data + keys->memory.size;
+        buf_append_bytes(&keys->memory, keys->items[i]);
+        keys->items[i].data = copy;
+    }
 }
 
 enum api_error lessor_revoke_begin(struct lessor *lessor, int64_t id, struct lessor_keys *keys)
@@ -324,7 +311,7 @@ bool lessor_attach(struct lessor *lessor, int64_t id, struct bytes key)
     *attached = (struct lease_key){.lease = lease, .size = key.size};
     memcpy(attached->bytes, key.data, key.size);
     HASH_ADD_KEYPTR(hh, lessor->keys, attached->bytes, attached->size, attached);
-    TAILQ_INSERT_TAIL(&lease->keys, attached, link);
+    lease_keys_insert(&lease->keys, attached);
     lease->key_count++;
     return true;
 }
@@ -360,11 +347,17 @@ struct mvcc_leases lessor_leases(struct lessor *lessor)
 
 /* ---- the primary ---- */
 
+static int compare_ids(const void *a, const void *b)
+{
+    const struct lease *first = *(struct lease *const *)a, *second = *(struct lease *const *)b;
+    return (first->id > second->id) - (first->id < second->id);
+}
+
 static int compare_expiries(const void *a, const void *b)
 {
     const struct lease *first = *(struct lease *const *)a, *second = *(struct lease *const *)b;
     if (first->expires_at != second->expires_at) return first->expires_at < second->expires_at ? -1 : 1;
-    return (first->id > second->id) - (first->id < second->id);
+    return compare_ids(a, b);
 }
 
 static struct lease **sorted_leases(const struct lessor *lessor, size_t *count)
@@ -373,7 +366,7 @@ static struct lease **sorted_leases(const struct lessor *lessor, size_t *count)
     struct lease **leases = mem_zalloc(*count, sizeof(struct lease *));
     size_t i = 0;
     for (struct lease *lease = lessor->leases; lease != NULL; lease = lease->hh.next) leases[i++] = lease;
-    if (i > 1) qsort(leases, i, sizeof(struct lease *), compare_expiries);
+    if (i > 1) qsort(leases, i, sizeof(struct lease *), lessor->primary ? compare_expiries : compare_ids);
     return leases;
 }
 
@@ -400,9 +393,10 @@ static void spread(struct lessor *lessor)
 }
 
 /* Proposals of a former leader are applied by now, or never will be. */
-static void forget_proposals(struct lessor *lessor)
+static void forget_earlier_terms(struct lessor *lessor)
 {
     for (struct lease *lease = lessor->leases; lease != NULL; lease = lease->hh.next) {
+        lease->expires_at = FOREVER;
         lease->is_checkpointed = false;
         lease->reset_until = 0;
     }
@@ -410,7 +404,7 @@ static void forget_proposals(struct lessor *lessor)
 
 void lessor_promote(struct lessor *lessor, int64_t extend, int64_t now)
 {
-    if (!lessor->primary) forget_proposals(lessor);
+    if (!lessor->primary) forget_earlier_terms(lessor);
     lessor->primary = true;
     for (struct lease *lease = lessor->leases; lease != NULL; lease = lease->hh.next) {
         int64_t expires_at = add_time(add_time(now, extend), time_left(lease) * SECOND);
@@ -425,11 +419,6 @@ void lessor_promote(struct lessor *lessor, int64_t extend, int64_t now)
 void lessor_demote(struct lessor *lessor)
 {
     lessor->primary = false;
-    for (struct lease *lease = lessor->leases; lease != NULL; lease = lease->hh.next) {
-        lease->expires_at = FOREVER;
-        heap_remove(&lessor->expiries, &lease->expiry);
-        heap_remove(&lessor->checkpoints, &lease->checkpoint);
-    }
 }
 
 bool lessor_is_primary(const struct lessor *lessor)
@@ -441,6 +430,7 @@ size_t lessor_expired(struct lessor *lessor, int64_t now, int64_t ids[LESSOR_EXP
 {
     size_t count = 0;
     struct heap_node *due;
+    if (!lessor->primary) return 0;
     while (count < LESSOR_EXPIRED_MAX && (due = heap_first(&lessor->expiries)) != NULL && due->key <= now) {
         struct lease *lease = CONTAINER(due, struct lease, expiry);
         ids[count++] = lease->id;
@@ -454,6 +444,7 @@ size_t lessor_checkpoints(struct lessor *lessor, int64_t now,
 {
     size_t count = 0;
     struct heap_node *due;
+    if (!lessor->primary) return 0;
     while (count < LESSOR_CHECKPOINTS_MAX && (due = heap_first(&lessor->checkpoints)) != NULL &&
            due->key <= now) {
         struct lease *lease = CONTAINER(due, struct lease, checkpoint);
@@ -472,6 +463,7 @@ size_t lessor_checkpoints(struct lessor *lessor, int64_t now,
 
 int64_t lessor_wake_at(const struct lessor *lessor)
 {
+    if (!lessor->primary) return FOREVER;
     const struct heap_node *expiry = heap_first(&lessor->expiries);
     const struct heap_node *checkpoint = heap_first(&lessor->checkpoints);
     int64_t at = expiry == NULL ? FOREVER : expiry->key;
@@ -500,12 +492,13 @@ bool lessor_look_up(const struct lessor *lessor, int64_t id, int64_t now, struct
 {
     const struct lease *found = find(lessor, id);
     if (found == NULL) return false;
+    int64_t expires_at = lessor->primary ? found->expires_at : FOREVER;
     *lease = (struct lessor_lease){
         .id = id,
         .ttl = found->ttl,
         .remaining_ttl = found->remaining_ttl,
-        .expires_at = found->expires_at,
-        .seconds_left = (found->expires_at - now) / SECOND,
+        .expires_at = expires_at,
+        .seconds_left = (expires_at - now) / SECOND,
         .key_count = found->key_count,
     };
     return true;
@@ -519,14 +512,12 @@ bool lessor_list_keys(const struct lessor *lessor, int64_t id, struct lessor_key
     return true;
 }
 
-bool lessor_each_key(const struct lessor *lessor, int64_t id, lessor_visit_key *visit, void *context)
+bool lessor_key_from(const struct lessor *lessor, int64_t id, struct bytes from, struct bytes *key)
 {
     const struct lease *lease = find(lessor, id);
-    const struct lease_key *key;
-    if (lease == NULL) return true;
-    TAILQ_FOREACH (key, &lease->keys, link)
-        if (!visit(context, bytes_of(key->bytes, key->size))) return false;
-    return true;
+    const struct lease_key *found = lease == NULL ? NULL : lease_keys_seek(lease->keys, from, false);
+    if (found != NULL) *key = lease_key_bytes(found);
+    return found != NULL;
 }
 
 int64_t lessor_lease_of(const struct lessor *lessor, struct bytes key)

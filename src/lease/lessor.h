@@ -137,9 +137,9 @@ struct lessor_lease {
 bool lessor_look_up(const struct lessor *lessor, int64_t id, int64_t now, struct lessor_lease *lease);
 /* Lists the attached keys like lessor_revoke_begin. Returns false if the lease does not exist. */
 bool lessor_list_keys(const struct lessor *lessor, int64_t id, struct lessor_keys *keys);
-/* Calls `visit` for every attached key, in any order, until it returns false. Returns true if it never did. */
-typedef bool lessor_visit_key(void *context, struct bytes key);
-bool lessor_each_key(const struct lessor *lessor, int64_t id, lessor_visit_key *visit, void *context);
+/* Finds the first attached key that is >= `from`. It is borrowed until the next change. Returns false if there
+ * is none, or no such lease. */
+bool lessor_key_from(const struct lessor *lessor, int64_t id, struct bytes from, struct bytes *key);
 /* The lease to which a key is attached; 0: none. */
 int64_t lessor_lease_of(const struct lessor *lessor, struct bytes key);
 /* All ids, sorted by remaining time and then by id. Returns their number. Free *ids. */

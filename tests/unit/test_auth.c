@@ -635,6 +635,78 @@ static void a_lease_needs_permission_for_all_its_keys(void **state)
     memory_backend_free(backend);
 }
 
+static struct auth_store *store_with_bob(struct backend *backend)
+{
+    struct auth_store *store = populate(backend);
+    assert_int_equal(add_user(store, B("bob")), API_OK);
+    assert_int_equal(auth_role_add(store, B("of bob")), API_OK);
+    assert_int_equal(auth_user_grant_role(store, B("bob"), B("of bob")), API_OK);
+    assert_int_equal(auth_enable(store), API_OK);
+    return store;
+}
+
+static void the_check_of_a_lease_agrees_with_that_of_each_key(void **state)
+{
+    const struct auth_identity bob = {.user = B("bob"), .revision = UINT64_MAX};
+    size_t allowed = 0;
+    struct rng rng;
+    (void)state;
+    rng_init(&rng, 3);
+    for (size_t trial = 0; trial < TRIALS; trial++) {
+        struct backend *backend = memory_backend_new();
+        struct auth_store *store = store_with_bob(backend);
+        struct lessor *lessor = NULL;
+        struct span span;
+        enum api_error expected = API_OK;
+        must(lessor_open(backend, &(const struct lessor_options){.min_ttl = 2}, &lessor));
+        assert_int_equal(lessor_grant(lessor, 5, 60, 0, NULL), API_OK);
+        for (size_t i = 0; i < 8; i++) {
+            random_span(&rng, &span);
+            (void)grant(store, B("of bob"), AUTH_PERMISSION_WRITE, span.from, span.to); /* it may be empty */
+        }
+        for (size_t i = 0; i < 5; i++) {
+            random_span(&rng, &span);
+            assert_true(lessor_attach(lessor, 5, span.from));
+            if (expected == API_OK)
+                expected = auth_check_keys(store, &bob, AUTH_WRITE, span.from, BYTES_EMPTY);
+        }
+        assert_int_equal(auth_check_lease(&(const struct auth_check){store, lessor, &bob}, 5, AUTH_WRITE),
+                         expected);
+        allowed += expected == API_OK;
+        lessor_close(lessor);
+        auth_store_close(store);
+        memory_backend_free(backend);
+    }
+    assert_in_range(allowed, TRIALS / 10, TRIALS * 9 / 10);
+}
+
+/* If each check visited all keys of the lease, this would take hours. */
+static void a_user_attaches_many_keys_to_one_lease(void **state)
+{
+    enum { KEYS = 300000 };
+    const struct auth_identity bob = {.user = B("bob"), .revision = UINT64_MAX};
+    struct backend *backend = memory_backend_new();
+    struct auth_store *store = store_with_bob(backend);
+    struct lessor *lessor = NULL;
+    char key[16];
+    (void)state;
+    must(lessor_open(backend, &(const struct lessor_options){.min_ttl = 2}, &lessor));
+    const struct auth_check by_bob = {store, lessor, &bob};
+    assert_int_equal(lessor_grant(lessor, 5, 60, 0, NULL), API_OK);
+    assert_int_equal(grant(store, B("of bob"), AUTH_PERMISSION_WRITE, B("a"), B("b")), API_OK);
+    assert_int_equal(grant(store, B("of bob"), AUTH_PERMISSION_WRITE, B("x"), B("y")), API_OK);
+    for (unsigned i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof(key), "%c%08u", i % 2 == 0 ? 'a' : 'x', i);
+        assert_int_equal(auth_check_lease(&by_bob, 5, AUTH_WRITE), API_OK);
+        assert_true(lessor_attach(lessor, 5, bytes_from_string(key)));
+    }
+    assert_true(lessor_attach(lessor, 5, B("b")));
+    assert_int_equal(auth_check_lease(&by_bob, 5, AUTH_WRITE), API_ERROR_PERMISSION_DENIED);
+    lessor_close(lessor);
+    auth_store_close(store);
+    memory_backend_free(backend);
+}
+
 /* ---- tokens ---- */
 
 static void a_token_in_use_does_not_expire(void **state)
@@ -731,6 +803,8 @@ int main(void)
         cmocka_unit_test(damaged_rows_are_refused),
         cmocka_unit_test(nested_transactions_are_checked_completely),
         cmocka_unit_test(a_lease_needs_permission_for_all_its_keys),
+        cmocka_unit_test(the_check_of_a_lease_agrees_with_that_of_each_key),
+        cmocka_unit_test(a_user_attaches_many_keys_to_one_lease),
         cmocka_unit_test(a_token_in_use_does_not_expire),
         cmocka_unit_test(tokens_are_removed_with_their_users),
         cmocka_unit_test(the_number_of_tokens_is_limited),

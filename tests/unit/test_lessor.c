@@ -1,6 +1,7 @@
 /* Leases: what is replicated, what only the primary knows, and what is left after restarts and elections. */
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/rng.h"
 #include "lease/lessor.h"
 #include "memory_backend.h"
 #include "tests/unit/expect.h"
@@ -259,29 +260,30 @@ static void a_revoke_returns_the_keys_sorted(void **state)
     memory_backend_free(backend);
 }
 
-static bool stop_at_b(void *context, struct bytes key)
+static void keys_are_found_in_order_while_they_come_and_go(void **state)
 {
-    (*(int *)context)++;
-    return !bytes_equal(key, BYTES_LITERAL("b"));
-}
-
-static void keys_are_visited_until_one_is_refused(void **state)
-{
+    enum { KEYS = 200, STEPS = 5000 };
     (void)state;
     struct backend *backend = memory_backend_new();
     struct lessor *lessor = open_lessor(backend, &plain);
+    uint8_t lease_of[KEYS] = {0};
+    struct bytes found;
+    struct rng rng;
+    rng_init(&rng, 1);
     grant(lessor, 1, 10, 0);
-    attach(lessor, 1, "c");
-    attach(lessor, 1, "a");
-    int visited = 0;
-    assert_true(lessor_each_key(lessor, 1, stop_at_b, &visited));
-    assert_int_equal(visited, 2);
-    attach(lessor, 1, "b");
-    attach(lessor, 1, "d");
-    visited = 0;
-    assert_false(lessor_each_key(lessor, 1, stop_at_b, &visited));
-    assert_in_range(visited, 2, 3);
-    assert_true(lessor_each_key(lessor, 99, stop_at_b, &visited));
+    grant(lessor, 2, 10, 0);
+    for (int step = 0; step < STEPS; step++) {
+        uint8_t key = (uint8_t)rng_below(&rng, KEYS), from = (uint8_t)rng_below(&rng, KEYS), next = from;
+        lease_of[key] = (uint8_t)rng_below(&rng, 3);
+        if (lease_of[key] == 0)
+            lessor_detach(lessor, bytes_of(&key, 1));
+        else
+            assert_true(lessor_attach(lessor, lease_of[key], bytes_of(&key, 1)));
+        while (next < KEYS && lease_of[next] != 1) next++;
+        assert_int_equal(lessor_key_from(lessor, 1, bytes_of(&from, 1), &found), next < KEYS);
+        if (next < KEYS) assert_true(bytes_equal(found, bytes_of(&next, 1)));
+    }
+    assert_false(lessor_key_from(lessor, 99, BYTES_EMPTY, &found));
     lessor_close(lessor);
     memory_backend_free(backend);
 }
@@ -647,7 +649,7 @@ int main(void)
         cmocka_unit_test(a_key_belongs_to_one_lease),
         cmocka_unit_test(a_key_cannot_be_attached_to_an_unknown_lease),
         cmocka_unit_test(a_revoke_returns_the_keys_sorted),
-        cmocka_unit_test(keys_are_visited_until_one_is_refused),
+        cmocka_unit_test(keys_are_found_in_order_while_they_come_and_go),
         cmocka_unit_test(a_put_moves_its_key_to_another_lease),
         cmocka_unit_test(only_the_primary_lets_leases_expire),
         cmocka_unit_test(an_expired_lease_is_reported_again_until_it_is_revoked),

@@ -1,0 +1,34 @@
+/* lease_keys: the keys of one lease, in bytewise order. Private to src/lease.
+ *
+ * They form a treap: a search tree in which no key has a higher hash than its parent. So its expected depth
+ * is logarithmic, in whatever order the keys come. A tree is a pointer to its root; NULL is the empty one.
+ */
+#ifndef LEASE_LEASE_KEYS_H
+#define LEASE_LEASE_KEYS_H
+
+#include "base/bytes.h"
+#include "base/list.h"
+
+struct lease;
+
+struct lease_key {
+    struct lease *lease;
+    struct lease_key *before, *after; /* subtrees */
+    UT_hash_handle hh;                /* in the lessor's table of all keys */
+    size_t size;
+    uint8_t bytes[];
+};
+
+static inline struct bytes lease_key_bytes(const struct lease_key *key)
+{
+    return bytes_of(key->bytes, key->size);
+}
+
+/* The key must already be in the hash table, and no equal one in the tree. */
+void lease_keys_insert(struct lease_key **tree, struct lease_key *key);
+/* The key must be in the tree. It is not freed. */
+void lease_keys_remove(struct lease_key **tree, struct lease_key *key);
+/* The first key >= `from`, or > `from` if `after` is set; NULL: there is none. */
+const struct lease_key *lease_keys_seek(const struct lease_key *tree, struct bytes from, bool after);
+
+#endif
