@@ -309,3 +309,12 @@ enum api_error cluster_check_strict(const struct cluster *cluster, const struct 
     }
     return API_OK;
 }
+
+struct error *cluster_refuse_published(uint64_t id)
+{
+    return error_new(
+        ERROR_FENCED,
+        "member %llx has already been bootstrapped, but its log does not show it: the data directory "
+        "was emptied, or restored from a snapshot while the cluster lived on",
+        (unsigned long long)id);
+}

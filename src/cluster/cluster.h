@@ -61,6 +61,15 @@ static inline bool cluster_member_has_started(const struct cluster_member *membe
 {
     return member->name[0] != '\0';
 }
+/* A founder has its name from the beginning, but client URLs only once it has run and reached a leader. */
+static inline bool cluster_member_is_published(const struct cluster_member *member)
+{
+    return member->client_urls.count > 0;
+}
+/* The term of the entries that add the founders. Every leader has a higher one. */
+enum { CLUSTER_FIRST_TERM = 1 };
+/* The ERROR_FENCED for a member without a past that is known as published. */
+struct error *cluster_refuse_published(uint64_t id) __attribute__((returns_nonnull, warn_unused_result));
 
 /* Appends the member as JSON, as in its row and in the peers' /members list. */
 void cluster_member_write(struct buf *out, const struct cluster_member *member);

@@ -195,18 +195,6 @@ void node_cancel(struct node *node, struct node_request *request)
     node_reply(node, request, API_ERROR_CANCELED);
 }
 
-struct error *node_message(struct node *node, const struct raft_message *message)
-{
-    enum raft_result result = raft_step_from_peer(node->raft, message);
-    switch (result) {
-    case RAFT_OK:
-    case RAFT_PROPOSAL_DROPPED:
-        return NULL;
-    default:
-        return error_new(ERROR_INVALID, "raft message refused: %s", raft_result_text(result));
-    }
-}
-
 void node_peer_unreachable(struct node *node, uint64_t id)
 {
     raft_report_unreachable(node->raft, id);
@@ -459,6 +447,7 @@ static struct error *serve(struct node *node)
 
 struct error *node_run(struct node *node)
 {
+    if (node->fence.reason != NULL) return error_new(ERROR_FENCED, "%s", node->fence.reason->text);
     node->more = false;
     node_compact_log(node); /* only entries of earlier runs, which observers have already seen */
     node_expire_proposals(node);
@@ -617,6 +606,7 @@ void node_free(struct node *node)
     lessor_close(node->lessor);
     cluster_free(node->cluster);
     mvcc_close(node->store);
+    node_fence_deinit(node);
     raft_free(node->raft);
     if (node->log != NULL) raft_memory_storage_deinit(node->log);
     free(node->log);

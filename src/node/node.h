@@ -177,11 +177,12 @@ struct node_config {
     int64_t tick; /* nanoseconds per raft tick (--heartbeat-interval) */
     unsigned election_ticks;
     bool pre_vote;
-    bool no_check_quorum;            /* for the laboratory, to show why leaders check their quorum */
-    uint64_t snapshot_count;         /* applied entries between two snapshots on disk */
-    uint64_t catch_up_entries;       /* applied entries kept in memory for slow followers */
-    int64_t backend_batch_interval;  /* nanoseconds */
-    uint64_t backend_batch_limit;    /* operations */
+    bool no_check_quorum;           /* for the laboratory, to show why leaders check their quorum */
+    bool asks_witnesses;            /* the caller attends to node_needs_witness; otherwise it is never true */
+    uint64_t snapshot_count;        /* applied entries between two snapshots on disk */
+    uint64_t catch_up_entries;      /* applied entries kept in memory for slow followers */
+    int64_t backend_batch_interval; /* nanoseconds */
+    uint64_t backend_batch_limit;   /* operations */
     int64_t watch_progress_interval; /* nanoseconds */
     /* How often the leader writes the remaining time of leases to the log, in nanoseconds, so that a new
      * leader does not extend them to their full time again; 0: never. The remaining time is also stored in
@@ -229,6 +230,7 @@ struct node_recovery {
     struct raft_memory_storage *log;
     uint64_t snapshot_index;       /* index of the newest snapshot on disk; 0: none */
     struct mvcc_stored_keys *keys; /* NULL: the node reads them from the backend */
+    int64_t origin;                /* the revision with which it founded its cluster; 0: unknown */
 };
 
 /* Builds the applied state from the backend and raft from the log. Entries up to the backend's consistent
@@ -278,6 +280,18 @@ void node_watch_close(struct node *node, struct watch_stream *stream);
  * removed with other old ones. */
 struct error *node_message(struct node *node, const struct raft_message *message)
     __attribute__((warn_unused_result));
+
+/* What another member knows of this one's past. */
+struct node_testimony {
+    bool has_started; /* it lists this member as published */
+    int64_t origin;   /* its own node_recovery.origin */
+};
+/* Whether messages from this member wait until it has been asked. That is so while this member's log has no
+ * entry from a leader: its directory may have been emptied (fence.c). Look after passing in its messages. */
+bool node_needs_witness(const struct node *node, uint64_t id);
+/* Its answer; NULL: there was none, so its waiting messages are dropped. */
+void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony);
+
 /* A message to this member was not delivered. Entries are sent to it one message at a
  * time until it answers again. */
 void node_peer_unreachable(struct node *node, uint64_t id);
@@ -317,7 +331,8 @@ enum node_hand_over node_hand_over(struct node *node);
 void node_stop(struct node *node);
 
 /* Does the work that is due: raft's readies, applying, one slice each of large ranges, compaction
- * and watches that catch up. */
+ * and watches that catch up. After an error the member must stop and send nothing. ERROR_FENCED
+ * says that it does not share its cluster's past, and must never start again with these data. */
 struct error *node_run(struct node *node) __attribute__((warn_unused_result));
 
 /* ---- outputs ---- */

@@ -9,6 +9,7 @@
  *   persist.c   raft's storage messages, sealing the backend
  *   log_memory.c     how much of the log stays in memory
  *   snapshot.c  snapshots: saved, sent and received
+ *   fence.c     messages from peers, and whether this member may take part
  *   members.c   configuration changes, publishing this member
  *   peers.c     the connections to other members, and their releases
  *   versions.c  the cluster version and the version of the database schema
@@ -130,6 +131,14 @@ struct node_held_watch;
 /* Work of the node itself that reads many rows. */
 enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCANS };
 
+struct node_fence {
+    struct error *reason; /* NULL: the member takes part */
+    int64_t origin;
+    struct raft_ids witnesses; /* members that know nothing against it */
+    struct raft_messages held; /* from the others */
+    struct raft_ids ignored;   /* members that were removed before it started */
+};
+
 struct node {
     struct node_config config;
     const struct logger *logger;
@@ -145,6 +154,7 @@ struct node {
     /* Raft and its in-memory log */
     struct raft *raft;
     struct raft_memory_storage *log;
+    struct node_fence fence;
     uint64_t stable_index, stable_term; /* last entry reported to raft as durable */
     uint64_t stable_at;                 /* the term in which it was reported */
     struct raft_soft_state soft;
@@ -484,6 +494,13 @@ void node_install_when_due(struct node *node);
 void node_exchange_state(struct node *node, struct node_state *state);
 /* How long a request may take, in nanoseconds. */
 int64_t node_request_timeout(const struct node_config *config);
+
+/* ---- fence.c ---- */
+/* Call this once raft exists. */
+void node_fence_init(struct node *node, int64_t origin);
+void node_fence_deinit(struct node *node);
+/* Whether an entry from a leader is durable here. */
+bool node_has_past(const struct node *node);
 
 /* ---- members.c ---- */
 struct error *node_apply_conf_change(struct node *node, const struct raft_entry *entry)

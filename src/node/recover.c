@@ -183,6 +183,7 @@ static struct error *build_raft(struct node *node)
         .check_quorum = !node->config.no_check_quorum,
         .pre_vote = node->config.pre_vote,
         .pace_probes = true,
+        .checks_history = true,
         .seed = rng_next(&node->rng),
         .logger = &node->raft_logger,
     };
@@ -251,6 +252,7 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
         node_free(node);
         return error;
     }
+    node_fence_init(node, recovery->origin);
     node_log_version(node);
     *result = node;
     return NULL;

@@ -5,6 +5,7 @@
  *     replication.c     messages that a leader sends
  *     step_leader.c, step_candidate.c, step_follower.c   messages received in each role
  *     validate.c        checks on messages from peers
+ *     history.c         whether a leader's messages fit this member's past
  *     rawnode.c         the application's calls: proposals, Ready, Advance
  *     status.c          inspection
  */
@@ -24,6 +25,14 @@ enum raft_campaign_kind {
     RAFT_CAMPAIGN_TRANSFER,
 };
 
+/* What the leader of one term can know of this member's log. */
+struct raft_history {
+    uint64_t term;         /* the last one in which this member can have acknowledged anything */
+    uint64_t acknowledged; /* no higher index can have been acknowledged in that term */
+    uint64_t matched;      /* up to here, the log is known to equal that of the term's leader */
+    uint64_t claimed;      /* the leader says that it does up to here */
+};
+
 struct raft {
     struct raft_config config; /* as given, with default limits filled in */
     const struct logger *logger;
@@ -33,6 +42,7 @@ struct raft {
     uint64_t term;
     uint64_t vote;
     struct raft_log log;
+    struct raft_history history;
 
     enum raft_role role;
     uint64_t lead;
@@ -118,6 +128,17 @@ enum raft_result raft_step_candidate(struct raft *raft, const struct raft_messag
 enum raft_result raft_step_follower(struct raft *raft, const struct raft_message *message);
 /* Handles RAFT_APP, RAFT_HEARTBEAT and RAFT_SNAP from the leader of the current term. */
 enum raft_result raft_handle_leader_message(struct raft *raft, const struct raft_message *message);
+
+/* ---- history.c ---- */
+
+/* Call this once term and log are loaded. */
+void raft_history_init(struct raft *raft);
+/* This member tells the current leader that its log matches up to `index`. */
+void raft_history_acknowledge(struct raft *raft, uint64_t index);
+/* Examines a peer's message before it is stepped. Unless the result is RAFT_OK, it must not be. */
+enum raft_result raft_history_check(struct raft *raft, const struct raft_message *message);
+/* How much of a heartbeat's commit index may be believed. */
+uint64_t raft_history_commit(const struct raft *raft, uint64_t commit);
 
 /* ---- validate.c ---- */
 

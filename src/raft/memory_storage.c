@@ -17,6 +17,12 @@ uint64_t raft_memory_storage_last_index(const struct raft_memory_storage *memory
     return memory->compacted_index + memory->entries.count;
 }
 
+uint64_t raft_memory_storage_last_term(const struct raft_memory_storage *memory)
+{
+    const struct raft_entries *entries = &memory->entries;
+    return entries->count == 0 ? memory->compacted_term : entries->items[entries->count - 1].term;
+}
+
 static void initial_state(struct raft_storage *storage, struct raft_hard_state *hard_state,
                           struct raft_conf_state *conf_state)
 {

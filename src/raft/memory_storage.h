@@ -43,5 +43,6 @@ void raft_memory_storage_append(struct raft_memory_storage *memory, const struct
                                 size_t count);
 uint64_t raft_memory_storage_first_index(const struct raft_memory_storage *memory);
 uint64_t raft_memory_storage_last_index(const struct raft_memory_storage *memory);
+uint64_t raft_memory_storage_last_term(const struct raft_memory_storage *memory);
 
 #endif

@@ -314,8 +314,7 @@ static bool handle_higher_term(struct raft *raft, const struct raft_message *mes
     note_info(raft->logger,
               HEX " [term: " DEC "] received a %s message with higher term from " HEX " [term: " DEC "]",
               raft->id, raft->term, raft_message_type_name(message->type), message->from, message->term);
-    bool from_leader =
-        message->type == RAFT_APP || message->type == RAFT_HEARTBEAT || message->type == RAFT_SNAP;
+    bool from_leader = raft_message_type_is_from_leader(message->type);
     raft_become_follower(raft, message->term, from_leader ? message->from : RAFT_NONE);
     return true;
 }
@@ -565,6 +564,7 @@ struct error *raft_new(struct raft **raft, const struct raft_config *config)
         return error;
     }
     raft_become_follower(made, made->term, RAFT_NONE);
+    raft_history_init(made);
     note_new(made);
     made->previous_soft_state = raft_soft_state_now(made);
     made->previous_hard_state = raft_hard_state_now(made);

@@ -77,6 +77,8 @@ enum raft_result {
     RAFT_INVALID_MESSAGE,     /* malformed or contradictory; it was ignored, and the reason logged */
     /* This member has lost entries that it had acknowledged to the leader. It must stop. */
     RAFT_LOG_LOST,
+    /* This member and the leader have committed different entries at the same index. It must stop. */
+    RAFT_LOG_DIVERGED,
     RAFT_COMPACTED,                        /* storage: the index is before the first entry */
     RAFT_UNAVAILABLE,                      /* storage: the index is after the last entry, or cannot be read */
     RAFT_SNAPSHOT_OUT_OF_DATE,             /* storage: it already has a newer snapshot */
@@ -262,6 +264,11 @@ struct raft_message raft_message_take(struct raft_message *message);
 void raft_messages_deinit(struct raft_messages *messages);
 /* Appends the message and takes ownership of it. */
 void raft_messages_append(struct raft_messages *messages, struct raft_message message);
+/* RAFT_APP, RAFT_HEARTBEAT and RAFT_SNAP. */
+static inline bool raft_message_type_is_from_leader(enum raft_message_type type)
+{
+    return type == RAFT_APP || type == RAFT_HEARTBEAT || type == RAFT_SNAP;
+}
 /* Local messages never travel between members. Responses are accepted only from members of the
  * configuration. */
 bool raft_message_type_is_local(enum raft_message_type type);
@@ -371,6 +378,9 @@ struct raft_config {
     /* Repeat an unanswered probe once per tick, and not for each heartbeat response as etcd does. Each read
      * sends a heartbeat, so a slow member would be sent the same entries hundreds of times. */
     bool pace_probes;
+    /* Compare what leaders say with what this member has acknowledged and committed (history.c). Without
+     * this, as in etcd, a loss is noticed only if the log ends before the leader's commit index. */
+    bool checks_history;
     uint64_t seed;
     const struct logger *logger; /* borrowed; NULL: no logging. Messages have no fields */
 };

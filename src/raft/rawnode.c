@@ -105,7 +105,8 @@ enum raft_result raft_step_from_peer(struct raft *raft, const struct raft_messag
     if (raft_message_type_is_local(message->type)) return RAFT_STEP_LOCAL_MESSAGE;
     const char *fault = raft_peer_message_fault(raft, message);
     if (fault != NULL) return raft_refuse_message(raft, message, fault);
-    return raft_step(raft, message);
+    enum raft_result result = raft_history_check(raft, message);
+    return result == RAFT_OK ? raft_step(raft, message) : result;
 }
 
 struct error *raft_bootstrap(struct raft *raft, const struct raft_peer *peers, size_t count)

@@ -9,6 +9,12 @@
 
 /* ---- Entries ---- */
 
+static void acknowledge(struct raft *raft, uint64_t leader, uint64_t index)
+{
+    raft_history_acknowledge(raft, index);
+    raft_send(raft, (struct raft_message){.to = leader, .type = RAFT_APP_RESP, .index = index});
+}
+
 static void reject_append(struct raft *raft, const struct raft_message *message)
 {
     note_debug(raft->logger,
@@ -37,16 +43,14 @@ static enum raft_result handle_append(struct raft *raft, const struct raft_messa
     if (message->index < raft->log.committed) {
         /* The message is late, or the leader does not know how much this member has. Tell it which entries
          * are committed here. */
-        raft_send(raft, (struct raft_message){.to = message->from,
-                                              .type = RAFT_APP_RESP,
-                                              .index = raft->log.committed});
+        acknowledge(raft, message->from, raft->log.committed);
         return RAFT_OK;
     }
     uint64_t last_new = 0;
     switch (raft_log_maybe_append(&raft->log, message->index, message->log_term, message->entries.items,
                                   message->entries.count, message->commit, &last_new)) {
     case RAFT_APPEND_OK:
-        raft_send(raft, (struct raft_message){.to = message->from, .type = RAFT_APP_RESP, .index = last_new});
+        acknowledge(raft, message->from, last_new);
         return RAFT_OK;
     case RAFT_APPEND_MISMATCH:
         reject_append(raft, message);
@@ -59,16 +63,7 @@ static enum raft_result handle_append(struct raft *raft, const struct raft_messa
 
 static enum raft_result handle_heartbeat(struct raft *raft, const struct raft_message *message)
 {
-    if (message->commit > raft_log_last_index(&raft->log)) {
-        /* A leader never sends a commit index beyond what this member has acknowledged. So acknowledged
-         * entries are missing here. */
-        note_error(raft->logger,
-                   HEX " tocommit(" DEC ") is out of range [lastIndex(" DEC
-                       ")]. Was the raft log corrupted, truncated, or lost?",
-                   raft->id, message->commit, raft_log_last_index(&raft->log));
-        return RAFT_LOG_LOST;
-    }
-    raft_log_commit_to(&raft->log, message->commit);
+    raft_log_commit_to(&raft->log, raft_history_commit(raft, message->commit));
     raft_send(raft, (struct raft_message){.to = message->from,
                                           .type = RAFT_HEARTBEAT_RESP,
                                           .context = blob_ref(message->context)});
@@ -140,10 +135,7 @@ static enum raft_result handle_snapshot(struct raft *raft, const struct raft_mes
     raft_members_deinit(&members);
     note_info(raft->logger, HEX " [commit: " DEC "] %s snapshot [index: " DEC ", term: " DEC "]", raft->id,
               raft->log.committed, restored ? "restored" : "ignored", snapshot->index, snapshot->term);
-    raft_send(raft, (struct raft_message){.to = message->from,
-                                          .type = RAFT_APP_RESP,
-                                          .index = restored ? raft_log_last_index(&raft->log)
-                                                            : raft->log.committed});
+    acknowledge(raft, message->from, restored ? raft_log_last_index(&raft->log) : raft->log.committed);
     return RAFT_OK;
 }
 

@@ -15,6 +15,7 @@ const char *raft_result_text(enum raft_result result)
         [RAFT_STEP_PEER_NOT_FOUND] = "raft: cannot step as peer not found",
         [RAFT_INVALID_MESSAGE] = "raft: cannot step malformed message",
         [RAFT_LOG_LOST] = "raft: the log was corrupted, truncated, or lost",
+        [RAFT_LOG_DIVERGED] = "raft: the leader has committed other entries than this member",
         [RAFT_COMPACTED] = "requested index is unavailable due to compaction",
         [RAFT_UNAVAILABLE] = "requested entry at index is unavailable",
         [RAFT_SNAPSHOT_OUT_OF_DATE] = "requested index is older than the existing snapshot",

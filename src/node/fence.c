@@ -1,0 +1,199 @@
+/* Keeps a member out of a cluster whose past it does not share: its directory was emptied, rolled back to an old
+ * copy, or restored alone. Every message from a peer passes through here, and three things can give it away:
+ *
+ * - A witness. A member publishes itself only when an entry from a leader is on its disk. So while it has none,
+ *   it cannot be known as started. Until a peer has confirmed that, and that both began with the same data, the
+ *   peer's messages wait.
+ * - A leader that knows more of this member's log than is there (raft/history.c).
+ * - A leader at all, if this member is the only voter: it has founded its cluster a second time.
+ *
+ * A fenced node does nothing more, and node_run returns the reason.
+ */
+#include "node/node_internal.h"
+
+#include "raft/codec.h"
+
+#include <inttypes.h>
+
+enum { HELD_MAX = 64 }; /* further messages are dropped, and sent again by raft */
+
+/* Takes over the reason. */
+static void fence(struct node *node, struct error *reason)
+{
+    node->fence.reason = reason;
+    node->more = true;
+}
+
+bool node_has_past(const struct node *node)
+{
+    return raft_memory_storage_last_term(node->log) > CLUSTER_FIRST_TERM;
+}
+
+/* ---- membership changes that are not applied yet ---- */
+
+/* Calls `visit` for those up to index `last`, and returns whether there are any. */
+static bool visit_changes(struct node *node, uint64_t last,
+                          void (*visit)(struct node *node, const struct raft_entry *entry))
+{
+    struct raft_entries entries = {0};
+    uint64_t applied = node->applied > node->backend_durable ? node->applied : node->backend_durable;
+    bool found = applied < last &&
+                 raft_entries_between(node->raft, applied + 1, last + 1, RAFT_NO_LIMIT, &entries) != RAFT_OK;
+    for (size_t i = 0; i < entries.count; i++) {
+        if (entries.items[i].type == RAFT_ENTRY_NORMAL) continue;
+        found = true;
+        if (visit != NULL) visit(node, &entries.items[i]);
+    }
+    raft_entries_deinit(&entries);
+    return found;
+}
+
+static void note_removal(struct node *node, const struct raft_entry *entry)
+{
+    struct raft_conf_change change = {0};
+    struct error *error = raft_decode_conf_change(&change, blob_bytes(entry->data));
+    if (error == NULL && change.type == RAFT_CONF_CHANGE_REMOVE_NODE)
+        raft_ids_insert(&node->fence.ignored, change.node_id);
+    error_free(error); /* applying the entry reports it */
+}
+
+/* --force-new-cluster removes the others by entries that they never saw. They may be running, and must not be
+ * heard even before these entries are applied. */
+void node_fence_init(struct node *node, int64_t origin)
+{
+    node->fence.origin = origin;
+    visit_changes(node, node->committed, note_removal);
+}
+
+void node_fence_deinit(struct node *node)
+{
+    error_free(node->fence.reason);
+    raft_ids_deinit(&node->fence.witnesses);
+    raft_ids_deinit(&node->fence.ignored);
+    raft_messages_deinit(&node->fence.held);
+}
+
+/* ---- messages ---- */
+
+/* Nobody can join a cluster of one voter without an entry in that voter's log. */
+static bool is_from_stranger(struct node *node, const struct raft_message *message)
+{
+    const struct cluster_member *own = cluster_local_member(node->cluster);
+    if (own == NULL || own->is_learner || cluster_voter_count(node->cluster) != 1) return false;
+    if (cluster_is_removed(node->cluster, message->from)) return false; /* it may be handing over */
+    if (cluster_member(node->cluster, message->from) != NULL &&
+        !raft_message_type_is_from_leader(message->type))
+        return false;
+    return !visit_changes(node, raft_status(node->raft).last_index, NULL);
+}
+
+/* A cluster that has removed members may have been forced, on purpose, out of the stranger's. */
+static void meet_stranger(struct node *node, const struct raft_message *message)
+{
+    if (!raft_message_type_is_from_leader(message->type) || cluster_removed_count(node->cluster) > 0) return;
+    fence(node,
+          error_new(ERROR_FENCED,
+                    "its data say that it is the only voter, but member %" PRIx64
+                    " leads a cluster with the same ID: the data directory was emptied, replaced by an old "
+                    "copy or restored from a snapshot while that cluster lived on",
+                    message->from));
+}
+
+static struct error *step(struct node *node, const struct raft_message *message)
+{
+    enum raft_result result = raft_step_from_peer(node->raft, message);
+    if (result == RAFT_LOG_LOST)
+        fence(node,
+              error_new(ERROR_FENCED,
+                        "it has lost entries that it had acknowledged to the leader %" PRIx64
+                        ": the data directory was emptied, replaced by an old copy or restored from a "
+                        "snapshot, the disk has lost synced writes, or a copy of the member runs elsewhere",
+                        message->from));
+    else if (result == RAFT_LOG_DIVERGED)
+        fence(node,
+              error_new(ERROR_FENCED,
+                        "it has committed other entries than the leader %" PRIx64
+                        ": one of the two has data that were emptied, rolled back or restored, and this "
+                        "data directory may hold the only copy of acknowledged writes",
+                        message->from));
+    if (result == RAFT_OK || result == RAFT_PROPOSAL_DROPPED) return NULL;
+    return error_new(ERROR_INVALID, "raft message refused: %s", raft_result_text(result));
+}
+
+static void hold(struct node *node, const struct raft_message *message)
+{
+    struct raft_message copy = {0};
+    if (node->fence.held.count == HELD_MAX) return;
+    raft_message_copy(&copy, message);
+    raft_messages_append(&node->fence.held, copy);
+}
+
+struct error *node_message(struct node *node, const struct raft_message *message)
+{
+    if (node->fence.reason != NULL || raft_ids_contain(&node->fence.ignored, message->from)) return NULL;
+    if (node_needs_witness(node, message->from))
+        hold(node, message);
+    else if (is_from_stranger(node, message))
+        meet_stranger(node, message);
+    else
+        return step(node, message);
+    return NULL;
+}
+
+/* ---- witnesses ---- */
+
+bool node_needs_witness(const struct node *node, uint64_t id)
+{
+    return node->config.asks_witnesses && !node_has_past(node) &&
+           !raft_ids_contain(&node->fence.witnesses, id);
+}
+
+static bool has_other_origin(const struct node *node, const struct node_testimony *testimony)
+{
+    return testimony->origin != 0 && node->fence.origin != 0 && testimony->origin != node->fence.origin;
+}
+
+/* Either of the two may be the odd one. A leader is not: a majority agrees with it. */
+static void meet_other_origin(struct node *node, const struct raft_message *message, int64_t origin)
+{
+    if (raft_message_type_is_from_leader(message->type))
+        fence(node, error_new(ERROR_FENCED,
+                              "it begins with the data of revision %" PRId64 ", but the leader %" PRIx64
+                              " began with those of revision %" PRId64
+                              ": the members were not all restored from the same snapshot",
+                              node->fence.origin, message->from, origin));
+    else
+        log_warn(node->logger,
+                 "ignored a member that began with other data; restore all members from the same snapshot",
+                 LOG_HEX("remote-member-id", message->from), LOG_INT("remote-first-revision", origin),
+                 LOG_INT("local-first-revision", node->fence.origin));
+}
+
+/* `testimony` is NULL if the sender did not answer. */
+static void release(struct node *node, const struct raft_message *message,
+                    const struct node_testimony *testimony)
+{
+    if (testimony == NULL || node->fence.reason != NULL) return;
+    if (has_other_origin(node, testimony))
+        meet_other_origin(node, message, testimony->origin);
+    else
+        error_free(node_message(node, message));
+}
+
+void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony)
+{
+    struct raft_messages held = node->fence.held;
+    node->fence.held = (struct raft_messages){0};
+    /* With a past, it may have published itself since the question was sent. */
+    if (testimony != NULL && testimony->has_started && !node_has_past(node) && node->fence.reason == NULL)
+        fence(node, cluster_refuse_published(node->config.member_id));
+    else if (testimony != NULL && !has_other_origin(node, testimony))
+        raft_ids_insert(&node->fence.witnesses, id);
+    for (size_t i = 0; i < held.count; i++) {
+        if (held.items[i].from == id)
+            release(node, &held.items[i], testimony);
+        else
+            raft_messages_append(&node->fence.held, raft_message_take(&held.items[i]));
+    }
+    raft_messages_deinit(&held);
+}

@@ -1,0 +1,136 @@
+/* Raft is safe only while every member remembers its term, its vote and its log (Raft paper, figure 2). A
+ * member whose disk was emptied or rolled back does not, and cannot tell by itself. But a leader's messages show
+ * what the leader has been told:
+ *
+ * - The commit index of a heartbeat is never beyond what this member has acknowledged to that leader. An
+ *   acknowledgement is sent only when its term and entries are durable.
+ * - An entry that the leader has committed equals the entry that this member has committed at that index.
+ *
+ * A message that breaks the first rule proves RAFT_LOG_LOST, one that breaks the second RAFT_LOG_DIVERGED.
+ */
+#include "raft/core.h"
+#include "raft/note.h"
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void raft_history_init(struct raft *raft)
+{
+    uint64_t last = raft_log_last_index(&raft->log);
+    /* An entry of the leader's own term shows that all entries before it are the leader's, too. */
+    bool follows = raft_log_last_term(&raft->log) == raft->term;
+    raft->history = (struct raft_history){.term = raft->term,
+                                          .acknowledged = last,
+                                          .matched = follows ? last : raft->log.committed};
+}
+
+void raft_history_acknowledge(struct raft *raft, uint64_t index)
+{
+    struct raft_history *history = &raft->history;
+    if (history->term != raft->term) *history = (struct raft_history){.term = raft->term};
+    if (history->acknowledged < index) history->acknowledged = index;
+    if (history->matched < index) history->matched = index;
+}
+
+/* An old copy of the log may be long enough, and still hold entries that the leader has replaced since. So it
+ * commits nothing before an append has shown that it matches. */
+uint64_t raft_history_commit(const struct raft *raft, uint64_t commit)
+{
+    return raft->config.checks_history ? smaller(commit, raft->history.matched) : commit;
+}
+
+static enum raft_result check_heartbeat(struct raft *raft, const struct raft_message *message)
+{
+    struct raft_history *history = &raft->history;
+    uint64_t last = raft_log_last_index(&raft->log), most = last;
+    bool is_stale = message->term < raft->term;
+    if (!raft->config.checks_history && is_stale) return RAFT_OK;
+    if (raft->config.checks_history && !is_stale)
+        most = message->term == history->term ? history->acknowledged : 0;
+    if (message->commit > smaller(most, last)) {
+        note_error(raft->logger,
+                   HEX " tocommit(" DEC ") is out of range [lastIndex(" DEC
+                       ")]. Was the raft log corrupted, truncated, or lost?",
+                   raft->id, message->commit, smaller(most, last));
+        return RAFT_LOG_LOST;
+    }
+    if (message->term == history->term && history->claimed < message->commit)
+        history->claimed = message->commit;
+    return RAFT_OK;
+}
+
+/* Whether this member's log is known to have another term at this index. Terms never decrease along a log,
+ * which tells something about compacted entries, too. */
+static bool has_other_term(const struct raft *raft, uint64_t index, uint64_t term)
+{
+    uint64_t own, first = raft_log_first_index(&raft->log);
+    if (index + 1 < first) return term > raft_log_term_or_zero(&raft->log, first - 1);
+    return raft_log_term(&raft->log, index, &own) == RAFT_OK && own != term;
+}
+
+/* Clusters that began alike and then went separate ways count the same terms. */
+static bool has_other_data(const struct raft *raft, const struct raft_entry *entry)
+{
+    struct raft_entries own = {0};
+    bool differs =
+        raft_log_slice(&raft->log, entry->index, entry->index + 1, RAFT_NO_LIMIT, &own) == RAFT_OK &&
+        entry->type == RAFT_ENTRY_NORMAL &&
+        !bytes_equal(blob_bytes(own.items[0].data), blob_bytes(entry->data));
+    raft_entries_deinit(&own);
+    return differs;
+}
+
+/* The first index up to `limit` at which the append contradicts this member's log; 0: none. */
+static uint64_t find_contradiction(const struct raft *raft, const struct raft_message *append, uint64_t limit)
+{
+    if (append->index > limit) return 0;
+    if (has_other_term(raft, append->index, append->log_term)) return append->index;
+    for (size_t i = 0; i < append->entries.count && append->entries.items[i].index <= limit; i++) {
+        const struct raft_entry *entry = &append->entries.items[i];
+        if (has_other_term(raft, entry->index, entry->term) || has_other_data(raft, entry))
+            return entry->index;
+    }
+    return 0;
+}
+
+static enum raft_result diverged(const struct raft *raft, const struct raft_message *message, uint64_t index)
+{
+    note_error(raft->logger,
+               HEX " entry " DEC " of " HEX " conflict with committed entry [committed(" DEC ")]", raft->id,
+               index, message->from, raft->log.committed);
+    return RAFT_LOG_DIVERGED;
+}
+
+static enum raft_result check_append(const struct raft *raft, const struct raft_message *message)
+{
+    uint64_t committed = raft->log.committed;
+    uint64_t claimed = message->term == raft->history.term ? raft->history.claimed : 0;
+    uint64_t index = find_contradiction(raft, message, claimed > committed ? claimed : committed);
+    if (index == 0) return RAFT_OK;
+    if (index > committed) return RAFT_LOG_LOST;
+    if (index <= message->commit) return diverged(raft, message, index);
+    /* This proves nothing yet: after a crash, a member may know of entries that were committed in a term that it
+     * has not stored, and so take a deposed leader for the current one. */
+    return raft_refuse_message(raft, message, "its entries conflict with committed ones");
+}
+
+static enum raft_result check_snapshot(const struct raft *raft, const struct raft_message *message)
+{
+    const struct raft_snapshot *snapshot = message->snapshot;
+    if (snapshot->index > raft->log.committed || !has_other_term(raft, snapshot->index, snapshot->term))
+        return RAFT_OK;
+    return diverged(raft, message, snapshot->index);
+}
+
+enum raft_result raft_history_check(struct raft *raft, const struct raft_message *message)
+{
+    if (!raft_message_type_is_from_leader(message->type)) return RAFT_OK;
+    enum raft_result result = message->type == RAFT_HEARTBEAT ? check_heartbeat(raft, message) : RAFT_OK;
+    if (result != RAFT_OK || !raft->config.checks_history || message->term < raft->term) return result;
+    if (message->term == raft->term && raft->lead != RAFT_NONE && raft->lead != message->from)
+        return raft_refuse_message(raft, message, "this term has another leader");
+    if (message->type == RAFT_APP) return check_append(raft, message);
+    return message->type == RAFT_SNAP ? check_snapshot(raft, message) : RAFT_OK;
+}
