@@ -346,14 +346,15 @@ static struct error *open_member(struct server *server)
         .wal_metrics = &server->wal_metrics,
         .sha1 = sha1,
         .now = now_nanoseconds,
+        .on_purgeable = upkeep_purge_soon,
+        .purge_context = server,
     };
     TRY(wait_for_member(server, &member));
-    TRY(startup_choose_version(options, server->member.backend, server->bootstrap.cluster_version,
-                               &server->version));
-    return startup_defragment(options, server->member.backend, server->logger);
+    return startup_choose_version(options, server->member.backend, server->bootstrap.cluster_version,
+                                  &server->version);
 }
 
-static struct error *start_engine(struct server *server)
+static struct error *make_engine(struct server *server)
 {
     configure_node(server);
     struct engine_config config = {
@@ -372,12 +373,21 @@ static struct error *start_engine(struct server *server)
              LOG_STRING("local-server-version", server->version),
              LOG_STRING("cluster-version", "to_be_decided"));
     TRY(make_peers(server));
-    struct error *error = engine_start(&config, &server->engine);
-    parallel_leave_half(); /* only the start may take all processors */
-    server->member.wal = NULL;
+    struct error *error = engine_new(&config, &server->engine);
     server->member.recovery.log = NULL;
     server->member.recovery.keys = NULL;
     return error;
+}
+
+/* This changes the data directory, so everything that may refuse the start comes before it. */
+static struct error *start_engine(struct server *server)
+{
+    TRY(member_begin(&server->member));
+    TRY(startup_defragment(server->options, server->member.backend, server->logger));
+    server->member.wal = NULL;
+    parallel_leave_half(); /* only the start may take all processors */
+    engine_start(server->engine);
+    return NULL;
 }
 
 static void log_serving(struct server *server)
@@ -469,13 +479,14 @@ static struct error *start(struct server *server)
     TRY(token_provider_init(&server->tokens, server->options->auth_token, server->logger));
     server->helpers = helper_pool_new(choose_helpers(), HELPER_QUEUE_MAX);
     TRY(open_member(server));
-    TRY(start_engine(server));
+    TRY(make_engine(server));
     connect_metrics(server);
     trace_calls(server);
     make_io(server);
     peers_set_engine(server->peer.peers, server->engine);
     make_corruption_monitor(server);
     TRY(make_keeper(server));
+    TRY(start_engine(server));
     TRY(loop_start(server->peer.loop, "etcd-peer"));
     for (size_t i = 0; i < server->io_count; i++) loop_join_crew(server->io[i].loop, server->crew);
     TRY(crew_start(server->crew, server->io_count + 1, "etcd-io"));

@@ -1,6 +1,6 @@
 /* server: one etcd member in one process, with its data, engine and ports.
  *
- *     member_open ─▶ engine_start ─▶ bind peer and client ports ─▶ published ─▶ serve clients
+ *     bind ports ─▶ member_open ─▶ engine_new ─▶ member_begin ─▶ engine_start ─▶ published ─▶ serve clients
  *     server_stop: drain client ports ─▶ engine_stop (final commit) ─▶ end the loops ─▶ close everything
  *
  * server_run blocks the calling thread, which accepts connections and waits for signals. Separate I/O loops

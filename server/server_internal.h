@@ -111,6 +111,10 @@ struct server {
     uv_signal_t signals[2];
     uv_work_t upkeep_work;
     struct loop_timer upkeep;
+    int64_t chores_at;      /* when upkeep next does more than remove old files */
+    struct loop_task purge; /* posted by upkeep_purge_soon */
+    atomic_bool is_purge_posted;
+    bool is_purge_wanted; /* after the round that is under way */
     struct loop_task published, removed, told_removed;
     struct loop_timer removal;
     struct initial_check {
@@ -149,6 +153,8 @@ void events_told_removed(void *context);
 /* ---- upkeep.c ---- */
 
 void upkeep_start(struct server *server);
+/* Removes old files without waiting for the next round. `context` is the server. Any thread. */
+void upkeep_purge_soon(void *context);
 /* Waits for a round that has begun. Call it before the log is closed, because only their locks keep the
  * segments that are still needed from being removed. */
 void upkeep_stop(struct server *server);

@@ -36,6 +36,8 @@ static void upkeep_run(uv_work_t *work)
     if (error != NULL)
         log_warn(server->logger, "failed to remove old files", LOG_STRING("error", error->text));
     error_free(error);
+    if (clock_monotonic() < server->chores_at) return;
+    server->chores_at = clock_monotonic() + UPKEEP_INTERVAL;
     backend_forget_pages(server->member.backend); /* what large ranges have read */
     watch_disks(server);
     descriptors_check(server->logger);
@@ -46,7 +48,8 @@ static void upkeep_done(uv_work_t *work, int status)
     struct server *server = work->data;
     (void)status;
     server->keeping_up = false;
-    loop_timer_set(server->control, &server->upkeep, clock_monotonic() + UPKEEP_INTERVAL);
+    loop_timer_set(server->control, &server->upkeep,
+                   server->is_purge_wanted ? clock_monotonic() : server->chores_at);
 }
 
 static void upkeep_due(struct loop *loop, struct loop_timer *timer)
@@ -54,8 +57,27 @@ static void upkeep_due(struct loop *loop, struct loop_timer *timer)
     struct server *server = CONTAINER(timer, struct server, upkeep);
     server->upkeep_work.data = server;
     server->keeping_up = true;
+    server->is_purge_wanted = false;
     if (uv_queue_work(loop_uv(loop), &server->upkeep_work, upkeep_run, upkeep_done) != 0)
         server->keeping_up = false;
+}
+
+static void purge_is_wanted(struct loop *loop, struct loop_task *task)
+{
+    struct server *server = CONTAINER(task, struct server, purge);
+    atomic_store(&server->is_purge_posted, false);
+    if (server->upkeep.run == NULL || server->is_stopping) return;
+    server->is_purge_wanted = true;
+    if (!server->keeping_up) loop_timer_set(loop, &server->upkeep, clock_monotonic());
+}
+
+/* A busy member fills many segments between two rounds. */
+void upkeep_purge_soon(void *context)
+{
+    struct server *server = context;
+    if (atomic_exchange(&server->is_purge_posted, true)) return;
+    server->purge.run = purge_is_wanted;
+    loop_post(server->control, &server->purge);
 }
 
 void upkeep_start(struct server *server)

@@ -593,7 +593,7 @@ static void start_thread(struct worker *worker, void *(*run)(void *worker), cons
     pthread_setname_np(worker->thread, name);
 }
 
-struct error *engine_start(const struct engine_config *config, struct engine **result)
+struct error *engine_new(const struct engine_config *config, struct engine **result)
 {
     struct engine *engine = mem_zalloc(1, sizeof(*engine));
     engine->config = *config;
@@ -637,12 +637,16 @@ struct error *engine_start(const struct engine_config *config, struct engine **r
                                                                              .context = engine,
                                                                              .descriptor = -1,
                                                                              .blocks = true});
+    *result = engine;
+    return NULL;
+}
+
+void engine_start(struct engine *engine)
+{
     start_thread(&engine->segment_worker, run_works, "etcd-segment");
     start_thread(&engine->backend_worker, run_works, "etcd-backend");
     start_thread(&engine->fetch_worker, run_works, "etcd-fetch");
     start_thread(&engine->node_worker, run_node, "etcd-node");
-    *result = engine;
-    return NULL;
 }
 
 struct error *engine_stop(struct engine *engine)

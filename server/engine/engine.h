@@ -75,9 +75,10 @@ struct engine_config {
     void *context;
 };
 
-/* Creates the node and starts the threads. */
-struct error *engine_start(const struct engine_config *config, struct engine **engine)
+/* Creates the node. Nothing is written, and tasks wait, until engine_start starts the threads. */
+struct error *engine_new(const struct engine_config *config, struct engine **engine)
     __attribute__((warn_unused_result));
+void engine_start(struct engine *engine);
 /* Runs a task on the node thread. Any thread. */
 void engine_post(struct engine *engine, struct engine_task *task);
 /* Like engine_post, for the thread that runs this loop. The node runs once for all tasks of a turn of the

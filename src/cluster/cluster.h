@@ -262,6 +262,8 @@ struct cluster_replay {
 /* Repeats the effect that an entry had on the members when it was applied. Only changes memory. */
 struct error *cluster_replay_entry(struct cluster_replay *replay, const struct raft_entry *entry)
     __attribute__((warn_unused_result));
+/* Whether the data of an entry matters to cluster_replay_entry. That includes every request of the v2 API. */
+bool cluster_replays_entry(const struct raft_entry *entry);
 /* Makes the members with these ids voters or learners and ignores unknown ids. `ids` must be sorted. */
 void cluster_set_votes(struct cluster *cluster, const struct raft_ids *ids, bool may_vote);
 /* Logs a member in Go's format. */

@@ -152,6 +152,17 @@ static struct error *replay_request(struct cluster_replay *replay, struct bytes 
     return NULL;
 }
 
+bool cluster_replays_entry(const struct raft_entry *entry)
+{
+    struct bytes data = blob_bytes(entry->data), v2;
+    struct wire_reader reader = wire_reader_of(data);
+    struct wire_field field;
+    if (entry->type != RAFT_ENTRY_NORMAL || cluster_find_v2_request(data, &v2)) return true;
+    while (wire_next(&reader, &field))
+        if (field.number == FIELD_VERSION_SET || field.number == FIELD_ATTRIBUTES_SET) return true;
+    return false;
+}
+
 struct error *cluster_replay_entry(struct cluster_replay *replay, const struct raft_entry *entry)
 {
     struct bytes data = blob_bytes(entry->data);

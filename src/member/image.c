@@ -13,6 +13,7 @@ struct error *member_check_image(struct fs *fs, const char *path, const struct r
     TRY(membership_check_v2_keys(&sources, 0, pass_over_v2_keys));
     TRY(backend_open(fs, path, &options, &backend));
     struct error *error = membership_correct(backend, &sources);
+    if (error == NULL) error = backend_commit_active(backend);
     struct error *second = backend_close(backend);
     if (error == NULL)
         error = second;

@@ -8,11 +8,13 @@
 #include "raft/memory_storage.h"
 #include "wal/snap.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "etcdserver.pb-c.h"
 
-/* Begins to read the keys, unless `preload` is NULL. It must then be ended after an error, too. */
+/* Creates the database and its folders if they are missing. Begins to read the keys, unless `preload` is
+ * NULL. It must then be ended after an error, too. */
 static struct error *open_backend(const struct member_options *options, struct member *member,
                                   struct preload *preload)
 {
@@ -25,6 +27,7 @@ static struct error *open_backend(const struct member_options *options, struct m
     };
     /* Reserve enough address space for a file that reaches its quota. */
     if (options->quota_bytes > UINT64_C(2) << 30) backend.initial_map_size = options->quota_bytes / 10 * 11;
+    TRY(datadir_create(&member->directory, options->fs, options->logger));
     struct error *error = backend_open(options->fs, member->directory.database, &backend, &member->backend);
     if (error == NULL && preload != NULL) preload_begin(preload, member->backend);
     if (error == NULL) error = backend_verify(member->backend);
@@ -36,8 +39,27 @@ static struct error *open_backend(const struct member_options *options, struct m
     if (error != NULL) return error;
     log_info(options->logger, "opened backend db", LOG_STRING("path", member->directory.database));
     member->recovery.backend = member->backend;
-    /* Only now: the backend's lock ensures that no other process uses the directory. */
-    return datadir_remove_leftovers(&member->directory, options->fs, options->logger);
+    return NULL;
+}
+
+/* An empty file counts as none: opening it would create a database. */
+static struct error *find_database(struct fs *fs, const char *path, bool *exists)
+{
+    struct fs_file *file = NULL;
+    uint64_t size = 0;
+    TRY(fs_exists(fs, path, exists));
+    if (!*exists) return NULL;
+    TRY(fs_open(fs, path, FS_READ, &file));
+    struct error *error = fs_file_size(file, &size);
+    error_free(fs_file_close(file));
+    *exists = size > 0;
+    return error;
+}
+
+/* The index of the last entry whose effects the database contains. */
+static uint64_t applied_index(const struct member *member)
+{
+    return member->backend == NULL ? 0 : backend_consistent_index(member->backend);
 }
 
 /* ---- first start ---- */
@@ -189,97 +211,41 @@ static struct error *load_snapshot(const struct member_options *options, struct 
     return error;
 }
 
-/* Before a torn record is removed from the log, checks that nothing else is missing. */
-static struct error *check_torn_log(const struct member *member, const struct raft_snapshot *snapshot)
-{
-    struct wal_content content = {0};
-    uint64_t held = backend_consistent_index(member->backend), last = snapshot->index;
-    TRY(wal_read(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &content));
-    if (content.entries.count > 0) last = content.entries.items[content.entries.count - 1].index;
-    wal_content_deinit(&content);
-    if (held <= last) return NULL;
-    return error_new(ERROR_CORRUPT,
-                     "the log in %s ends at index %llu, but the backend holds entries up to index %llu: more "
-                     "was lost than a torn write, so nothing was repaired",
-                     member->directory.wal, (unsigned long long)last, (unsigned long long)held);
-}
-
-static struct error *open_log(struct member *member, const struct raft_snapshot *snapshot,
-                              struct wal_content *content)
-{
-    const char *directory = member->directory.wal;
-    struct error *error =
-        wal_open(&member->wal_options, directory, snapshot->index, snapshot->term, &member->wal, content);
-    if (!error_is(error, ERROR_TORN)) return error;
-    error_free(error);
-    TRY(check_torn_log(member, snapshot));
-    return wal_recover(&member->wal_options, directory, snapshot->index, snapshot->term, &member->wal,
-                       content);
-}
-
-/* Makes this member the only one (--force-new-cluster). */
+/* Makes this member the only one (--force-new-cluster). member_begin saves the entries that do it. */
 static struct error *force_alone(const struct member_options *options, struct member *member,
                                  const struct raft_snapshot *snapshot, struct wal_content *content)
 {
     uint64_t first;
-    size_t old = 0;
-    bool must_sync;
-    TRY(member_force_alone(member->id, backend_consistent_index(member->backend), snapshot, content, &first,
-                           options->logger));
-    const struct raft_entries *entries = &content->entries;
-    while (old < entries->count && entries->items[old].index < first) old++;
-    TRY(wal_save(member->wal, &content->hard_state, entries->items + old, entries->count - old, &must_sync));
-    TRY(wal_sync(member->wal));
+    TRY(member_force_alone(member->id, applied_index(member), snapshot, content, &first, options->logger));
+    member->forced.hard_state = content->hard_state;
+    for (size_t i = 0; i < content->entries.count; i++) {
+        struct raft_entry entry = content->entries.items[i];
+        if (entry.index < first) continue;
+        entry.data = blob_ref(entry.data);
+        raft_entries_append_owned(&member->forced.entries, entry);
+    }
     log_info(options->logger, "forcing restart member", LOG_HEX("cluster-id", member->cluster_id),
              LOG_HEX("local-member-id", member->id), LOG_UINT("commit-index", content->hard_state.commit));
     return NULL;
 }
 
-static struct error *check_reaches_commit(const struct member *member, const struct raft_snapshot *snapshot,
-                                          const struct wal_content *content)
+/* Entries are durable before they are applied or count as committed, so no torn write can take them away. */
+static struct error *check_log_is_whole(const struct member *member, const struct raft_snapshot *snapshot,
+                                        const struct wal_content *content)
 {
-    uint64_t last = snapshot->index + content->entries.count;
+    uint64_t last = snapshot->index + content->entries.count, applied = applied_index(member);
+    if (applied > last)
+        return error_new(ERROR_CORRUPT,
+                         "the log in %s ends at index %llu, but the backend holds entries up to index %llu: "
+                         "more was lost than a torn write, so nothing was repaired; remove this member from "
+                         "the cluster, empty its data directory and add it again",
+                         member->directory.wal, (unsigned long long)last, (unsigned long long)applied);
     if (content->hard_state.commit <= last) return NULL;
     return error_new(
         ERROR_CORRUPT,
         "the log in %s is committed up to index %llu but ends at %llu: entries, or the snapshot that "
         "replaces them, were lost",
         member->directory.wal, (unsigned long long)content->hard_state.commit, (unsigned long long)last);
-}
-
-/* Do this before any votes are counted, and before anything is written to a directory that cannot be used. */
-static struct error *check_membership(const struct member_options *options, const struct member *member,
-                                      const struct raft_snapshot *snapshot, const struct wal_content *content)
-{
-    const struct membership_sources sources = {
-        .snapshot = snapshot,
-        .entries = &content->entries,
-        .wal = &member->wal_options,
-        .wal_directory = member->directory.wal,
-        .logger = options->logger,
-    };
-    TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
-    return membership_correct(member->backend, &sources);
-}
-
-static struct error *load_log(const struct member_options *options, struct member *member,
-                              struct preload *preload, const struct raft_snapshot *snapshot)
-{
-    struct wal_content content = {0};
-    TRY(open_log(member, snapshot, &content));
-    member->recovery.keys = preload_end(preload); /* check_membership may write to the backend */
-    struct error *error = take_metadata(member, buf_bytes(&content.metadata));
-    if (error == NULL) error = check_reaches_commit(member, snapshot, &content);
-    if (error == NULL) error = check_membership(options, member, snapshot, &content);
-    if (error == NULL && options->force_new_cluster) error = force_alone(options, member, snapshot, &content);
-    if (error == NULL) {
-        log_info(options->logger, "restarting local member", LOG_HEX("cluster-id", member->cluster_id),
-                 LOG_HEX("local-member-id", member->id), LOG_UINT("commit-index", content.hard_state.commit));
-        raft_memory_storage_set_hard_state(member->recovery.log, content.hard_state);
-        raft_memory_storage_append(member->recovery.log, content.entries.items, content.entries.count);
-    }
-    wal_content_deinit(&content);
-    return error;
 }
 
 /* The snapshot is newer than the backend. So it was received from another member, and this member stopped
@@ -304,6 +270,53 @@ static struct error *install_received(const struct member_options *options, stru
     return error;
 }
 
+/* Entries without their data must not reach raft, which might send them to other members. */
+static void give_to_raft(struct raft_memory_storage *log, const struct wal_content *content)
+{
+    raft_memory_storage_set_hard_state(log, content->hard_state);
+    raft_memory_storage_append(log, content->entries.items, content->entries.count);
+    if (content->thinned == 0) return;
+    enum raft_result result = raft_memory_storage_create_snapshot(log, content->thinned, NULL, NULL);
+    if (result == RAFT_OK) result = raft_memory_storage_compact(log, content->thinned);
+    assert(result == RAFT_OK);
+}
+
+/* A database is created or replaced only when the log has passed all checks. */
+static struct error *load_log(const struct member_options *options, struct member *member,
+                              struct preload *preload, const struct raft_snapshot *snapshot,
+                              struct wal_content *content)
+{
+    const struct membership_sources sources = {
+        .snapshot = snapshot,
+        .entries = &content->entries,
+        .wal = &member->wal_options,
+        .wal_directory = member->directory.wal,
+        .logger = options->logger,
+    };
+    content->thinning = (struct wal_thinning){
+        .up_to = applied_index(member),
+        .bytes = options->log_bytes != 0 ? options->log_bytes : node_limits_default().log_memory_bytes,
+        .is_needed = cluster_replays_entry,
+    };
+    TRY(wal_open(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &member->wal,
+                 content));
+    TRY(take_metadata(member, buf_bytes(&content->metadata)));
+    TRY(check_log_is_whole(member, snapshot, content));
+    TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
+    if (member->backend == NULL) TRY(open_backend(options, member, NULL));
+    if (applied_index(member) < snapshot->index) {
+        mvcc_stored_keys_free(preload_end(preload)); /* they are from the database that is replaced */
+        TRY(install_received(options, member, snapshot));
+    }
+    member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
+    TRY(membership_correct(member->backend, &sources));
+    if (options->force_new_cluster) TRY(force_alone(options, member, snapshot, content));
+    log_info(options->logger, "restarting local member", LOG_HEX("cluster-id", member->cluster_id),
+             LOG_HEX("local-member-id", member->id), LOG_UINT("commit-index", content->hard_state.commit));
+    give_to_raft(member->recovery.log, content);
+    return NULL;
+}
+
 /* An older snapshot was loaded, or none, and the log does not continue from it. So what is missing is a newer
  * snapshot that was unreadable, now or at an earlier start. Names that file in the error. */
 static struct error *blame_broken_snapshot(const struct member_options *options, const struct member *member,
@@ -314,12 +327,11 @@ static struct error *blame_broken_snapshot(const struct member_options *options,
     if (!error_is(error, ERROR_CORRUPT) && !error_is(error, ERROR_NOT_FOUND)) return error;
     error_free(snap_find_broken(&snap, member->directory.snap, index, &path));
     if (path == NULL) return error;
-    error = error_wrap(
-        error,
-        "a snapshot file could not be read and was renamed to %s, and nothing can replace it: put a "
-        "good copy in its place (without .broken), or remove this member from the cluster, empty "
-        "its data directory and add it again",
-        path);
+    error = error_wrap(error,
+                       "the snapshot file %s is damaged, and nothing can replace it: put a good copy in its "
+                       "place (with a name that ends in .snap), or remove this member from the cluster, "
+                       "empty its data directory and add it again",
+                       path);
     free(path);
     return error;
 }
@@ -328,18 +340,14 @@ static struct error *load_snapshot_and_log(const struct member_options *options,
                                            struct preload *preload)
 {
     struct raft_snapshot snapshot = {0};
-    bool had_database = member->backend != NULL;
+    struct wal_content content = {0};
     struct error *error = load_snapshot(options, member, &snapshot);
-    if (error == NULL && snapshot.index > 0 && !had_database)
+    if (error == NULL && snapshot.index > 0 && member->backend == NULL)
         error = error_new(ERROR_NOT_FOUND, "database file (%s) of the backend is missing",
                           member->directory.database);
-    if (error == NULL && !had_database) error = open_backend(options, member, NULL);
-    if (error == NULL && backend_consistent_index(member->backend) < snapshot.index) {
-        mvcc_stored_keys_free(preload_end(preload)); /* they are from the database that is replaced */
-        error = install_received(options, member, &snapshot);
-    }
-    if (error == NULL) error = load_log(options, member, preload, &snapshot);
+    if (error == NULL) error = load_log(options, member, preload, &snapshot, &content);
     if (error != NULL) error = blame_broken_snapshot(options, member, snapshot.index, error);
+    wal_content_deinit(&content);
     raft_snapshot_deinit(&snapshot);
     return error;
 }
@@ -348,7 +356,7 @@ static struct error *restart(const struct member_options *options, struct member
 {
     struct preload preload = {0};
     bool has_database = false;
-    TRY(fs_exists(options->fs, member->directory.database, &has_database));
+    TRY(find_database(options->fs, member->directory.database, &has_database));
     /* The database's lock protects the whole directory, so do not read anything else before it is held. */
     struct error *error = has_database ? open_backend(options, member, &preload) : NULL;
     if (error == NULL) error = load_snapshot_and_log(options, member, &preload);
@@ -376,18 +384,32 @@ struct error *member_open(const struct member_options *options, struct member *m
         .now_context = options->now_context,
         .segment_size = options->wal_segment_size,
         .no_sync = options->no_sync,
+        .on_purgeable = options->on_purgeable,
+        .purge_context = options->purge_context,
     };
     datadir_init(&member->directory, options->data_directory, options->wal_directory);
     member->recovery.log = mem_alloc(sizeof(*member->recovery.log));
     raft_memory_storage_init(member->recovery.log);
-    struct error *error = datadir_create(&member->directory, options->fs, options->logger);
-    if (error == NULL) error = wal_exists(options->fs, member->directory.wal, &has_log);
+    struct error *error = wal_exists(options->fs, member->directory.wal, &has_log);
     if (error == NULL) error = has_log ? restart(options, member) : start_new(options, member);
-    /* The database is locked now, so nobody else can be using these files. */
-    if (error == NULL) error = datadir_remove_leftovers(&member->directory, options->fs, options->logger);
-    if (error == NULL) error = release_databases(member, UINT64_MAX);
     if (error != NULL) error_free(member_close(member));
     return error;
+}
+
+/* Leftovers go first, because the disk may be full. The database's lock ensures that nobody uses them. */
+struct error *member_begin(struct member *member)
+{
+    const struct wal_options *options = &member->wal_options;
+    const struct snap_options snap = {.fs = options->fs, .logger = options->logger};
+    const struct raft_entries *forced = &member->forced.entries;
+    bool must_sync = false;
+    TRY(datadir_remove_leftovers(&member->directory, options->fs, options->logger));
+    TRY(wal_resume(member->wal));
+    TRY(release_databases(member, UINT64_MAX));
+    TRY(snap_set_broken_aside(&snap, member->directory.snap, member->recovery.snapshot_index));
+    TRY(backend_commit_active(member->backend)); /* the corrected members */
+    TRY(wal_save(member->wal, &member->forced.hard_state, forced->items, forced->count, &must_sync));
+    return wal_sync(member->wal);
 }
 
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,
@@ -415,6 +437,7 @@ struct error *member_close(struct member *member)
     if (member->recovery.log != NULL) raft_memory_storage_deinit(member->recovery.log);
     free(member->recovery.log);
     mvcc_stored_keys_free(member->recovery.keys);
+    raft_entries_deinit(&member->forced.entries);
     datadir_deinit(&member->directory);
     *member = (struct member){0};
     return error;

@@ -8,6 +8,12 @@
  *
  * The first entries are in the log before it gets its name (wal_begin, wal_publish), so a crash leaves either
  * no log or a complete one.
+ *
+ *     member_open ─▶ node_new, and whatever else can refuse the start ─▶ member_begin ─▶ the node runs
+ *
+ * A refused start leaves the directory as it was: repairs wait for member_begin. member_open writes only if
+ * there is no log or no database yet, or if a received database still has to replace the old one, and only
+ * after its own checks.
  */
 #ifndef MEMBER_MEMBER_H
 #define MEMBER_MEMBER_H
@@ -53,6 +59,12 @@ struct member_options {
     uint64_t (*now)(void *context);
     void *now_context;
     uint64_t wal_segment_size; /* 0: WAL_SEGMENT_SIZE */
+    /* Of the entries that the database already contains, at most this much data is loaded; 0: the default of
+     * the node's log_memory_bytes. */
+    uint64_t log_bytes;
+    /* Optional; called on any thread when member_purge may have segments to remove. */
+    void (*on_purgeable)(void *context);
+    void *purge_context;
 };
 
 struct member {
@@ -64,12 +76,20 @@ struct member {
     struct wal *wal;                /* NULL after another owner has taken it */
     struct backend *backend;
     struct node_recovery recovery; /* its log and keys are NULL after another owner has taken them */
+    struct {
+        struct raft_hard_state hard_state;
+        struct raft_entries entries;
+    } forced; /* what force_new_cluster adds to the log */
 };
 
 /* After an error everything is closed. Returns ERROR_LOCKED, without touching anything, if another process
  * uses the data. */
 struct error *member_open(const struct member_options *options, struct member *member)
     __attribute__((warn_unused_result));
+/* Makes the changes that member_open has put off: removes leftovers and a torn end of the log, sets damaged
+ * snapshot files aside, and stores corrected members and a forced new cluster. Call it once, before the node
+ * runs and before another owner takes the log. */
+struct error *member_begin(struct member *member) __attribute__((warn_unused_result));
 /* Removes the oldest unused log segments and snapshot files until these numbers are left; 0 keeps all. Also
  * removes received databases below `applied`, the node's applied index: one that is yet to be installed is
  * above it. The snapshot that a restart would use stays: that with the index `saved_snapshot`, or the one

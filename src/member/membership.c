@@ -94,8 +94,7 @@ static struct error *store(struct backend *backend, const struct cluster *rows, 
     log_info(logger,
              "the members in the database differ from those in the snapshot and the log; correcting them",
              LOG_STRING("path", backend_path(backend)));
-    TRY(cluster_store(told, backend));
-    return backend_commit_active(backend);
+    return cluster_store(told, backend);
 }
 
 /* Returns false if the snapshot does not contain the members, so that those in the database are used. */

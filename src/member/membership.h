@@ -29,8 +29,8 @@ struct membership_sources {
     const struct logger *logger;
 };
 
-/* If the members differ, the correct ones are stored durably. If the snapshot does not contain the members,
- * nothing is changed. */
+/* If the members differ, the correct ones are put into the active batch, which the caller commits. If the
+ * snapshot does not contain the members, nothing is changed. */
 struct error *membership_correct(struct backend *backend, const struct membership_sources *sources)
     __attribute__((warn_unused_result));
 

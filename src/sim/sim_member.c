@@ -209,6 +209,7 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
         .logger = member->options.logger,
         .sha1 = digest,
         .wal_segment_size = member->options.wal_segment_size,
+        .log_bytes = member->limits.log_memory_bytes,
     };
     assert(member->node == NULL);
     TRY(member_open(&open, &member->member));
@@ -218,7 +219,10 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
     member->now = now;
     struct error *error =
         node_new(&member->config, &member->member.recovery, now, wall_ms(now), &member->node);
+    if (error == NULL) error = member_begin(&member->member);
     if (error != NULL) {
+        node_free(member->node);
+        member->node = NULL;
         error_free(member_close(&member->member));
         return error;
     }

@@ -147,23 +147,9 @@ static bool is_valid(const struct wal_snapshots *valid, const struct raft_snapsh
     return false;
 }
 
-static const char broken_suffix[] = ".snap.broken";
-
-/* Renames a damaged file, so that it is not read again but can still be examined. */
-static void set_aside(const struct snap_options *options, const char *path, const struct error *reason)
+static bool is_unreadable(const struct error *error)
 {
-    log_warn(options->logger, "failed to read a snap file", LOG_STRING("path", path),
-             LOG_STRING("error", reason->text));
-    char *broken = mem_printf("%s.broken", path);
-    struct error *error = fs_rename(options->fs, path, broken);
-    if (error != NULL)
-        log_warn(options->logger, "failed to rename a broken snap file", LOG_STRING("path", path),
-                 LOG_STRING("broken-path", broken), LOG_STRING("error", error->text));
-    else
-        log_warn(options->logger, "renamed to a broken snap file", LOG_STRING("path", path),
-                 LOG_STRING("broken-path", broken));
-    error_free(error);
-    free(broken);
+    return error_is(error, ERROR_CORRUPT) || error_is(error, ERROR_LIMIT);
 }
 
 static struct error *try_file(const struct snap_options *options, const char *directory, const char *name,
@@ -172,8 +158,7 @@ static struct error *try_file(const struct snap_options *options, const char *di
     char *path = mem_printf("%s/%s", directory, name);
     struct error *error = load_file(options, path, snapshot);
     *found = error == NULL && is_valid(valid, snapshot);
-    if (error_is(error, ERROR_CORRUPT) || error_is(error, ERROR_LIMIT)) {
-        set_aside(options, path, error);
+    if (is_unreadable(error)) {
         error_free(error);
         error = NULL;
     }
@@ -188,7 +173,9 @@ static struct error *try_file(const struct snap_options *options, const char *di
 static struct error *list_snapshots(const struct snap_options *options, const char *directory,
                                     const char *suffix, char ***names, size_t *count)
 {
-    TRY(fs_list(options->fs, directory, names, count));
+    struct error *error = fs_list(options->fs, directory, names, count);
+    if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
+    error_free(error);
     size_t kept = 0;
     for (size_t i = 0; i < *count; i++) {
         char *name = (*names)[i];
@@ -227,17 +214,69 @@ struct error *snap_newest_index(const struct snap_options *options, const char *
     return NULL;
 }
 
+/* --- unreadable files --- */
+
+/* Why the file cannot be used, if it has this suffix, is above `index` and is unreadable. Otherwise NULL. */
+static struct error *find_damage(const struct snap_options *options, const char *path, const char *suffix,
+                                 uint64_t index)
+{
+    struct raft_snapshot snapshot = {0};
+    uint64_t term, named;
+    if (!names_parse_pair(strrchr(path, '/') + 1, suffix, &term, &named) || named <= index) return NULL;
+    struct error *error = load_file(options, path, &snapshot);
+    raft_snapshot_deinit(&snapshot);
+    if (is_unreadable(error)) return error;
+    error_free(error);
+    return NULL;
+}
+
 struct error *snap_find_broken(const struct snap_options *options, const char *directory, uint64_t index,
                                char **path)
 {
     char **names = NULL;
     size_t count = 0;
-    uint64_t term, found = 0;
     *path = NULL;
-    TRY(list_snapshots(options, directory, broken_suffix, &names, &count));
-    for (size_t i = count; *path == NULL && i > 0; i--)
-        if (names_parse_pair(names[i - 1], broken_suffix, &term, &found) && found > index)
-            *path = mem_printf("%s/%s", directory, names[i - 1]);
+    TRY(list_snapshots(options, directory, "", &names, &count));
+    for (size_t i = count; *path == NULL && i > 0; i--) {
+        char *file = mem_printf("%s/%s", directory, names[i - 1]);
+        struct error *damage = find_damage(options, file, ".snap", index);
+        if (damage == NULL) damage = find_damage(options, file, ".snap.broken", index);
+        if (damage != NULL) *path = mem_strdup(file);
+        error_free(damage);
+        free(file);
+    }
+    fs_names_free(names, count);
+    return NULL;
+}
+
+static void set_aside(const struct snap_options *options, const char *path, const struct error *reason)
+{
+    log_warn(options->logger, "failed to read a snap file", LOG_STRING("path", path),
+             LOG_STRING("error", reason->text));
+    char *broken = mem_printf("%s.broken", path);
+    struct error *error = fs_rename(options->fs, path, broken);
+    if (error != NULL)
+        log_warn(options->logger, "failed to rename a broken snap file", LOG_STRING("path", path),
+                 LOG_STRING("broken-path", broken), LOG_STRING("error", error->text));
+    else
+        log_warn(options->logger, "renamed to a broken snap file", LOG_STRING("path", path),
+                 LOG_STRING("broken-path", broken));
+    error_free(error);
+    free(broken);
+}
+
+struct error *snap_set_broken_aside(const struct snap_options *options, const char *directory, uint64_t index)
+{
+    char **names = NULL;
+    size_t count = 0;
+    TRY(list_snapshots(options, directory, ".snap", &names, &count));
+    for (size_t i = 0; i < count; i++) {
+        char *path = mem_printf("%s/%s", directory, names[i]);
+        struct error *damage = find_damage(options, path, ".snap", index);
+        if (damage != NULL) set_aside(options, path, damage);
+        error_free(damage);
+        free(path);
+    }
     fs_names_free(names, count);
     return NULL;
 }

@@ -61,14 +61,17 @@ struct error *snap_decode(struct raft_snapshot *snapshot, struct bytes content)
 struct error *snap_save(const struct snap_options *options, const char *directory,
                         const struct raft_snapshot *snapshot) __attribute__((warn_unused_result));
 /* Loads the newest readable snapshot whose (term, index) is in `valid` (see wal_valid_snapshots); NULL allows
- * any. Unreadable files found on the way are renamed to NAME.broken. If there is none, *found is false and
- * `snapshot` is empty. */
+ * any. Changes nothing. If there is none, *found is false and `snapshot` is empty. */
 struct error *snap_load_newest(const struct snap_options *options, const char *directory,
                                const struct wal_snapshots *valid, struct raft_snapshot *snapshot, bool *found)
     __attribute__((warn_unused_result));
 
-/* Finds the newest file above `index` that was unreadable and therefore renamed. *path is NULL if there is
- * none; otherwise free() it. */
+/* Renames the unreadable files above `index` to NAME.broken, so that they are not read again but can still be
+ * examined. */
+struct error *snap_set_broken_aside(const struct snap_options *options, const char *directory, uint64_t index)
+    __attribute__((warn_unused_result));
+/* Finds the newest unreadable file above `index`, renamed or not. *path is NULL if there is none; otherwise
+ * free() it. */
 struct error *snap_find_broken(const struct snap_options *options, const char *directory, uint64_t index,
                                char **path) __attribute__((warn_unused_result));
 

@@ -30,7 +30,8 @@ struct wal {
     struct wal_segments segments; /* the segments that are held; the last one is written to */
     struct buf pending;           /* frames to be written at `offset` of the last segment */
     uint64_t offset;
-    bool unsynced; /* something was written after the last sync */
+    bool is_unchanged; /* it was opened, and wal_resume has not been called yet */
+    bool unsynced;     /* something was written after the last sync */
     uint32_t chain;
     struct buf metadata;
     struct raft_hard_state state; /* last saved state */
@@ -70,6 +71,7 @@ uint64_t wal_sequence(const struct wal *wal)
 
 static struct error *check_usable(const struct wal *wal)
 {
+    assert(!wal->is_unchanged);
     if (wal->failure == NULL) return NULL;
     return error_new(wal->failure_kind, "wal: closed for writing after an earlier failure: %s", wal->failure);
 }
@@ -142,12 +144,19 @@ static struct error *write_and_sync(struct wal *wal)
     return NULL;
 }
 
+static void append_record(struct wal *wal, enum wal_record_type type, struct bytes data)
+{
+    size_t mark = wal->pending.size;
+    wal_record_append(&wal->pending, type, data, &wal->chain);
+    wal_record_note_blanks(&wal->pending, mark, wal->offset);
+}
+
 static void append_state(struct wal *wal)
 {
     if (raft_hard_state_is_empty(wal->state)) return;
     struct buf encoded = {0};
     raft_encode_hard_state(&encoded, wal->state);
-    wal_record_append(&wal->pending, WAL_STATE, buf_bytes(&encoded), &wal->chain);
+    append_record(wal, WAL_STATE, buf_bytes(&encoded));
     buf_deinit(&encoded);
 }
 
@@ -158,6 +167,7 @@ static void append_entry(struct wal *wal, const struct raft_entry *entry)
     size_t mark = wal_record_begin(&wal->pending, size);
     raft_encode_entry(&wal->pending, entry);
     wal_record_end(&wal->pending, mark, size, WAL_ENTRY, &wal->chain);
+    wal_record_note_blanks(&wal->pending, mark, wal->offset);
     wal->last_index = entry->index;
 }
 
@@ -259,6 +269,11 @@ static struct error *publish_segment(struct wal *wal, const char *path)
     return fs_sync_directory(wal->options.fs, folder_of(wal));
 }
 
+static void offer_purge(const struct wal *wal)
+{
+    if (wal->options.on_purgeable != NULL) wal->options.on_purgeable(wal->options.purge_context);
+}
+
 /* The truncation of the old segment needs no sync of its own: a reader accepts zeros behind the last
  * record. */
 static struct error *cut(struct wal *wal)
@@ -280,9 +295,10 @@ static struct error *cut(struct wal *wal)
         error_free(fs_remove(wal->options.fs, wal->next->path)); /* fails if it was already renamed */
     wal_spare_free(wal->next);
     wal->next = NULL;
-    if (error == NULL)
-        log_info(wal->options.logger, "created a new WAL segment", LOG_STRING("path", tail_of(wal)->path));
-    return error;
+    if (error != NULL) return error;
+    log_info(wal->options.logger, "created a new WAL segment", LOG_STRING("path", tail_of(wal)->path));
+    offer_purge(wal);
+    return NULL;
 }
 
 /* --- saving --- */
@@ -328,7 +344,7 @@ struct error *wal_save_snapshot(struct wal *wal, uint64_t index, uint64_t term,
     assert(index == 0 || conf_state != NULL);
     struct buf encoded = {0};
     wal_encode_snapshot(&encoded, index, term, conf_state);
-    wal_record_append(&wal->pending, WAL_SNAPSHOT, buf_bytes(&encoded), &wal->chain);
+    append_record(wal, WAL_SNAPSHOT, buf_bytes(&encoded));
     buf_deinit(&encoded);
     if (index > wal->last_index) wal->last_index = index;
     return NULL;
@@ -524,12 +540,15 @@ struct error *wal_create(const struct wal_options *options, const char *director
 
 /* A torn write may have left stale data after the last record. New records must never be followed by it, even
  * after another power failure. So it is durably removed before anything is written. */
-static struct error *clear_after_tail(struct wal *wal, const struct wal_tail *tail)
+static struct error *clear_after_tail(struct wal *wal)
 {
     struct fs_file *file = tail_of(wal)->file;
-    TRY(fs_file_truncate(file, tail->offset));
+    uint64_t size = 0;
+    TRY(fs_file_size(file, &size));
+    TRY(wal_segment_keep_rest(&wal->options, tail_of(wal), wal->offset, size));
+    TRY(fs_file_truncate(file, wal->offset));
     /* A crash can leave a file of odd size, which would end in a piece too short for a frame. */
-    if (tail->size > tail->offset) TRY(fs_file_allocate(file, (tail->size + 7) / 8 * 8));
+    if (size > wal->offset) TRY(fs_file_allocate(file, (size + 7) / 8 * 8));
     return wal->options.no_sync ? NULL : fs_file_sync(file);
 }
 
@@ -553,22 +572,16 @@ static struct error *open_at(struct wal *wal, uint64_t index, uint64_t term, str
     TRY(wal_segments_list(fs, wal->options.logger, wal->directory, &wal->segments));
     TRY(wal_segments_select(&wal->segments, wal->directory, index));
     TRY(wal_segments_open(fs, &wal->segments, true));
-    TRY(remove_spares(wal));
     struct wal_tail tail = {0};
-    TRY(wal_read_segments(&wal->segments, index, term, false, content, &tail));
+    TRY(wal_read_segments(&wal->segments, index, term, content, &tail));
+    wal->is_unchanged = true;
     wal->offset = tail.offset;
     wal->chain = tail.chain;
     wal->last_index = tail.last_index;
     wal->state = content->hard_state;
     buf_reserve(&wal->metadata, content->metadata.size + 1);
     buf_append_bytes(&wal->metadata, buf_bytes(&content->metadata));
-    TRY(clear_after_tail(wal, &tail));
-    if (!wal->options.no_sync) TRY(fs_settle_directory(fs, wal->directory));
-    if (tail.offset > 0) return NULL;
-    /* The newest segment is empty, so write its first records. */
-    append_head(wal);
-    append_state(wal);
-    return write_and_sync(wal);
+    return NULL;
 }
 
 struct error *wal_open(const struct wal_options *options, const char *directory, uint64_t index,
@@ -586,16 +599,35 @@ struct error *wal_open(const struct wal_options *options, const char *directory,
     return NULL;
 }
 
+static struct error *resume(struct wal *wal)
+{
+    TRY(remove_spares(wal));
+    TRY(clear_after_tail(wal));
+    if (!wal->options.no_sync) TRY(fs_settle_directory(wal->options.fs, wal->directory));
+    if (wal->offset > 0) return NULL;
+    /* The newest segment is empty, so write its first records. */
+    append_head(wal);
+    append_state(wal);
+    return write_and_sync(wal);
+}
+
+struct error *wal_resume(struct wal *wal)
+{
+    if (!wal->is_unchanged) return NULL;
+    wal->is_unchanged = false;
+    return note_failure(wal, resume(wal));
+}
+
 struct error *wal_recover(const struct wal_options *options, const char *directory, uint64_t index,
                           uint64_t term, struct wal **wal, struct wal_content *content)
 {
-    struct error *error = wal_open(options, directory, index, term, wal, content);
-    if (!error_is(error, ERROR_TORN)) return error;
-    error_free(error);
-    error = wal_repair(options, directory);
-    if (error == NULL) error = wal_open(options, directory, index, term, wal, content);
+    TRY(wal_open(options, directory, index, term, wal, content));
+    struct error *error = wal_resume(*wal);
     if (error == NULL) return NULL;
-    return error_wrap(error, "failed to read WAL, cannot be repaired");
+    wal_free(*wal);
+    wal_content_deinit(content);
+    *wal = NULL;
+    return error;
 }
 
 /* --- releasing and closing --- */
@@ -609,7 +641,10 @@ struct error *wal_release(struct wal *wal, uint64_t index)
         break;
     }
     /* The last segment that begins below `index` may also hold later entries. */
-    return keep_from <= 1 ? NULL : wal_segments_drop_front(&wal->segments, keep_from - 1);
+    if (keep_from <= 1) return NULL;
+    TRY(wal_segments_drop_front(&wal->segments, keep_from - 1));
+    offer_purge(wal);
+    return NULL;
 }
 
 struct error *wal_close(struct wal *wal)

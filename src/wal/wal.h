@@ -5,16 +5,16 @@
  * content. The next segment is prepared as "0.tmp" or "1.tmp".
  *
  *     begin (or create) ──▶ save, save_snapshot ... ──▶ sync ──▶ close
- *     recover ────────────▶        │
+ *     open ──▶ resume ────▶        │
  *                                  └─ when a segment is full, it is synced and a new one is started
  *
  * Group commit. Saves are collected in memory. wal_flush() writes them with a single pwrite, and wal_sync()
  * also makes them durable, so one wal_sync() serves all saves before it. Without a sync, only a prefix of the
  * saves may survive.
  *
- * After a power failure the log ends after a complete record or in a torn one. A torn record is recognised by
- * a sector of zeros or by the end of the file, and wal_repair() removes it. Any other record that does not
- * match its checksum is damaged: this returns ERROR_CORRUPT and is never repaired.
+ * After a power failure the log ends after a complete record or in a torn one, and other parts of the
+ * unfinished write may follow. wal_resume() removes all that. Any other invalid record is damaged
+ * (wal_record.h): this returns ERROR_CORRUPT and is never repaired.
  *
  * After a write or sync has failed, the log cannot be used any more, because the page cache may not match the
  * disk. All later calls return the first failure. Close the log and stop.
@@ -63,6 +63,10 @@ struct wal_options {
     void *now_context;
     uint64_t segment_size; /* 0: WAL_SEGMENT_SIZE; tests use smaller ones */
     bool no_sync;          /* --unsafe-no-fsync */
+    /* Optional; called by the thread that writes when a segment was added or released, so that wal_purge may
+     * have something to do. */
+    void (*on_purgeable)(void *context);
+    void *purge_context;
 };
 
 /* The position of a snapshot. */
@@ -79,12 +83,22 @@ struct wal_snapshots {
 };
 void wal_snapshots_deinit(struct wal_snapshots *snapshots);
 
+/* Limits the memory for reading a long log. While the entries have more than `bytes` of data, the oldest lose
+ * theirs, up to index `up_to` and except those that are needed. Zero-initialised: all keep their data. */
+struct wal_thinning {
+    uint64_t up_to;
+    uint64_t bytes;
+    bool (*is_needed)(const struct raft_entry *entry);
+};
+
 /* The content of a log. Zero-initialised means empty. */
 struct wal_content {
     struct buf metadata; /* an etcdserverpb.Metadata, which this module does not interpret */
     struct raft_hard_state hard_state;
-    struct raft_entries entries; /* consecutive; the first one follows the requested snapshot */
-    bool torn;                   /* wal_read only: the log ended in an incomplete record */
+    struct raft_entries entries;  /* consecutive; the first one follows the requested snapshot */
+    bool torn;                    /* the log ended in an incomplete record */
+    struct wal_thinning thinning; /* may be set before reading */
+    uint64_t thinned;             /* the entries up to this index may have lost their data; 0: none */
 };
 void wal_content_deinit(struct wal_content *content);
 
@@ -109,23 +123,22 @@ struct error *wal_publish(struct wal *wal) __attribute__((warn_unused_result));
 struct error *wal_create(const struct wal_options *options, const char *directory, struct bytes metadata,
                          struct wal **wal) __attribute__((warn_unused_result));
 
-/* Opens the log for appending and reads everything after the snapshot (index, term), whose position must be
- * in the log. `content` must be empty, and stays empty on error. Returns ERROR_TORN if wal_repair() may help,
- * and ERROR_LOCKED if another process uses the log. */
+/* Locks the log and reads everything after the snapshot (index, term), whose position must be in the log. A
+ * torn record counts as the end. Changes nothing. `content` must be empty, and stays empty on error. Returns
+ * ERROR_LOCKED if another process uses the log. */
 struct error *wal_open(const struct wal_options *options, const char *directory, uint64_t index,
                        uint64_t term, struct wal **wal, struct wal_content *content)
     __attribute__((warn_unused_result));
-/* Like wal_open, but repairs a torn log first. */
+/* Makes an opened log durable and ready for appending. What follows the last complete record is removed,
+ * after its segment was copied durably to NAME.broken. Does nothing to a log that is ready. */
+struct error *wal_resume(struct wal *wal) __attribute__((warn_unused_result));
+/* Combines both steps. */
 struct error *wal_recover(const struct wal_options *options, const char *directory, uint64_t index,
                           uint64_t term, struct wal **wal, struct wal_content *content)
     __attribute__((warn_unused_result));
 /* Reads the log without locking or changing it. A torn record counts as the end. */
 struct error *wal_read(const struct wal_options *options, const char *directory, uint64_t index,
                        uint64_t term, struct wal_content *content) __attribute__((warn_unused_result));
-/* Removes a torn record from the end of the last segment, after copying that file to NAME.broken. Fails if
- * there is any other damage. */
-struct error *wal_repair(const struct wal_options *options, const char *directory)
-    __attribute__((warn_unused_result));
 /* The positions of valid snapshots from index `since` on, and possibly some older ones. A position above the
  * committed index is invalid: that snapshot was never finished. Segments that end before `since` are not
  * read. `snapshots` must be empty. */

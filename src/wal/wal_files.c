@@ -1,4 +1,4 @@
-/* Finds, selects and reads segments. Also repairs and purges them. */
+/* Finds, selects and reads segments. Also copies and purges them. */
 #include "wal/wal_files.h"
 
 #include "base/memory.h"
@@ -261,6 +261,8 @@ struct reading {
     /* A snapshot received from another member, which does not follow from the entries so far. It counts once
      * it is committed. */
     uint64_t received_index, received_term;
+    size_t thinned;   /* this many entries have been looked at by thin_out */
+    uint64_t payload; /* bytes of data in the others */
     struct wal_content *content;
 };
 
@@ -269,6 +271,27 @@ static bool holds(const struct reading *reading, uint64_t index, uint64_t term)
     const struct raft_entries *entries = &reading->content->entries;
     uint64_t offset = index - reading->index - 1;
     return offset < entries->count && entries->items[offset].term == term;
+}
+
+static void drop_entries_from(struct reading *reading, size_t offset)
+{
+    struct raft_entries *entries = &reading->content->entries;
+    for (size_t i = offset > reading->thinned ? offset : reading->thinned; i < entries->count; i++)
+        reading->payload -= blob_bytes(entries->items[i].data).size;
+    if (reading->thinned > offset) reading->thinned = offset;
+    raft_entries_truncate(entries, offset);
+}
+
+static void thin_out(struct reading *reading)
+{
+    const struct wal_thinning *thinning = &reading->content->thinning;
+    while (reading->payload > thinning->bytes && reading->index + reading->thinned < thinning->up_to) {
+        struct raft_entry *entry = &reading->content->entries.items[reading->thinned++];
+        reading->payload -= blob_bytes(entry->data).size;
+        if (thinning->is_needed(entry)) continue;
+        blob_unref(entry->data);
+        entry->data = NULL;
+    }
 }
 
 static struct error *read_entry(struct reading *reading, struct bytes data)
@@ -286,8 +309,10 @@ static struct error *read_entry(struct reading *reading, struct bytes data)
                              reading->index, reading->term, entry.index, entry.term, entries->count);
         }
         /* An entry with an old index replaces all entries from there on (Raft paper, 5.3). */
-        raft_entries_truncate(entries, (size_t)offset);
+        drop_entries_from(reading, (size_t)offset);
         raft_entries_append_owned(entries, entry);
+        reading->payload += blob_bytes(entry.data).size;
+        thin_out(reading);
         reading->last_index = entry.index;
     } else {
         if (entry.index == reading->index) reading->has_entry = entry.term == reading->term;
@@ -318,7 +343,7 @@ static struct error *read_snapshot(struct reading *reading, struct bytes data)
                               snapshot.term, snapshot.index, reading->term);
         /* If the snapshot was received from another member, the entries so far belong to a different history,
          * even those after its index. */
-        if (!reading->has_entry) raft_entries_truncate(&reading->content->entries, 0);
+        if (!reading->has_entry) drop_entries_from(reading, 0);
         reading->matched = true;
     }
     if (error == NULL && snapshot.index > reading->index && !holds(reading, snapshot.index, snapshot.term)) {
@@ -371,7 +396,7 @@ static struct error *visit_all(void *context, const struct wal_record *record)
 }
 
 struct error *wal_read_segments(const struct wal_segments *segments, uint64_t index, uint64_t term,
-                                bool tolerate_torn, struct wal_content *content, struct wal_tail *tail)
+                                struct wal_content *content, struct wal_tail *tail)
 {
     assert(segments->count > 0);
     assert(content->entries.count == 0 && content->metadata.size == 0);
@@ -380,7 +405,7 @@ struct error *wal_read_segments(const struct wal_segments *segments, uint64_t in
     struct wal_decoder decoder = {.sources = sources, .count = segments->count};
     struct reading reading = {.index = index, .term = term, .last_index = index, .content = content};
     if (error == NULL) error = walk(&decoder, visit_all, &reading);
-    if (tolerate_torn && error_is(error, ERROR_TORN)) {
+    if (error_is(error, ERROR_TORN)) {
         error_free(error);
         error = NULL;
         content->torn = true;
@@ -388,10 +413,9 @@ struct error *wal_read_segments(const struct wal_segments *segments, uint64_t in
     if (error == NULL && !reading.matched)
         error = error_new(ERROR_CORRUPT, "wal: snapshot not found: no record of index %" PRIu64 " from %s on",
                           index, segments->items[0].path);
-    *tail = (struct wal_tail){.offset = decoder.offset,
-                              .size = sources[segments->count - 1].size,
-                              .chain = decoder.chain,
-                              .last_index = reading.last_index};
+    content->thinned = reading.thinned == 0 ? 0 : index + reading.thinned;
+    *tail =
+        (struct wal_tail){.offset = decoder.offset, .chain = decoder.chain, .last_index = reading.last_index};
     wal_decoder_deinit(&decoder);
     free(sources);
     if (error != NULL) wal_content_deinit(content);
@@ -406,7 +430,7 @@ struct error *wal_read(const struct wal_options *options, const char *directory,
     struct error *error = wal_segments_list(options->fs, options->logger, directory, &segments);
     if (error == NULL) error = wal_segments_select(&segments, directory, index);
     if (error == NULL) error = wal_segments_open(options->fs, &segments, false);
-    if (error == NULL) error = wal_read_segments(&segments, index, term, true, content, &tail);
+    if (error == NULL) error = wal_read_segments(&segments, index, term, content, &tail);
     wal_segments_deinit(&segments);
     return error;
 }
@@ -486,76 +510,60 @@ struct error *wal_valid_snapshots(const struct wal_options *options, const char 
     return error;
 }
 
-/* --- repair --- */
+/* --- keeping what is cut off --- */
 
-static struct error *visit_nothing(void *context, const struct wal_record *record)
+enum { CHUNK = 128 << 10 };
+
+/* Sets *end behind the last chunk from `offset` on that is not all zero; 0: there is none. */
+static struct error *find_used_end(struct fs_file *file, uint64_t offset, uint8_t *chunk, uint64_t *end)
 {
-    (void)context;
-    (void)record;
+    *end = 0;
+    for (size_t got = CHUNK; got == CHUNK; offset += got) {
+        TRY(fs_file_pread(file, chunk, CHUNK, offset, &got));
+        if (got > 0 && (chunk[0] != 0 || memcmp(chunk, chunk + 1, got - 1) != 0)) *end = offset + got;
+    }
     return NULL;
 }
 
-static struct error *copy_file(struct fs *fs, struct fs_file *from, uint64_t size, const char *to_path)
+/* The zeros from `end` to `size` take no space in the copy. */
+static struct error *copy_content(struct fs_file *from, struct fs_file *to, uint8_t *chunk, uint64_t end,
+                                  uint64_t size)
 {
-    enum { CHUNK = 1 << 20 };
-    struct fs_file *to = NULL;
-    TRY(fs_open(fs, to_path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &to));
-    struct buf chunk = {0};
-    struct error *error = NULL;
-    for (uint64_t offset = 0; offset < size && error == NULL;) {
-        buf_clear(&chunk);
-        size_t got = 0;
-        error = fs_file_pread(from, buf_reserve(&chunk, CHUNK), CHUNK, offset, &got);
-        if (error == NULL && got == 0) break;
-        if (error == NULL) error = fs_file_pwrite(to, chunk.data, got, offset);
-        offset += got;
+    size_t got = CHUNK;
+    for (uint64_t offset = 0; offset < end && got > 0; offset += got) {
+        TRY(fs_file_pread(from, chunk, CHUNK, offset, &got));
+        TRY(fs_file_pwrite(to, chunk, got, offset));
     }
-    if (error == NULL) error = fs_file_sync(to);
-    buf_deinit(&chunk);
-    struct error *close_error = fs_file_close(to);
-    if (error == NULL) return close_error;
-    error_free(close_error);
-    return error;
+    TRY(fs_file_truncate(to, size));
+    return fs_file_sync(to);
 }
 
-static struct error *cut_torn_end(const struct wal_options *options, const char *directory,
-                                  const struct wal_segment *segment)
+static struct error *copy_segment(const struct wal_options *options, const struct wal_segment *segment,
+                                  uint8_t *chunk, uint64_t end, uint64_t size)
 {
-    struct wal_source source = {.file = segment->file, .path = segment->path};
-    TRY(fs_file_size(segment->file, &source.size));
-    struct wal_decoder decoder = {.sources = &source, .count = 1};
-    struct error *error = walk(&decoder, visit_nothing, NULL);
-    uint64_t end = decoder.offset;
-    wal_decoder_deinit(&decoder);
-    if (!error_is(error, ERROR_TORN)) return error;
-    error_free(error);
-    char *broken = mem_printf("%s.broken", segment->path);
-    error = copy_file(options->fs, segment->file, source.size, broken);
-    free(broken);
-    if (error == NULL) error = fs_sync_directory(options->fs, directory);
-    if (error == NULL) error = fs_file_truncate(segment->file, end);
-    if (error == NULL) error = fs_file_sync(segment->file);
-    return error;
-}
-
-struct error *wal_repair(const struct wal_options *options, const char *directory)
-{
-    struct wal_segments segments = {0};
-    struct error *error = wal_segments_list(options->fs, options->logger, directory, &segments);
-    /* Selects the last segment. */
-    if (error == NULL) error = wal_segments_select(&segments, directory, UINT64_MAX);
-    if (error == NULL) error = wal_segments_open(options->fs, &segments, true);
+    char *broken = mem_printf("%s.broken", segment->path), *directory = fs_parent(segment->path);
+    struct fs_file *copy = NULL;
+    log_info(options->logger, "repairing", LOG_STRING("path", segment->path), LOG_STRING("copy", broken));
+    struct error *error = fs_open(options->fs, broken, FS_WRITE | FS_CREATE | FS_TRUNCATE, &copy);
     if (error == NULL) {
-        const char *path = segments.items[0].path;
-        log_info(options->logger, "repairing", LOG_STRING("path", path));
-        error = cut_torn_end(options, directory, &segments.items[0]);
-        if (error == NULL)
-            log_info(options->logger, "repaired", LOG_STRING("path", path));
-        else
-            log_warn(options->logger, "failed to repair", LOG_STRING("path", path),
-                     LOG_STRING("error", error->text));
+        error = copy_content(segment->file, copy, chunk, end, size);
+        error_free(fs_file_close(copy)); /* it is synced or of no use */
+        if (error != NULL) error_free(fs_remove(options->fs, broken));
     }
-    wal_segments_deinit(&segments);
+    if (error == NULL) error = fs_sync_directory(options->fs, directory);
+    free(broken);
+    free(directory);
+    return error == NULL ? NULL : error_wrap(error, "wal: copy a segment before its torn end is removed");
+}
+
+struct error *wal_segment_keep_rest(const struct wal_options *options, const struct wal_segment *segment,
+                                    uint64_t offset, uint64_t size)
+{
+    uint8_t *chunk = mem_alloc(CHUNK);
+    uint64_t end = 0;
+    struct error *error = find_used_end(segment->file, offset, chunk, &end);
+    if (error == NULL && end > 0) error = copy_segment(options, segment, chunk, end, size);
+    free(chunk);
     return error;
 }
 

@@ -39,16 +39,18 @@ struct error *wal_segments_open(struct fs *fs, struct wal_segments *segments, bo
 /* The end of the log. */
 struct wal_tail {
     uint64_t offset; /* in the last segment */
-    uint64_t size;   /* of the last segment */
     uint32_t chain;
     uint64_t last_index;
 };
 
-/* Reads everything after the snapshot (index, term). A torn record is an error unless `tolerate_torn` is
- * set. */
+/* Reads everything after the snapshot (index, term). A torn record counts as the end. */
 struct error *wal_read_segments(const struct wal_segments *segments, uint64_t index, uint64_t term,
-                                bool tolerate_torn, struct wal_content *content, struct wal_tail *tail)
+                                struct wal_content *content, struct wal_tail *tail)
     __attribute__((warn_unused_result));
+/* If the open segment, which has `size` bytes, holds anything but zeros from `offset` on, copies it durably
+ * to NAME.broken. */
+struct error *wal_segment_keep_rest(const struct wal_options *options, const struct wal_segment *segment,
+                                    uint64_t offset, uint64_t size) __attribute__((warn_unused_result));
 
 /* Encodes a walpb.Snapshot. conf_state may be NULL. */
 void wal_encode_snapshot(struct buf *out, uint64_t index, uint64_t term,

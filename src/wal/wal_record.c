@@ -4,13 +4,19 @@
 #include "base/wire.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <inttypes.h>
 
 enum {
     CRC_VARINT_MAX = 5,
     HEAD_MAX = 20,       /* maximum size of a body before its data */
     READ_SIZE = 1 << 20, /* bytes read at a time */
+    NOTE_FIELD = 4,
+    NOTE_SIZE = 5,
 };
+
+/* Set in a note's number, so that its last byte is never zero. */
+static const uint32_t NOTE_MARK = UINT32_C(1) << 31;
 
 static const uint64_t SIZE_MASK = ((uint64_t)1 << 56) - 1;
 
@@ -25,6 +31,32 @@ static uint64_t header_of(uint64_t body)
 {
     uint64_t padding = padding_of(body);
     return padding == 0 ? body : body | (0x80 | padding) << 56;
+}
+
+static bool is_zero(struct bytes bytes)
+{
+    size_t zeros = 0;
+    while (zeros < bytes.size && bytes.data[zeros] == 0) zeros++;
+    return zeros == bytes.size;
+}
+
+/* The part of `bytes` that is in the same sector as their first. `offset` is their position in the file. */
+static struct bytes first_piece(struct bytes bytes, uint64_t offset)
+{
+    size_t size = (size_t)(WAL_SECTOR - offset % WAL_SECTOR);
+    return bytes_of(bytes.data, size < bytes.size ? size : bytes.size);
+}
+
+/* The number of sectors in which `bytes` are all zero. */
+static size_t count_blanks(struct bytes bytes, uint64_t offset)
+{
+    size_t count = 0;
+    for (size_t at = 0; at < bytes.size;) {
+        struct bytes piece = first_piece(bytes_of(bytes.data + at, bytes.size - at), offset + at);
+        count += is_zero(piece);
+        at += piece.size;
+    }
+    return count;
 }
 
 /* --- writing --- */
@@ -101,6 +133,26 @@ void wal_record_append(struct buf *out, enum wal_record_type type, struct bytes 
     finish_frame(out, mark, head);
 }
 
+static size_t blanks_of_last(const struct buf *out, size_t mark, uint64_t offset)
+{
+    size_t begin = mark + WAL_FRAME_HEADER;
+    return count_blanks(bytes_of(out->data + begin, out->size - begin), offset + begin);
+}
+
+void wal_record_note_blanks(struct buf *out, size_t mark, uint64_t offset)
+{
+    if (blanks_of_last(out, mark, offset) == 0) return;
+    size_t body = (size_t)(le64_get(out->data + mark) & SIZE_MASK), end = mark + WAL_FRAME_HEADER + body;
+    uint32_t number = htole32(NOTE_MARK);
+    out->size = end;
+    wire_tag(out, NOTE_FIELD, WIRE_FIXED32);
+    buf_append(out, &number, sizeof(number));
+    finish_frame(out, mark, body + NOTE_SIZE);
+    /* The note itself may have filled one. */
+    number = htole32(NOTE_MARK | (uint32_t)blanks_of_last(out, mark, offset));
+    memcpy(out->data + end + 1, &number, sizeof(number));
+}
+
 /* --- reading --- */
 
 void wal_decoder_deinit(struct wal_decoder *decoder)
@@ -158,33 +210,6 @@ static struct error *look_at(struct wal_decoder *decoder, uint64_t offset, size_
     return NULL;
 }
 
-/* The part of `bytes` that is in the same sector as position `at`. `offset` is their position in the file. */
-static struct bytes piece_at(struct bytes bytes, uint64_t offset, size_t at)
-{
-    size_t before = (size_t)((offset + at) % WAL_SECTOR), begin = before > at ? 0 : at - before;
-    size_t size = (size_t)(WAL_SECTOR - (offset + begin) % WAL_SECTOR);
-    return bytes_of(bytes.data + begin, size > bytes.size - begin ? bytes.size - begin : size);
-}
-
-static bool is_zero(struct bytes bytes)
-{
-    size_t zeros = 0;
-    while (zeros < bytes.size && bytes.data[zeros] == 0) zeros++;
-    return zeros == bytes.size;
-}
-
-/* Whether the part of `bytes` in any one sector is all zero, which means that this sector was never written.
- * `offset` is their position in the file. */
-static bool has_zero_sector(struct bytes bytes, uint64_t offset)
-{
-    for (size_t at = 0; at < bytes.size;) {
-        struct bytes piece = piece_at(bytes, offset, at);
-        if (is_zero(piece)) return true;
-        at += piece.size;
-    }
-    return false;
-}
-
 static bool parse_record(struct wal_record *record, struct bytes body)
 {
     *record = (struct wal_record){0};
@@ -202,69 +227,46 @@ static bool parse_record(struct wal_record *record, struct bytes body)
     return !reader.failed;
 }
 
-/* ---- damage that looks like a torn write ----
- *
- * If the size of a record exceeds the file, or if the record contains sectors of zeros, etcd assumes a torn
- * write and drops the record together with everything after it. But a size lies within one sector, which is
- * written completely or not at all. So after a torn write the size is correct, or zero like the rest of its
- * sector. If the record is complete according to its own content, or if there are other records where its
- * body should be, the size was damaged later. Then dropping the record would lose acknowledged data.
- */
+/* ---- torn or damaged (wal_record.h) ---- */
 
-/* Parses a frame at the start of `bytes` without checking its CRC. Returns its size, or 0 if there
- * is no frame. */
-static size_t parse_frame(struct wal_record *record, struct bytes bytes)
-{
-    if (bytes.size < WAL_FRAME_HEADER) return 0;
-    uint64_t header = le64_get(bytes.data), body = header & SIZE_MASK, padding = padding_of(body);
-    size_t rest = bytes.size - WAL_FRAME_HEADER;
-    if (header != header_of(body) || body == 0 || body > rest || padding > rest - body ||
-        bytes.data[WAL_FRAME_HEADER] != (1 << 3 | WIRE_VARINT) ||
-        !parse_record(record, bytes_of(bytes.data + WAL_FRAME_HEADER, (size_t)body)))
-        return 0;
-    return WAL_FRAME_HEADER + (size_t)(body + padding);
-}
+/* What the start of a body says about the size in its frame. */
+enum head { HEAD_LOST, HEAD_AGREES, HEAD_AGREES_WITH_NOTE, HEAD_DISAGREES };
 
-/* Whether `bytes` contain two consecutive records with matching CRCs. */
-static bool has_chained_records(struct bytes bytes)
+/* Reads type, CRC and the size of the data from `bytes`, the part of a body that has reached the disk. */
+static enum head judge_head(struct bytes bytes, uint64_t size)
 {
-    struct wal_record first, second;
-    for (size_t at = 0; at + WAL_FRAME_HEADER <= bytes.size; at += 8) {
-        size_t size = parse_frame(&first, bytes_of(bytes.data + at, bytes.size - at));
-        if (size == 0) continue;
-        struct bytes behind = bytes_of(bytes.data + at + size, bytes.size - at - size);
-        if (parse_frame(&second, behind) == 0 || second.type == WAL_CRC) continue;
-        if (crc32c(first.crc, second.data.data, second.data.size) == second.crc) return true;
+    static const uint8_t tags[] = {1 << 3 | WIRE_VARINT, 2 << 3 | WIRE_VARINT, 3 << 3 | WIRE_LENGTH};
+    size_t at = 0;
+    uint64_t value = 0;
+    for (size_t i = 0; i < sizeof(tags); i++) {
+        if (at == bytes.size) return HEAD_LOST;
+        if (bytes.data[at++] != tags[i]) return HEAD_DISAGREES;
+        value = 0;
+        for (unsigned shift = 0, more = 1; more != 0; shift += 7) {
+            if (at == HEAD_MAX || shift >= 64) return HEAD_DISAGREES;
+            if (at == bytes.size) return HEAD_LOST;
+            value |= (uint64_t)(bytes.data[at] & 0x7f) << shift;
+            more = bytes.data[at++] & 0x80;
+        }
     }
-    return false;
+    if (at + value == size) return HEAD_AGREES;
+    return at + value + NOTE_SIZE == size ? HEAD_AGREES_WITH_NOTE : HEAD_DISAGREES;
 }
 
-/* Whether `bytes` begin with a complete record that continues the chain, but whose size differs from
- * `size`. */
-static bool is_record_of_other_size(struct bytes bytes, uint32_t chain, uint64_t size)
-{
-    struct wire_reader reader = wire_reader_of(bytes);
-    struct wire_field type, crc, data;
-    return wire_next(&reader, &type) && type.number == 1 && type.type == WIRE_VARINT &&
-           wire_next(&reader, &crc) && crc.number == 2 && crc.type == WIRE_VARINT &&
-           wire_next(&reader, &data) && data.number == 3 && data.type == WIRE_LENGTH &&
-           crc32c(chain, data.bytes.data, data.bytes.size) == crc.value &&
-           (size_t)(data.bytes.data + data.bytes.size - bytes.data) != size;
-}
-
-/* Sets *damaged if the size at the decoder's offset, according to which the record extends to `end`, cannot
- * be the one that was written. */
-static struct error *check_size(struct wal_decoder *decoder, uint64_t header, uint64_t end, bool *damaged)
+/* Judges the frame at the decoder's offset. It is read from the file, since its size is in doubt. */
+static struct error *check_head(struct wal_decoder *decoder, uint64_t header, enum head *head)
 {
     const uint8_t *at = NULL;
     uint64_t begin = decoder->offset + WAL_FRAME_HEADER, size = header & SIZE_MASK;
-    size_t rest = (size_t)(current_source(decoder)->size - begin);
-    *damaged = false;
+    uint64_t end = (begin / WAL_SECTOR + 2) * WAL_SECTOR, file_size = current_source(decoder)->size;
+    size_t rest = (size_t)((end < file_size ? end : file_size) - begin), written = 0;
     TRY(look_at(decoder, begin, rest, &at));
-    if (at == NULL) return NULL;
-    *damaged = header != header_of(size) ||
-               is_record_of_other_size(bytes_of(at, rest), decoder->chain, size) ||
-               has_chained_records(bytes_of(at, (size_t)(end - begin)));
+    while (at != NULL && written < rest) {
+        struct bytes piece = first_piece(bytes_of(at + written, rest - written), begin + written);
+        if (is_zero(piece)) break;
+        written += piece.size;
+    }
+    *head = header == header_of(size) ? judge_head(bytes_of(at, written), size) : HEAD_DISAGREES;
     return NULL;
 }
 
@@ -282,86 +284,32 @@ static struct error *check_end(struct wal_decoder *decoder)
     if (end > size) end = size;
     size_t left = (size_t)(end - decoder->offset);
     TRY(look_at(decoder, decoder->offset, left, &at));
-    for (size_t i = 0; at != NULL && i < left; i++)
-        if (at[i] != 0) return damaged_size(decoder);
-    return NULL;
+    return at == NULL || is_zero(bytes_of(at, left)) ? NULL : damaged_size(decoder);
 }
 
-/* Finds the single bit whose inversion would make the CRC correct; NULL if there is none. Inverting a bit
- * changes the CRC by a value that depends only on the bit's distance from the end, not on the data. */
-static const uint8_t *find_wrong_bit(struct bytes data, uint32_t difference)
-{
-    static const uint8_t zero = 0;
-    uint32_t worth[8];
-    for (unsigned bit = 0; bit < 8; bit++) {
-        const uint8_t byte = (uint8_t)(1 << bit);
-        worth[bit] = crc32c(0, &byte, 1) ^ crc32c(0, &zero, 1);
-    }
-    for (const uint8_t *at = data.data + data.size; at > data.data; at--)
-        for (unsigned bit = 0; bit < 8; bit++) {
-            if (worth[bit] == difference) return at - 1;
-            worth[bit] = ~crc32c(~worth[bit], &zero, 1);
-        }
-    return NULL;
-}
-
-static bool matches(struct bytes body, uint32_t chain)
-{
-    struct wal_record record;
-    return parse_record(&record, body) && record.type > 0 && record.type <= WAL_SNAPSHOT &&
-           record.type != WAL_CRC && crc32c(chain, record.data.data, record.data.size) == record.crc;
-}
-
-/* The same for the bytes before the data. */
-static const uint8_t *find_wrong_bit_of_head(struct bytes body, uint32_t chain)
-{
-    struct buf copy = {0};
-    const uint8_t *found = NULL;
-    buf_append_bytes(&copy, body);
-    for (size_t bit = 0; found == NULL && bit < 8 * HEAD_MAX && bit < 8 * body.size; bit++) {
-        copy.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-        if (matches(buf_bytes(&copy), chain)) found = body.data + bit / 8;
-        copy.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-    }
-    buf_deinit(&copy);
-    return found;
-}
-
-/* Whether a single bit of the record is wrong. Such a record was once complete, so this is not a torn write,
- * however many zeros it contains, unless the wrong bit is itself in a sector of zeros. (The probability of
- * mistaking a torn record for this is the number of its bits in 2^32.) */
-static bool one_bit_is_wrong(const struct wal_decoder *decoder, struct bytes frame, size_t body_size)
-{
-    struct wal_record record;
-    struct bytes body = bytes_of(frame.data, body_size);
-    const uint8_t *found = NULL;
-    if (parse_record(&record, body) && record.data.size > 0)
-        found = find_wrong_bit(record.data,
-                               crc32c(decoder->chain, record.data.data, record.data.size) ^ record.crc);
-    if (found == NULL) found = find_wrong_bit_of_head(body, decoder->chain);
-    return found != NULL &&
-           !is_zero(piece_at(frame, decoder->offset + WAL_FRAME_HEADER, (size_t)(found - frame.data)));
-}
-
-/* Chooses the error for an invalid frame: torn if a power failure may have interrupted its write,
- * corrupt otherwise. */
+/* Chooses the error for an invalid frame: torn if it has more blank sectors than were written, corrupt
+ * otherwise. Of a note that is itself torn, a part reads as zeros, which can only lower its number. */
 static struct error *bad_frame(struct wal_decoder *decoder, struct bytes frame, uint64_t header,
                                const char *what)
 {
-    bool damaged;
-    uint64_t size = header & SIZE_MASK;
-    if (!in_last_source(decoder) || !has_zero_sector(frame, decoder->offset + WAL_FRAME_HEADER) ||
-        one_bit_is_wrong(decoder, frame, (size_t)size))
+    enum head head;
+    size_t size = (size_t)(header & SIZE_MASK);
+    size_t blanks = count_blanks(frame, decoder->offset + WAL_FRAME_HEADER);
+    if (!in_last_source(decoder) || blanks == 0) return corrupt(decoder, what);
+    uint32_t note = 0;
+    if (size >= NOTE_SIZE) memcpy(&note, frame.data + size - sizeof(note), sizeof(note));
+    TRY(check_head(decoder, header, &head)); /* `frame` becomes invalid */
+    if (head == HEAD_DISAGREES) return damaged_size(decoder);
+    if (head == HEAD_AGREES_WITH_NOTE && blanks <= (le32toh(note) & ~NOTE_MARK))
         return corrupt(decoder, what);
-    TRY(check_size(decoder, header, decoder->offset + WAL_FRAME_HEADER + frame.size, &damaged));
-    return damaged ? damaged_size(decoder) : torn(decoder, "a record has sectors that were not written");
+    return torn(decoder, "a record has sectors that were not written");
 }
 
 static struct error *too_long(struct wal_decoder *decoder, uint64_t header)
 {
-    bool damaged;
-    TRY(check_size(decoder, header, current_source(decoder)->size, &damaged));
-    return damaged ? damaged_size(decoder) : torn(decoder, "a record is longer than the file");
+    enum head head;
+    TRY(check_head(decoder, header, &head));
+    return head == HEAD_DISAGREES ? damaged_size(decoder) : torn(decoder, "a record is longer than the file");
 }
 
 static struct error *check_chain(struct wal_decoder *decoder, const struct wal_record *record,

@@ -11,12 +11,19 @@
  * file, by the last WAL_STATE.
  *
  * Torn writes. Frames start at multiples of 8, so a size never spans two sectors. The space after the last
- * record is zero, and a sector is written completely or not at all. So a torn record contains at least one
- * part of a sector that is all zero, and its size is either correct or zero like the rest of its sector. Any
- * other size was damaged later. etcd would drop the record and all acknowledged data after it; here it is
- * ERROR_CORRUPT. The same is true of a record that contains zeros but has only a single wrong bit. One kind
- * of damage cannot be distinguished from a torn write: if a size is a power of two and the last word of its
- * sector, and becomes zero.
+ * record is zero, and a sector is written completely or not at all. So a power failure leaves each sector of
+ * a record either right or *blank*: all zero, as far as it belongs to the record. An invalid record is torn
+ * if the file ends in it, or if it has more blank sectors than it was written with. Anything else is
+ * ERROR_CORRUPT:
+ *
+ * - A size is either right or zero like the rest of its sector. So one that contradicts the size of the data
+ *   in the body was damaged later. etcd would drop the record and all acknowledged data after it.
+ * - Data may contain zeros of its own. Such a record ends with a *note*: field 4, fixed32, the number of its
+ *   blank sectors plus 2^31. etcd skips the field. Without a note, as in etcd's records, every blank sector
+ *   counts as lost.
+ *
+ * Only damage that makes a sector blank cannot be told from a torn write here. The member notices it by the
+ * entries that its database has and the log lacks (member/member.h).
  *
  * The type of a record is not covered by the CRC, so wal_files.c checks that each record is in a valid place
  * and has the content of its type.
@@ -44,6 +51,10 @@ void wal_record_append(struct buf *out, enum wal_record_type type, struct bytes 
 /* The same for data that is encoded in place: exactly `size` bytes between begin and end. */
 size_t wal_record_begin(struct buf *out, size_t size);
 void wal_record_end(struct buf *out, size_t mark, size_t size, enum wal_record_type type, uint32_t *chain);
+
+/* Adds the note to the last frame of `out`, which begins at `mark`, if it has blank sectors. `offset` is the
+ * position in the file at which `out` will be written. */
+void wal_record_note_blanks(struct buf *out, size_t mark, uint64_t offset);
 
 struct wal_record {
     int64_t type; /* unknown types are returned too */

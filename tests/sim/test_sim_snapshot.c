@@ -720,18 +720,15 @@ static void a_damaged_snapshot_file_is_named_at_every_start(void **state)
             path = mem_printf("%s/%s", folder, names[i]);
         }
     fs_names_free(names, count);
-    char *broken = mem_printf("%s.broken", path);
     assert_true(fs_sim_flip_bit(disk, path, 20, 3));
     for (int tries = 0; tries < 2; tries++) {
         struct error *error = sim_cluster_start(cluster, absence.away);
         assert_true(error_is(error, ERROR_CORRUPT));
-        if (strstr(error->text, broken) == NULL || strstr(error->text, "add it again") == NULL)
+        if (strstr(error->text, path) == NULL || strstr(error->text, "add it again") == NULL)
             fail_msg("%s", error->text);
         error_free(error);
     }
-    assert_true(fs_sim_flip_bit(disk, broken, 20, 3));
-    must(fs_rename(fs_sim_fs(disk), broken, path));
-    free(broken);
+    assert_true(fs_sim_flip_bit(disk, path, 20, 3));
     free(path);
     story_start(absence.story, absence.away);
     wait_equal(&absence);

@@ -145,6 +145,8 @@ static void the_newest_readable_and_recorded_snapshot_is_loaded(void **state)
     assert_true(is_found);
     assert_int_equal(found.term, 2);
     assert_int_equal(found.index, 5);
+    assert_true(exists(options.fs, "0000000000000003-0000000000000014.snap"));
+    must(snap_set_broken_aside(&options, directory, found.index));
     assert_false(exists(options.fs, "0000000000000003-0000000000000014.snap"));
     assert_true(exists(options.fs, "0000000000000003-0000000000000014.snap.broken"));
     assert_true(exists(options.fs, "0000000000000002-000000000000000c.snap"));
@@ -175,6 +177,7 @@ static void a_failing_disk_renames_nothing(void **state)
     must_fail(snap_load_newest(&options, directory, NULL, &found, &is_found), ERROR_IO,
               "0000000000000001-0000000000000009.snap");
     assert_false(is_found);
+    must(snap_set_broken_aside(&options, directory, 0));
     assert_true(exists(options.fs, "0000000000000001-0000000000000009.snap"));
     fs_sim_free(sim);
 }

@@ -405,7 +405,7 @@ static void only_committed_snapshots_are_valid(void **state)
     must(wal_close(wal));
 
     struct wal_content content = {0};
-    must(wal_open(&options, directory, 15, 2, &wal, &content));
+    must(wal_recover(&options, directory, 15, 2, &wal, &content));
     assert_int_equal(content.entries.count, 5);
     assert_int_equal(content.entries.items[0].index, 16);
     assert_int_equal(content.hard_state.commit, 20);
@@ -442,13 +442,13 @@ static void entries_after_a_received_snapshot_are_discarded(void **state)
     struct wal_content content = {0};
     struct wal *wal = log_with_snapshot(&options, 3);
     must(wal_close(wal));
-    must(wal_open(&options, directory, 8, 3, &wal, &content));
+    must(wal_recover(&options, directory, 8, 3, &wal, &content));
     assert_int_equal(content.entries.count, 0);
     wal_content_deinit(&content);
     save(wal, (struct raft_hard_state){.term = 3, .commit = 9}, 3, 9, BYTES_LITERAL("y"));
     must(wal_sync(wal));
     must(wal_close(wal));
-    must(wal_open(&options, directory, 8, 3, &wal, &content));
+    must(wal_recover(&options, directory, 8, 3, &wal, &content));
     assert_int_equal(content.entries.count, 1);
     assert_int_equal(content.entries.items[0].term, 3);
     wal_content_deinit(&content);
@@ -464,7 +464,7 @@ static void entries_after_an_own_snapshot_are_kept(void **state)
     struct wal_content content = {0};
     struct wal *wal = log_with_snapshot(&options, 2);
     must(wal_close(wal));
-    must(wal_open(&options, directory, 8, 2, &wal, &content));
+    must(wal_recover(&options, directory, 8, 2, &wal, &content));
     assert_int_equal(content.entries.count, 4);
     assert_int_equal(content.entries.items[3].index, 12);
     wal_content_deinit(&content);
@@ -710,7 +710,7 @@ static void opening_removes_segments_that_were_made_ahead(void **state)
     must(wal_close(wal));
     put_segment(options.fs, "1.tmp", BYTES_LITERAL("x"));
     struct wal_content content = {0};
-    must(wal_open(&options, directory, 0, 0, &wal, &content));
+    must(wal_recover(&options, directory, 0, 0, &wal, &content));
     bool exists = true;
     must(fs_exists(options.fs, "/data/member/wal/1.tmp", &exists));
     assert_false(exists);

@@ -31,7 +31,7 @@ static void a_flipped_bit_in_data_is_fatal(void **state)
     bool broken = true;
     must(fs_exists(options.fs, "/data/member/wal/0000000000000000-0000000000000000.wal.broken", &broken));
     assert_false(broken);
-    must(wal_open(&options, directory, 0, 0, &wal, &content));
+    must(wal_recover(&options, directory, 0, 0, &wal, &content));
     assert_int_equal(content.entries.count, 2);
     must(wal_close(wal));
     wal_content_deinit(&content);
@@ -79,8 +79,11 @@ static void a_torn_record_is_cut_off_once_and_kept_aside(void **state)
         assert_true(content.torn);
         assert_int_equal(content.entries.count, 1);
         wal_content_deinit(&content);
-        must_fail(wal_open(&options, directory, 0, 0, &wal, &content), ERROR_TORN,
-                  "unexpected EOF: in file '");
+        uint64_t operations = fs_sim_operations(sim);
+        must(wal_open(&options, directory, 0, 0, &wal, &content));
+        must(wal_close(wal));
+        wal_content_deinit(&content);
+        assert_int_equal(fs_sim_operations(sim), operations);
         struct buf damaged = {0}, kept = {0};
         must(fs_read_file(options.fs, first_segment, 1 << 20, &damaged));
         must(wal_recover(&options, directory, 0, 0, &wal, &content));
@@ -92,7 +95,7 @@ static void a_torn_record_is_cut_off_once_and_kept_aside(void **state)
         save(wal, (struct raft_hard_state){0}, 2, 2, BYTES_LITERAL("again"));
         must(wal_close(wal));
         wal_content_deinit(&content);
-        must(wal_open(&options, directory, 0, 0, &wal, &content));
+        must(wal_recover(&options, directory, 0, 0, &wal, &content));
         assert_int_equal(content.entries.count, 2);
         must(wal_close(wal));
         wal_content_deinit(&content);
@@ -119,7 +122,7 @@ static void stale_bytes_behind_the_end_are_cleared(void **state)
     must(wal_close(wal));
     /* the first sector of the record was not written, but the next ones were */
     wipe(options.fs, good, 512 - good % 512, 0);
-    must(wal_open(&options, directory, 0, 0, &wal, &content));
+    must(wal_recover(&options, directory, 0, 0, &wal, &content));
     assert_int_equal(content.entries.count, 0);
     assert_int_equal(wal_offset(wal), good);
     struct buf file = {0};
@@ -179,11 +182,9 @@ static void a_huge_length_is_a_torn_record(void **state)
     put_segment(options.fs, "0000000000000000-0000000000000000.wal", bytes_of(huge, sizeof(huge)));
     struct wal *wal = NULL;
     struct wal_content content = {0};
-    must_fail(wal_open(&options, directory, 0, 0, &wal, &content), ERROR_TORN,
-              "at position: 0: a record is longer");
-    /* The repair leaves an empty segment without a snapshot, so a second repair is not possible. */
+    /* No record is left, so the position of the snapshot is missing. */
     must_fail(wal_recover(&options, directory, 0, 0, &wal, &content), ERROR_CORRUPT,
-              "failed to read WAL, cannot be repaired: wal: snapshot not found");
+              "wal: snapshot not found");
     fs_sim_free(sim);
 }
 
