@@ -52,6 +52,13 @@ def available(slow=False):
     return None
 
 
+def isolate():
+    """Moves this thread, and the processes that it starts, into a new namespace with nothing but loopback."""
+    if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNET) != 0:
+        raise OSError(ctypes.get_errno(), "unshare")
+    _ip("link", "set", "lo", "up")
+
+
 def _sweep():
     """Removes what is left of tests that were killed."""
     for line in _ip("netns", "list", check=False).stdout.splitlines():
