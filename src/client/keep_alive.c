@@ -10,6 +10,7 @@
 #include "api/message.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/list.h"
 
 #include "rpc.pb-c.h"
 
@@ -19,6 +20,7 @@ static const int64_t first_answer_extra = 1 * SECOND;
 struct client_keep_alive {
     struct keep_alive_hub *hub;
     TAILQ_ENTRY(client_keep_alive) all;
+    UT_hash_handle by_lease; /* of the first one of each lease */
     int64_t lease;
     client_event_fn *handler;
     void *context;
@@ -30,13 +32,50 @@ struct client_keep_alive {
 
 struct keep_alive_hub {
     struct client *client;
-    TAILQ_HEAD(, client_keep_alive) all;
+    TAILQ_HEAD(, client_keep_alive) all; /* those of one lease are neighbours */
+    struct client_keep_alive *by_lease;
     size_t alive;
     struct operation *stream;
     struct loop_timer stream_timer;
 };
 
 static void open_stream(struct keep_alive_hub *hub);
+
+/* ---- the keep-alives of a lease ---- */
+
+static struct client_keep_alive *first_of(const struct keep_alive_hub *hub, int64_t lease)
+{
+    struct client_keep_alive *first = NULL;
+    HASH_FIND(by_lease, hub->by_lease, &lease, sizeof(lease), first);
+    return first;
+}
+
+static struct client_keep_alive *next_of_lease(const struct client_keep_alive *keep_alive)
+{
+    struct client_keep_alive *next = TAILQ_NEXT(keep_alive, all);
+    return next != NULL && next->lease == keep_alive->lease ? next : NULL;
+}
+
+static void add(struct keep_alive_hub *hub, struct client_keep_alive *keep_alive)
+{
+    struct client_keep_alive *last = first_of(hub, keep_alive->lease);
+    if (last == NULL) {
+        HASH_ADD(by_lease, hub->by_lease, lease, sizeof(keep_alive->lease), keep_alive);
+        TAILQ_INSERT_TAIL(&hub->all, keep_alive, all);
+        return;
+    }
+    while (next_of_lease(last) != NULL) last = next_of_lease(last);
+    TAILQ_INSERT_AFTER(&hub->all, last, keep_alive, all);
+}
+
+static void take_out(struct keep_alive_hub *hub, struct client_keep_alive *keep_alive)
+{
+    struct client_keep_alive *next = next_of_lease(keep_alive);
+    TAILQ_REMOVE(&hub->all, keep_alive, all);
+    if (first_of(hub, keep_alive->lease) != keep_alive) return;
+    HASH_DELETE(by_lease, hub->by_lease, keep_alive);
+    if (next != NULL) HASH_ADD(by_lease, hub->by_lease, lease, sizeof(next->lease), next);
+}
 
 /* ---- ending ---- */
 
@@ -46,7 +85,7 @@ static void send_end(struct client_keep_alive *keep_alive)
     struct client_event event = {.kind = CLIENT_EVENT_END, .error = keep_alive->end_error};
     keep_alive->handler(keep_alive->context, &event);
     loop_timer_clear(hub->client->loop, &keep_alive->renew_timer);
-    TAILQ_REMOVE(&hub->all, keep_alive, all);
+    take_out(hub, keep_alive);
     client_error_free(keep_alive->end_error);
     free(keep_alive);
 }
@@ -121,8 +160,9 @@ static void on_message(struct operation *operation, ProtobufCMessage *message, s
     const Etcdserverpb__LeaseKeepAliveResponse *response =
         (const Etcdserverpb__LeaseKeepAliveResponse *)message;
     struct client_keep_alive *keep_alive;
-    TAILQ_FOREACH (keep_alive, &hub->all, all) {
-        if (keep_alive->lease != response->id || keep_alive->ending) continue;
+    for (keep_alive = first_of(hub, response->id); keep_alive != NULL;
+         keep_alive = next_of_lease(keep_alive)) {
+        if (keep_alive->ending) continue;
         on_answer(keep_alive, response);
         if (keep_alive->ending) continue;
         /* Each event has its own arena, which the handler may keep. */
@@ -212,7 +252,7 @@ struct client_keep_alive *client_keep_alive_start(struct client *client, int64_t
         .renew_timer = {.run = on_renew_timer},
         .lost_timer = {.run = on_lost_timer},
     };
-    TAILQ_INSERT_TAIL(&hub->all, keep_alive, all);
+    add(hub, keep_alive);
     hub->alive++;
     loop_timer_set(client->loop, &keep_alive->lost_timer,
                    client_now() + client->dial_timeout + first_answer_extra);

@@ -643,6 +643,24 @@ static void a_canceled_keep_alive_closes_the_stream(void **state)
     stop_client();
 }
 
+static void keep_alives_of_one_lease_share_its_responses(void **state)
+{
+    (void)state;
+    struct renewals first = {0}, other = {0}, second = {0};
+    start_client(NULL);
+    struct client_keep_alive *keep_alive = client_keep_alive_start(client, 7, on_renewal, &first);
+    client_keep_alive_start(client, 8, on_renewal, &other);
+    client_keep_alive_start(client, 7, on_renewal, &second);
+    send_renewed(7, 30);
+    client_keep_alive_cancel(keep_alive);
+    fake_advance(loop, 0);
+    send_renewed(7, 30);
+    assert_int_equal(first.count, 1);
+    assert_int_equal(other.count, 0);
+    assert_int_equal(second.count, 2);
+    stop_client();
+}
+
 static void on_once(void *context, struct client_reply *reply)
 {
     struct renewals *renewals = (struct renewals *)context;
@@ -723,6 +741,7 @@ int main(void)
         cmocka_unit_test(renewals_go_on_after_a_broken_stream),
         cmocka_unit_test(an_unanswered_lease_is_lost_after_its_ttl),
         cmocka_unit_test(a_canceled_keep_alive_closes_the_stream),
+        cmocka_unit_test(keep_alives_of_one_lease_share_its_responses),
         cmocka_unit_test(one_renewal_answers_and_closes_its_stream),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
