@@ -36,11 +36,12 @@ struct rpc {
     /* Node thread; set while the request is forwarded to the leader. */
     void (*recall)(void *asking, struct rpc *rpc);
     void *asking;
-    struct mail recalled; /* for the code that forwards requests: the rpc is canceled */
-    bool gone;            /* node thread; canceled */
-    bool returned;        /* node thread; the node no longer has the request */
-    bool cancelling;      /* loop thread; the cancel task is on its way */
-    bool delivered;       /* loop thread; the result has arrived */
+    struct mail recalled;    /* for the code that forwards requests: the rpc is canceled */
+    struct forward *forward; /* peer loop; NULL: that code does not have it */
+    bool gone;               /* node thread; canceled */
+    bool returned;           /* node thread; the node no longer has the request */
+    bool cancelling;         /* loop thread; the cancel task is on its way */
+    bool delivered;          /* loop thread; the result has arrived */
 };
 
 /* Submits the request. Loop thread. */

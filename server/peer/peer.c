@@ -515,8 +515,9 @@ static void on_wake(struct loop *loop, struct loop_task *task)
     while (recalls != NULL) {
         struct rpc *rpc = CONTAINER(recalls, struct rpc, recalled);
         recalls = recalls->next;
-        peer_forward_recall(peers, rpc);
+        peer_forward_recall(rpc);
     }
+    peer_forward_send(peers);
     for (struct mail *mail = mailbox_take(&peers->snapshots); mail != NULL;) {
         struct mail *next = mail->next;
         peer_sending_begin(peers, mail);
@@ -614,7 +615,8 @@ struct peers *peers_new(const struct peers_config *config)
     mailbox_init(&peers->snapshots);
     LIST_INIT(&peers->sendings);
     LIST_INIT(&peers->receivings);
-    LIST_INIT(&peers->forwards);
+    TAILQ_INIT(&peers->forwards_waiting);
+    TAILQ_INIT(&peers->forwards_pausing);
     peers->wake.run = on_wake;
     peers->hand_in.run = hand_in;
     peers->alive.run = on_alive;

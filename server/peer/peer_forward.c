@@ -1,6 +1,12 @@
 /* Forwards requests that only the leader can answer. Only the leader knows when a lease expires and whether a
  * learner has caught up. If a client asks another member, that member sends a POST to the leader. If the
- * leader changes in the meantime, the request returns to our node, which may be the new leader or know it. */
+ * leader changes in the meantime, the request returns to our node, which may be the new leader or know it.
+ *
+ *     peer_forward ─▶ waiting ─▶ in a POST ─┬─▶ finished, or
+ *                                           └─▶ pausing ─▶ back to our node
+ *
+ * A connection carries one POST at a time, and etcd takes one request in each. A leader that has said so
+ * takes all waiting renewals in one (peer_renewals.c). */
 #include "server/peer/peer_internal.h"
 
 #include "api/message.h"
@@ -42,11 +48,19 @@ struct forward {
     struct peers *peers;
     struct rpc *rpc;
     const struct kind *kind;
-    LIST_ENTRY(forward) link;
-    struct http1_client_request *request; /* NULL: waiting for the next attempt */
-    struct http1_client *client;          /* only for comparison; it may have been freed */
+    struct forward_queue *queue; /* of the waiting ones, of its POST, or of the pausing ones */
+    TAILQ_ENTRY(forward) link;
+    struct forward_post *post; /* NULL: it is in none */
+    size_t position;           /* in a POST of several renewals */
     struct loop_timer retry;
-    bool recalled;
+};
+
+struct forward_post {
+    struct peer *leader;
+    struct http1_client **client; /* one of the leader's forward_clients */
+    struct http1_client_request *request;
+    struct forward_queue forwards; /* those that were not recalled */
+    size_t renewals; /* how many were sent to PEER_RENEWALS_PATH; 0: it is one of etcd's POSTs */
 };
 
 /* ---- leases ---- */
@@ -184,10 +198,19 @@ static const struct kind *find_kind(enum node_operation operation)
 
 /* ---- results ---- */
 
+static void move_to(struct forward *forward, struct forward_queue *queue)
+{
+    if (forward->queue != NULL) TAILQ_REMOVE(forward->queue, forward, link);
+    if (queue != NULL) TAILQ_INSERT_TAIL(queue, forward, link);
+    forward->queue = queue;
+    forward->post = NULL;
+}
+
 static void forward_free(struct forward *forward)
 {
     loop_timer_clear(forward->peers->config.loop, &forward->retry);
-    LIST_REMOVE(forward, link);
+    move_to(forward, NULL);
+    forward->rpc->forward = NULL;
     free(forward);
 }
 
@@ -231,8 +254,14 @@ static void try_again_later(struct forward *forward, int64_t now)
     int64_t tried_for = now - forward->rpc->forwarded_at;
     struct backoff backoff = {.first = tried_for > TRY_AGAIN_AFTER ? tried_for : TRY_AGAIN_AFTER};
     if (backoff.first > TRY_AGAIN_LONGEST) backoff.first = TRY_AGAIN_LONGEST;
+    move_to(forward, &forward->peers->forwards_pausing);
     loop_timer_set(forward->peers->config.loop, &forward->retry,
                    now + backoff_next(&backoff, &forward->peers->rng));
+}
+
+static int64_t deadline_of(const struct forward *forward)
+{
+    return forward->rpc->forwarded_at + forward->peers->config.request_timeout;
 }
 
 static void retry_or_fail(struct forward *forward)
@@ -241,9 +270,7 @@ static void retry_or_fail(struct forward *forward)
     int64_t now = clock_monotonic();
     if (peers->closed)
         finish(forward, API_ERROR_STOPPED, NULL);
-    else if (forward->recalled)
-        finish(forward, API_ERROR_CANCELED, NULL);
-    else if (now - forward->rpc->forwarded_at >= peers->config.request_timeout)
+    else if (now >= deadline_of(forward))
         finish(forward, forward->rpc->request.leader == RAFT_NONE ? API_ERROR_NO_LEADER : API_ERROR_TIMEOUT,
                NULL);
     else
@@ -265,34 +292,17 @@ static void write_header(const struct forward *forward, struct buf *out)
     kv_header_write(out, &header, forward->kind->has_revision ? metric_gauge_read(&metrics->revision) : 0);
 }
 
-/* Closes a connection after an error, so that the next request opens a new one. Other requests waiting on it
- * will be retried. */
-static void drop_client(struct forward *forward)
+/* Status 0: there is no answer. */
+static void take_answer(struct forward *forward, int status, struct bytes body)
 {
-    struct peer *peer = peers_find(forward->peers, forward->rpc->request.leader);
-    for (size_t i = 0; peer != NULL && i < PEER_FORWARD_CLIENTS; i++) {
-        struct http1_client *client = peer->forward_clients[i];
-        if (client == NULL || client != forward->client) continue;
-        peer->forward_clients[i] = NULL;
-        http1_client_free(client);
-    }
-}
-
-static void on_done(struct http1_client_request *request, const struct error *error)
-{
-    struct forward *forward = http1_client_request_context(request);
     struct buf response = {0};
     enum api_error refusal = API_OK;
     bool answered = false;
-    int status = http1_client_request_status(request);
-    struct bytes body = http1_client_request_body(request);
-    forward->request = NULL;
-    if (error != NULL && !forward->peers->closed && !forward->recalled) drop_client(forward);
     write_header(forward, &response);
     size_t header_size = response.size;
-    if (error == NULL && status == 200) {
+    if (status == 200) {
         answered = forward->kind->take(body, &response);
-    } else if (error == NULL) {
+    } else if (status != 0) {
         refusal = forward->kind->refused(&forward->rpc->request, status, body, &response);
         answered = response.size > header_size;
     }
@@ -305,34 +315,107 @@ static void on_done(struct http1_client_request *request, const struct error *er
     buf_deinit(&response);
 }
 
+/* Takes its part of the answer to several renewals. */
+static void take_ttl(struct forward *forward, int status, struct bytes body)
+{
+    const Etcdserverpb__LeaseKeepAliveRequest *asked = forward->rpc->request.message;
+    int64_t ttl = PEER_RENEW_AGAIN;
+    if (status == 200 && body.size == forward->post->renewals * sizeof(ttl))
+        ttl = (int64_t)be64_get(body.data + forward->position * sizeof(ttl));
+    if (ttl < 0) {
+        retry_or_fail(forward);
+        return;
+    }
+    struct buf response = {0};
+    write_header(forward, &response);
+    wire_uint_field_nonzero(&response, 2, (uint64_t)asked->id);
+    wire_uint_field_nonzero(&response, 3, (uint64_t)ttl);
+    finish(forward, API_OK, blob_from(buf_bytes(&response)));
+    buf_deinit(&response);
+}
+
+static void close_client(struct http1_client **slot)
+{
+    struct http1_client *client = *slot;
+    *slot = NULL;
+    http1_client_free(client);
+}
+
+static void on_done(struct http1_client_request *request, const struct error *error)
+{
+    struct forward_post *post = http1_client_request_context(request);
+    struct peers *peers = post->leader->peers;
+    int status = error == NULL ? http1_client_request_status(request) : 0;
+    struct forward *forward, *next;
+    /* The next connection uses the member's current URL. */
+    if (error != NULL && !TAILQ_EMPTY(&post->forwards)) close_client(post->client);
+    for (forward = TAILQ_FIRST(&post->forwards); forward != NULL; forward = next) {
+        next = TAILQ_NEXT(forward, link);
+        (post->renewals > 0 ? take_ttl : take_answer)(forward, status, http1_client_request_body(request));
+    }
+    free(post);
+    if (!peers->closed && !TAILQ_EMPTY(&peers->forwards_waiting)) peers_wake(peers);
+}
+
 static const struct http1_client_handler forward_handler = {.on_done = on_done};
 
 /* ---- sending requests ---- */
 
-/* A connection handles one request at a time, and each takes a round trip to the leader plus the leader's own
- * round. So a request waits for another one only when the maximum number of connections is open. */
-static struct http1_client *choose_client(struct peer *peer)
+/* Returns the place of a connection that is idle or not open yet; NULL: all are busy. */
+static struct http1_client **choose_client(struct peer *peer)
 {
     struct http1_client **unused = NULL;
     for (size_t i = 0; i < PEER_FORWARD_CLIENTS; i++) {
         struct http1_client **client = &peer->forward_clients[i];
-        if (*client != NULL && http1_client_is_idle(*client)) return *client;
+        if (*client != NULL && http1_client_is_idle(*client)) return client;
         if (*client == NULL && unused == NULL) unused = client;
     }
-    if (unused == NULL) return peer->forward_clients[peer->forward_turn++ % PEER_FORWARD_CLIENTS];
-    *unused = peer_client(peer, peer->url);
-    return *unused;
+    return unused;
 }
 
-static void post(struct forward *forward, struct http1_client *client)
+static void join(struct forward *forward, struct forward_post *post)
+{
+    move_to(forward, &post->forwards);
+    forward->post = post;
+}
+
+/* Moves the renewals at the front of the queue into the POST. */
+static void write_renewals(struct forward_post *post, struct buf *body)
+{
+    struct forward_queue *waiting = &post->leader->peers->forwards_waiting;
+    struct forward *forward;
+    while ((forward = TAILQ_FIRST(waiting)) != NULL && post->renewals < PEER_RENEWALS_MAX &&
+           forward->kind->operation == NODE_LEASE_KEEP_ALIVE &&
+           forward->rpc->request.leader == post->leader->id) {
+        const Etcdserverpb__LeaseKeepAliveRequest *asked = forward->rpc->request.message;
+        uint8_t id[sizeof(asked->id)];
+        be64_put(id, (uint64_t)asked->id);
+        buf_append(body, id, sizeof(id));
+        join(forward, post);
+        forward->position = post->renewals++;
+    }
+}
+
+/* Sends the first waiting request, and those that can go with it. */
+static void send_post(struct forward *forward, struct peer *leader, struct http1_client **client)
 {
     const struct kind *kind = forward->kind;
     struct buf target = {0}, body = {0};
-    buf_append_string(&target, kind->target);
-    kind->write(&forward->rpc->request, &target, &body);
     struct http_header headers[2];
     size_t header_count = 0;
-    if (kind->content_type != NULL)
+    struct forward_post *post = mem_zalloc(1, sizeof(*post));
+    post->leader = leader;
+    post->client = client;
+    TAILQ_INIT(&post->forwards);
+    if (kind->operation == NODE_LEASE_KEEP_ALIVE && leader->takes_renewals) {
+        buf_append_string(&target, PEER_RENEWALS_PATH);
+        write_renewals(post, &body);
+    } else {
+        buf_append_string(&target, kind->target);
+        kind->write(&forward->rpc->request, &target, &body);
+        join(forward, post);
+    }
+    if (kind->content_type != NULL && post->renewals == 0)
         headers[header_count++] = (struct http_header){.name = BYTES_LITERAL("Content-Type"),
                                                        .value = bytes_from_string(kind->content_type)};
     if (kind->passes_token && forward->rpc->request.identity.token.size > 0)
@@ -344,15 +427,47 @@ static void post(struct forward *forward, struct http1_client *client)
         .headers = headers,
         .header_count = header_count,
         .body = buf_bytes(&body),
-        .deadline = forward->rpc->forwarded_at + forward->peers->config.request_timeout,
+        .deadline = deadline_of(forward),
         .gather_limit = ANSWER_MAX,
         .handler = &forward_handler,
-        .context = forward,
+        .context = post,
     };
-    forward->client = client;
-    forward->request = http1_client_request(client, &options);
+    post->request = http1_client_request(*client, &options);
     buf_deinit(&target);
     buf_deinit(&body);
+}
+
+/* A leader that hangs or is cut off never answers. Its requests must not wait for their deadline, because
+ * leases would expire at the new leader in the meantime. */
+static void follow_leader(struct peers *peers)
+{
+    uint64_t leader = (uint64_t)metric_gauge_read(&engine_node_metrics(peers->engine)->leader);
+    if (leader == RAFT_NONE || leader == peers->forwards_leader) return;
+    struct peer *former = peers_find(peers, peers->forwards_leader);
+    peers->forwards_leader = leader;
+    if (former != NULL) peer_forward_stop(former);
+}
+
+void peer_forward_send(struct peers *peers)
+{
+    struct forward *forward;
+    if (peers->closed) return;
+    follow_leader(peers);
+    while ((forward = TAILQ_FIRST(&peers->forwards_waiting)) != NULL) {
+        struct peer *leader = peers_find(peers, peers->forwards_leader);
+        if (leader == NULL || leader->id != forward->rpc->request.leader ||
+            clock_monotonic() >= deadline_of(forward)) {
+            retry_or_fail(forward);
+            continue;
+        }
+        struct http1_client **client = choose_client(leader);
+        if (client == NULL) return;
+        if (*client == NULL) *client = peer_client(leader, leader->url);
+        if (*client == NULL)
+            retry_or_fail(forward);
+        else
+            send_post(forward, leader, client);
+    }
 }
 
 void peer_forward(struct peers *peers, struct node_request *request)
@@ -360,28 +475,22 @@ void peer_forward(struct peers *peers, struct node_request *request)
     struct forward *forward = mem_zalloc(1, sizeof(*forward));
     forward->peers = peers;
     forward->rpc = CONTAINER(request, struct rpc, request);
+    forward->rpc->forward = forward;
     forward->kind = find_kind(request->operation);
     forward->retry.run = on_retry;
-    LIST_INSERT_HEAD(&peers->forwards, forward, link);
     if (forward->rpc->forwarded_at == 0) forward->rpc->forwarded_at = clock_monotonic();
-    struct peer *leader = peers->closed ? NULL : peers_find(peers, request->leader);
-    struct http1_client *client = leader == NULL ? NULL : choose_client(leader);
-    if (client == NULL)
-        retry_or_fail(forward);
+    if (peers->closed)
+        finish(forward, API_ERROR_STOPPED, NULL);
     else
-        post(forward, client);
+        move_to(forward, &peers->forwards_waiting);
 }
 
-void peer_forward_recall(struct peers *peers, struct rpc *rpc)
+void peer_forward_recall(struct rpc *rpc)
 {
-    struct forward *forward = LIST_FIRST(&peers->forwards);
-    while (forward != NULL && forward->rpc != rpc) forward = LIST_NEXT(forward, link);
-    if (forward != NULL) {
-        forward->recalled = true;
-        if (forward->request != NULL)
-            http1_client_cancel(forward->request);
-        else
-            retry_or_fail(forward);
+    if (rpc->forward != NULL) {
+        struct forward_post *post = rpc->forward->post;
+        finish(rpc->forward, API_ERROR_CANCELED, NULL);
+        if (post != NULL && TAILQ_EMPTY(&post->forwards)) http1_client_cancel(post->request);
     }
     rpc_recalled(rpc);
 }
@@ -389,18 +498,20 @@ void peer_forward_recall(struct peers *peers, struct rpc *rpc)
 /* Pending requests fail temporarily and are then sent to the new leader. */
 void peer_forward_stop(struct peer *peer)
 {
-    for (size_t i = 0; i < PEER_FORWARD_CLIENTS; i++) {
-        struct http1_client *client = peer->forward_clients[i];
-        peer->forward_clients[i] = NULL;
-        http1_client_free(client);
+    for (size_t i = 0; i < PEER_FORWARD_CLIENTS; i++) close_client(&peer->forward_clients[i]);
+}
+
+static void stop_all(struct forward_queue *queue)
+{
+    struct forward *forward, *next;
+    for (forward = TAILQ_FIRST(queue); forward != NULL; forward = next) {
+        next = TAILQ_NEXT(forward, link);
+        finish(forward, API_ERROR_STOPPED, NULL);
     }
 }
 
 void peer_forward_close(struct peers *peers)
 {
-    struct forward *forward, *next;
-    for (forward = LIST_FIRST(&peers->forwards); forward != NULL; forward = next) {
-        next = LIST_NEXT(forward, link);
-        if (forward->request == NULL) finish(forward, API_ERROR_STOPPED, NULL);
-    }
+    stop_all(&peers->forwards_waiting);
+    stop_all(&peers->forwards_pausing);
 }

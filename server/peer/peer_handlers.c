@@ -20,8 +20,6 @@
 
 #define PEER_BODY_MAX  ((size_t)64 << 20)
 #define LEASE_BODY_MAX ((size_t)64 << 10)
-/* How long a question about a lease may wait until committed entries have been applied. */
-#define LEASE_PATIENCE SECOND
 
 static struct peers *peers_of(const struct http_exchange *exchange)
 {
@@ -552,7 +550,7 @@ static void ask_about_lease(struct http_exchange *exchange, struct question *que
     question->rpc.stays = true;
     question->patience.run = on_question_timeout;
     rpc_start(&question->rpc, peers_of(exchange)->engine);
-    loop_timer_set(question->rpc.loop, &question->patience, clock_monotonic() + LEASE_PATIENCE);
+    loop_timer_set(question->rpc.loop, &question->patience, clock_monotonic() + PEER_LEASE_PATIENCE);
 }
 
 /* `status` is for errors other than a timeout. */
@@ -706,6 +704,7 @@ static const struct http_route routes[] = {
     {.path = "/version", .handler = &version_handler},
     {.path = "/leases", .handler = &renewal_handler},
     {.path = "/leases/internal", .handler = &time_to_live_handler},
+    {.path = PEER_RENEWALS_PATH, .handler = &peer_renewals_handler},
     {.path = "/downgrade/enabled", .handler = &downgrade_handler},
 };
 

@@ -5,6 +5,7 @@
  *   peer_pipeline.c   POST /raft
  *   peer_prober.c     round-trip times and versions of the other members
  *   peer_forward.c    requests that only the leader can answer
+ *   peer_renewals.c   renews many leases for another member
  *   peer_round.c      sends the same request to all members
  *   peer_hash.c       hashes of the other members' data
  *   peer_turns.c      which member may defragment or back up now
@@ -30,6 +31,8 @@ enum {
     PEER_PIPELINE_POSTS = 4,      /* concurrent POSTs */
     PEER_RECEIVE_MAX = 4096,      /* received messages waiting for the node, per member */
     PEER_FORWARD_CLIENTS = 256,   /* connections to the leader for forwarded requests */
+    PEER_RENEWALS_MAX = 1024,     /* leases in one POST */
+    PEER_RENEW_AGAIN = -1,        /* instead of a TTL: the leader could not renew this lease now */
     PEER_REMOTES_MAX = 64,        /* members known only by their URLs */
     PEER_HEADERS_MAX = 8,
     PEER_VERSION_SIZE = 40,
@@ -39,6 +42,11 @@ enum {
 #define PEER_RECEIVE_BYTES_MAX ((size_t)512 << 20)
 #define PEER_TURNS_PATH        "/members/turns"    /* not in etcd, which answers 404 */
 #define PEER_PROMOTE_PATH      "/members/promote/" /* followed by the ID in decimal */
+/* Not in etcd. A member that serves this path says so with the header, in the response that opens a stream. */
+#define PEER_RENEWALS_PATH   "/leases/renewals"
+#define PEER_RENEWALS_HEADER "x-lease-renewals"
+/* How long another member's question about a lease may wait here. The sender repeats it. */
+#define PEER_LEASE_PATIENCE SECOND
 /* How long to accept messages from a removed member. It may have been the leader and still be handing
  * over. */
 #define PEER_LEAVING       (500 * MILLISECOND)
@@ -119,7 +127,7 @@ struct peer {
     struct peer_post posts[PEER_PIPELINE_POSTS];
     struct peer_prober prober;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
-    size_t forward_turn;                                        /* next one to use if all are busy */
+    bool takes_renewals;                                        /* it serves PEER_RENEWALS_PATH */
     bool is_remote; /* a remote (see peer.h), until it appears in the member list */
     bool has_streams;
     int64_t active_since; /* 0: inactive */
@@ -136,13 +144,16 @@ struct peer_metrics_entry {
     struct peer_metrics_entry *next;
 };
 
+TAILQ_HEAD(forward_queue, forward);
+
 struct peers {
     struct peers_config config;
     const struct logger *logger;
     struct engine *engine;
     struct http_router router;
     LIST_HEAD(, peer) list;
-    LIST_HEAD(, forward) forwards;
+    struct forward_queue forwards_waiting, forwards_pausing; /* for a connection; before the next attempt */
+    uint64_t forwards_leader;                                /* the member to which requests are forwarded */
     LIST_HEAD(, peer_round) rounds;
     peers_turns_hear *hear_turns; /* NULL: not set */
     void *turns_context;
@@ -239,15 +250,21 @@ bool peer_parse_versions(struct bytes body, struct buf *server, struct buf *clus
 
 /* ---- peer_forward.c ---- */
 
-/* Forwards a request from peers_ask_leader. */
+/* Queues a request from peers_ask_leader. */
 void peer_forward(struct peers *peers, struct node_request *request);
+/* Sends queued requests while there are connections for them. Takes back those at a former leader. */
+void peer_forward_send(struct peers *peers);
 /* The client has disconnected: cancels the request if it is still pending. */
-void peer_forward_recall(struct peers *peers, struct rpc *rpc);
+void peer_forward_recall(struct rpc *rpc);
 void peer_forward_stop(struct peer *peer);
 /* Completes all pending requests, because the server is stopping. */
 void peer_forward_close(struct peers *peers);
 /* Extracts field 1 of a LeaseInternalRequest or LeaseInternalResponse, which contains the actual message. */
 bool peer_forward_unwrap(struct bytes message, struct bytes *inner);
+
+/* ---- peer_renewals.c ---- */
+
+extern const struct http_handler peer_renewals_handler;
 
 /* ---- peer_round.c ---- */
 

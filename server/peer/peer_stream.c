@@ -45,6 +45,7 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
     writer->exchange = http_exchange_ref(exchange);
     http_exchange_set_context(exchange, writer);
     peer_codec_init(&writer->codec, writer->stream, peers->config.member_id, peer->id);
+    http_add_header(exchange, PEER_RENEWALS_HEADER, "1");
     http_begin(exchange, 200, NULL);
     peer_became_active(peer, stream_names[writer->stream]);
     peer_streams_hurry(peer);
@@ -194,11 +195,12 @@ static void on_response(struct http1_client_request *request, int status, const 
 {
     struct peer_reader *reader = http1_client_request_context(request);
     struct peer *peer = reader->peer;
-    struct bytes cluster = BYTES_EMPTY;
+    struct bytes cluster = BYTES_EMPTY, unused;
     reader->heard_at = loop_now(peer->peers->config.loop);
     bool foreign = find_header(headers, count, "x-etcd-cluster-id", &cluster) &&
                    !bytes_equal(cluster, bytes_from_string(peer->peers->cluster_id_text));
     if (status == 200 && !foreign) {
+        peer->takes_renewals = find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
         reader_attached(reader);
         return;
     }

@@ -11,12 +11,14 @@
 
 static const int64_t reopen_pause = 100 * MILLISECOND;
 
-enum { WAITING_MAX = 10000 }; /* outstanding responses of one call */
+enum { WAITING_MAX = 4096 }; /* a call with this many outstanding responses is paused */
 
 /* A request of a client that has no response yet. */
 struct waiter {
-    LIST_ENTRY(waiter) of_renewal, of_session;
+    LIST_ENTRY(waiter) of_renewal; /* until `answer` is set */
+    STAILQ_ENTRY(waiter) of_session;
     struct renewer *session;
+    struct blob *answer; /* waits for the responses to earlier requests of the client */
 };
 
 /* A lease with a renewal request at a member. */
@@ -42,7 +44,7 @@ struct renewer {
     struct grpc_call *call;
     struct renewal_stream *stream;
     LIST_ENTRY(renewer) of_stream;
-    LIST_HEAD(, waiter) waiters;
+    STAILQ_HEAD(, waiter) waiters; /* oldest first */
     size_t waiting;
     bool asks_no_more;
 };
@@ -64,17 +66,30 @@ struct renewals *renewals_new(struct loop *loop, struct client *client)
 
 /* ---- waiting ---- */
 
-static void waiter_free(struct waiter *waiter)
+static void drop_oldest(struct renewer *session)
 {
-    waiter->session->waiting--;
-    LIST_REMOVE(waiter, of_renewal);
-    LIST_REMOVE(waiter, of_session);
+    struct waiter *waiter = STAILQ_FIRST(&session->waiters);
+    STAILQ_REMOVE_HEAD(&session->waiters, of_session);
+    session->waiting--;
+    if (waiter->answer == NULL) LIST_REMOVE(waiter, of_renewal);
+    blob_unref(waiter->answer);
     free(waiter);
 }
 
-/* After a half-close the call ends with the last outstanding response. */
-static void finish_when_answered(struct renewer *session)
+static bool takes_more(const struct renewer *session)
 {
+    return session->waiting < WAITING_MAX && grpc_call_pending(session->call) < GRPC_SEND_HIGH;
+}
+
+/* Sends the responses whose turn has come. After a half-close the call ends with the last one, which may free
+ * the session and its stream. */
+static void advance(struct renewer *session)
+{
+    while (session->waiting > 0 && STAILQ_FIRST(&session->waiters)->answer != NULL) {
+        grpc_call_send_blob(session->call, blob_ref(STAILQ_FIRST(&session->waiters)->answer));
+        drop_oldest(session);
+    }
+    if (takes_more(session)) grpc_call_resume(session->call);
     if (session->asks_no_more && session->waiting == 0) grpc_call_finish(session->call, GRPC_OK, BYTES_EMPTY);
 }
 
@@ -112,11 +127,9 @@ static void on_message(void *context, struct bytes message)
     struct blob *answer = blob_from(message);
     struct waiter *waiter;
     while ((waiter = LIST_FIRST(&renewal->waiters)) != NULL) {
-        struct renewer *session = waiter->session;
-        waiter_free(waiter);
-        if (grpc_call_send_blob(session->call, blob_ref(answer)) >= GRPC_SEND_HIGH)
-            grpc_call_pause(session->call); /* until the client reads */
-        finish_when_answered(session);      /* this may free the stream */
+        LIST_REMOVE(waiter, of_renewal);
+        waiter->answer = blob_ref(answer);
+        advance(waiter->session);
     }
     blob_unref(answer);
     free(renewal);
@@ -195,7 +208,7 @@ static void call_on_open(struct grpc_call *call)
     struct renewer *session = mem_zalloc(1, sizeof(*session));
     session->call = call;
     session->stream = stream_for(proxy_of(call)->renewals, proxy_token(call));
-    LIST_INIT(&session->waiters);
+    STAILQ_INIT(&session->waiters);
     LIST_INSERT_HEAD(&session->stream->calls, session, of_stream);
     grpc_call_set_context(call, session);
 }
@@ -216,7 +229,7 @@ static void renew(struct renewer *session, int64_t lease)
     waiter->session = session;
     session->waiting++;
     LIST_INSERT_HEAD(&renewal->waiters, waiter, of_renewal);
-    LIST_INSERT_HEAD(&session->waiters, waiter, of_session);
+    STAILQ_INSERT_TAIL(&session->waiters, waiter, of_session);
     if (!is_asked) send_renewal(stream, lease);
 }
 
@@ -229,29 +242,27 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     int64_t lease = request == NULL ? 0 : request->id;
     arena_free(arena);
     if (request == NULL) return;
-    if (session->waiting >= WAITING_MAX)
-        grpc_call_fail(call, GRPC_RESOURCE_EXHAUSTED, "more than %d renewals without an answer", WAITING_MAX);
-    else
-        renew(session, lease);
+    renew(session, lease);
+    if (!takes_more(session)) grpc_call_pause(call);
 }
 
 static void call_on_half_close(struct grpc_call *call)
 {
     struct renewer *session = grpc_call_context(call);
     session->asks_no_more = true;
-    finish_when_answered(session);
+    advance(session);
 }
 
 static void call_on_writable(struct grpc_call *call)
 {
-    grpc_call_resume(call);
+    advance(grpc_call_context(call));
 }
 
 static void call_on_close(struct grpc_call *call)
 {
     struct renewer *session = grpc_call_context(call);
     struct renewal_stream *stream = session->stream;
-    while (!LIST_EMPTY(&session->waiters)) waiter_free(LIST_FIRST(&session->waiters));
+    while (session->waiting > 0) drop_oldest(session);
     LIST_REMOVE(session, of_stream);
     free(session);
     if (LIST_EMPTY(&stream->calls)) close_stream(stream);

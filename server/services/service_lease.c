@@ -1,67 +1,176 @@
 /* etcdserverpb.Lease. */
 #include "server/services/service.h"
 
+#include "api/message.h"
+#include "base/container.h"
+#include "base/duration.h"
 #include "server/engine/rpc.h"
-#include "server/login/identity.h"
+
+#include <stdlib.h>
 
 #include "rpc.pb-c.h"
 
-/* ---- LeaseKeepAlive: one response per request, in order ---- */
+/* ---- LeaseKeepAlive ----
+ *
+ * A client renews all its leases on one stream, and each renewal needs a round between the members. So a
+ * stream passes many renewals to the node at once, where they share rounds. Their results may come back in
+ * any order; the responses are sent in the order of the requests. The stream is paused while its window is
+ * full, and while the client does not read. */
 
-/* Allocated separately for each message, because a stream may live for years and its call's arena never
- * shrinks. */
-struct keep_alive {
-    struct rpc rpc;
-    struct arena *arena; /* owns the identity's strings */
-    Etcdserverpb__LeaseKeepAliveRequest request;
+enum {
+    WINDOW_MAX = 4096,   /* enough for 10 000 renewals a second if each takes 400 ms */
+    LOOP_WINDOW = 16384, /* is divided among the streams of a loop that wait for results */
+    WINDOW_MIN = 16,
 };
 
-static void keep_alive_done(struct rpc *rpc)
+/* Not in the call's arena, because a stream may live for years and that arena never shrinks. */
+struct renewal {
+    struct rpc rpc;
+    Etcdserverpb__LeaseKeepAliveRequest request;
+    STAILQ_ENTRY(renewal) link;
+    bool is_done;
+};
+
+/* Lies in the call's arena. Each renewal holds a reference to the call. */
+struct renewal_stream {
+    struct grpc_call *call;
+    STAILQ_HEAD(, renewal) window; /* oldest first */
+    size_t count;
+    size_t *busy_streams; /* of this loop: those whose window is not empty */
+    struct node_identity identity;
+    int64_t identified_at;    /* seconds since 1970 */
+    bool has_last_request;    /* the client has closed its half, or has sent `undecodable` */
+    struct bytes undecodable; /* ends the call when its turn comes */
+};
+
+static bool takes_more(const struct renewal_stream *stream)
 {
-    struct grpc_call *call = rpc->context;
-    grpc_call_set_context(call, NULL);
-    if (rpc->request.error == API_OK && rpc->request.error_text == NULL) {
-        /* Accept the next request only if the client reads the responses. */
-        size_t waiting = grpc_call_send_blob(call, rpc->request.response);
-        if (grpc_call_is_live(call) && waiting < GRPC_SEND_HIGH) grpc_call_resume(call);
-    } else {
-        grpc_call_finish(call, rpc_code(&rpc->request), bytes_from_string(rpc_text(&rpc->request)));
+    if (stream->has_last_request || grpc_call_pending(stream->call) >= GRPC_SEND_HIGH) return false;
+    return stream->count < WINDOW_MIN ||
+           (stream->count < WINDOW_MAX && stream->count * *stream->busy_streams < LOOP_WINDOW);
+}
+
+/* Resumes the stream, or ends it after the last response. */
+static void advance(struct renewal_stream *stream)
+{
+    if (takes_more(stream)) grpc_call_resume(stream->call);
+    if (!stream->has_last_request || stream->count > 0) return;
+    if (stream->undecodable.size == 0)
+        grpc_call_finish(stream->call, GRPC_OK, BYTES_EMPTY);
+    else
+        service_decode(stream->call, &etcdserverpb__lease_keep_alive_request__descriptor,
+                       stream->undecodable);
+}
+
+static void respond(struct grpc_call *call, const struct node_request *request)
+{
+    if (request->error == API_OK && request->error_text == NULL)
+        grpc_call_send_blob(call, request->response);
+    else
+        grpc_call_finish(call, rpc_code(request), bytes_from_string(rpc_text(request)));
+}
+
+static void renewal_done(struct rpc *rpc)
+{
+    struct renewal_stream *stream = rpc->context;
+    struct grpc_call *call = grpc_call_ref(stream->call);
+    struct renewal *renewal = CONTAINER(rpc, struct renewal, rpc);
+    renewal->is_done = true;
+    while ((renewal = STAILQ_FIRST(&stream->window)) != NULL && renewal->is_done) {
+        STAILQ_REMOVE_HEAD(&stream->window, link);
+        if (--stream->count == 0) --*stream->busy_streams;
+        respond(call, &renewal->rpc.request);
+        free(renewal);
+        grpc_call_unref(call);
     }
-    arena_free(((struct keep_alive *)rpc)->arena);
-    free(rpc);
+    advance(stream);
     grpc_call_unref(call);
+}
+
+/* A signed token expires at a full second. Verifying it for each renewal would cost more than the rest. */
+static void notice_expired_token(struct renewal_stream *stream)
+{
+    struct node_identity identity;
+    if (stream->identity.kind != NODE_IDENTITY_CLAIMS) return;
+    int64_t now = clock_wall() / SECOND;
+    if (now == stream->identified_at) return;
+    struct arena *arena = arena_new();
+    service_identify(stream->call, arena, &identity);
+    stream->identity.kind = identity.kind;
+    stream->identified_at = now;
+    arena_free(arena);
+}
+
+static void renew(struct renewal_stream *stream, int64_t lease)
+{
+    const struct service_context *context = grpc_call_server_context(stream->call);
+    struct renewal *renewal = mem_zalloc(1, sizeof(*renewal));
+    etcdserverpb__lease_keep_alive_request__init(&renewal->request);
+    renewal->request.id = lease;
+    notice_expired_token(stream);
+    struct rpc *rpc = &renewal->rpc;
+    rpc->request.operation = NODE_LEASE_KEEP_ALIVE;
+    rpc->request.message = &renewal->request;
+    rpc->request.identity = stream->identity;
+    rpc->loop = grpc_call_loop(grpc_call_ref(stream->call));
+    rpc->done = renewal_done;
+    rpc->context = stream;
+    STAILQ_INSERT_TAIL(&stream->window, renewal, link);
+    if (stream->count++ == 0) ++*stream->busy_streams;
+    rpc_start(rpc, context->engine);
+}
+
+static void keep_alive_open(struct grpc_call *call)
+{
+    static const char key;
+    struct renewal_stream *stream = arena_zalloc(grpc_call_arena(call), sizeof(*stream));
+    stream->call = call;
+    STAILQ_INIT(&stream->window);
+    stream->busy_streams = loop_local(grpc_call_loop(call), &key, sizeof(*stream->busy_streams));
+    service_identify(call, grpc_call_arena(call), &stream->identity);
+    grpc_call_set_context(call, stream);
 }
 
 static void keep_alive_message(struct grpc_call *call, struct bytes message)
 {
-    const struct service_context *context = grpc_call_server_context(call);
+    struct renewal_stream *stream = grpc_call_context(call);
+    if (stream->has_last_request) return;
     struct arena *arena = arena_new();
+    struct error *error = NULL;
     const Etcdserverpb__LeaseKeepAliveRequest *decoded =
-        service_decode_into(call, arena, &etcdserverpb__lease_keep_alive_request__descriptor, message);
-    if (decoded == NULL) {
-        arena_free(arena);
-        return;
+        (const void *)message_unpack_request(&etcdserverpb__lease_keep_alive_request__descriptor, message,
+                                             arena, &error);
+    if (decoded != NULL) {
+        renew(stream, decoded->id);
+        if (!takes_more(stream)) grpc_call_pause(call);
+    } else {
+        stream->undecodable = arena_copy(grpc_call_arena(call), message);
+        stream->has_last_request = true;
+        advance(stream);
     }
-    struct keep_alive *keep_alive = mem_zalloc(1, sizeof(*keep_alive));
-    etcdserverpb__lease_keep_alive_request__init(&keep_alive->request);
-    keep_alive->request.id = decoded->id;
-    service_identify(call, arena, &keep_alive->rpc.request.identity);
-    keep_alive->arena = arena;
-    struct rpc *rpc = &keep_alive->rpc;
-    rpc->request.operation = NODE_LEASE_KEEP_ALIVE;
-    rpc->request.message = &keep_alive->request;
-    rpc->loop = grpc_call_loop(call);
-    rpc->done = keep_alive_done;
-    rpc->context = grpc_call_ref(call);
-    grpc_call_set_context(call, rpc);
-    grpc_call_pause(call);
-    rpc_start(rpc, context->engine);
+    error_free(error);
+    arena_free(arena);
 }
 
-/* The call is paused while a message is being processed, so this runs after the last response. */
 static void keep_alive_half_close(struct grpc_call *call)
 {
-    grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
+    struct renewal_stream *stream = grpc_call_context(call);
+    stream->has_last_request = true;
+    advance(stream);
+}
+
+static void keep_alive_writable(struct grpc_call *call)
+{
+    advance(grpc_call_context(call));
+}
+
+/* The call was canceled or has failed, so the node can drop the rest of the window. */
+static void keep_alive_close(struct grpc_call *call)
+{
+    struct renewal_stream *stream = grpc_call_context(call);
+    struct renewal *renewal;
+    STAILQ_FOREACH(renewal, &stream->window, link)
+    if (!renewal->is_done) rpc_cancel(&renewal->rpc);
 }
 
 const struct service_method service_lease_methods[] = {
@@ -71,10 +180,11 @@ const struct service_method service_lease_methods[] = {
     SERVICE_ASKS_NODE(LEASE_LEASES, NODE_LEASE_LEASES),
     {
         .id = API_METHOD_LEASE_KEEP_ALIVE,
-        .callbacks = {.on_message = keep_alive_message,
+        .callbacks = {.on_open = keep_alive_open,
+                      .on_message = keep_alive_message,
                       .on_half_close = keep_alive_half_close,
-                      .on_writable = grpc_call_resume,
-                      .on_cancel = service_unary_cancel},
+                      .on_writable = keep_alive_writable,
+                      .on_close = keep_alive_close},
     },
     {0},
 };

@@ -37,7 +37,7 @@ class Raw:
     """A TCP connection that sends whatever HTTP/2 frames the test wants."""
 
     def __init__(self, server, settings=b"", preface=True, timeout=10, plain=False):
-        self.socket = socket.create_connection(("127.0.0.1", server.port), timeout=timeout)
+        self.socket = socket.create_connection((server.host, server.port), timeout=timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if server.security and not plain:
             context = server.security.context(protocols=("h2",) if preface else ())
