@@ -6,7 +6,7 @@
  * `step` (cluster/turns.h). Each member disarms its own alarm without asking.
  *
  * If all of this is off, the keeper only answers other members and sets no timer. Everything runs on the
- * peers' loop; helper threads copy the data.
+ * peers' loop; other threads copy the data (backup_thread.h, server/engine/defragmentation.h).
  */
 #ifndef SERVER_UPKEEP_KEEPER_H
 #define SERVER_UPKEEP_KEEPER_H
@@ -32,7 +32,7 @@ struct keeper_config {
 struct error *keeper_new(const struct keeper_config *config, struct keeper **keeper)
     __attribute__((warn_unused_result));
 /* Call this on the loop's thread before closing the peers. `closed` runs once all work has ended, soon after
- * backend_stop_defragmenting. */
+ * backend_stop_defragmenting. It does not wait for a directory that hangs. */
 void keeper_close(struct keeper *keeper, void (*closed)(void *context), void *context);
 /* Call this after the loop has ended. NULL is allowed. */
 void keeper_free(struct keeper *keeper);

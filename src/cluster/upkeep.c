@@ -3,6 +3,7 @@
 #include "base/duration.h"
 
 #define BACKUP_RETRY (60 * SECOND)
+#define BACKUP_STALL (10 * SECOND) /* the least time without progress after which a backup is given up */
 
 /* Limits a member to one tenth of the time, in case defragmentation does not help. */
 enum { RESTS_PER_RUN = 10 };
@@ -62,6 +63,7 @@ static uint64_t bytes_to_free(const struct upkeep *upkeep, const struct upkeep_v
 
 static int64_t backup_interval(const struct upkeep *upkeep, const struct upkeep_view *view)
 {
+    if (view->is_behind || view->is_corrupt || upkeep->is_backing_up) return 0;
     return view->clock >= upkeep->backs_up_after ? upkeep->policy.backup_interval : 0;
 }
 
@@ -73,6 +75,29 @@ static int64_t backup_age(const struct upkeep *upkeep, const struct upkeep_view 
     return age > 0 ? age : 0;
 }
 
+/* A new file is verified without a sign of progress, in a time that grows with its size. So the longer a
+ * backup has worked, the longer it may be silent. */
+static bool has_stalled(const struct upkeep *upkeep, const struct upkeep_view *view)
+{
+    int64_t since = upkeep->backs_up_since, patience = TURNS_ABANDONED * upkeep->policy.step;
+    int64_t moved_at = view->backup_moved_at > since ? view->backup_moved_at : since;
+    if (patience < BACKUP_STALL) patience = BACKUP_STALL;
+    return view->clock - moved_at > patience + 2 * (moved_at - since);
+}
+
+const char *upkeep_backup_obstacle(struct upkeep *upkeep, const struct upkeep_view *view)
+{
+    if (!upkeep->is_backing_up || upkeep->obstacle != NULL) return upkeep->obstacle;
+    if (view->is_corrupt)
+        upkeep->obstacle = "this member has a CORRUPT alarm";
+    else if (has_stalled(upkeep, view))
+        upkeep->obstacle = "it makes no progress";
+    else if (view->clock >= upkeep->backs_up_until)
+        return "no leader has asked for it for too long, so another member may be making one";
+    if (upkeep->obstacle != NULL) upkeep->backs_up_until = 0;
+    return upkeep->obstacle;
+}
+
 static void begin(struct upkeep *upkeep, const struct upkeep_view *view,
                   const struct turns_question *question, struct upkeep_work *work)
 {
@@ -82,8 +107,11 @@ static void begin(struct upkeep *upkeep, const struct upkeep_view *view,
         work->defragment = upkeep->is_defragmenting = true;
         upkeep->defragments_since = view->clock;
     }
-    if (question->backup == upkeep->member_id && !upkeep->is_backing_up && backup_interval(upkeep, view) > 0)
+    if (question->backup == upkeep->member_id && backup_interval(upkeep, view) > 0) {
         work->back_up = upkeep->is_backing_up = true;
+        upkeep->backs_up_since = view->clock;
+        upkeep->backs_up_until = INT64_MAX;
+    }
 }
 
 bool upkeep_hear(struct upkeep *upkeep, const struct upkeep_view *view, const struct turns_question *question,
@@ -103,7 +131,7 @@ bool upkeep_hear(struct upkeep *upkeep, const struct upkeep_view *view, const st
         .member_id = upkeep->member_id,
         .reply = TURNS_ANSWERED,
         .is_defragmenting = upkeep->is_defragmenting || view->is_occupied,
-        .is_backing_up = upkeep->is_backing_up,
+        .is_backing_up = upkeep->is_backing_up && upkeep_backup_obstacle(upkeep, view) == NULL,
         .free_bytes = bytes_to_free(upkeep, view),
         .backup_interval = backup_interval(upkeep, view),
         .backup_age = backup_age(upkeep, view),
@@ -118,8 +146,22 @@ void upkeep_defragmented(struct upkeep *upkeep, int64_t clock)
     upkeep->defragments_after = clock + RESTS_PER_RUN * (took > step ? took : step);
 }
 
+void upkeep_directory_hangs(struct upkeep *upkeep)
+{
+    upkeep->is_backing_up = true;
+    upkeep->backs_up_until = 0;
+}
+
+void upkeep_directory_answers(struct upkeep *upkeep, int64_t last_backup)
+{
+    upkeep->obstacle = NULL;
+    upkeep->is_backing_up = false;
+    upkeep->last_backup = last_backup;
+}
+
 void upkeep_backed_up(struct upkeep *upkeep, int64_t clock, int64_t time)
 {
+    upkeep->obstacle = NULL;
     upkeep->is_backing_up = false;
     if (time != 0)
         upkeep->last_backup = time;

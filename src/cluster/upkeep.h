@@ -12,6 +12,10 @@
  *
  * Orders expire. A process that hangs, or a broken connection, may deliver a question or an answer long
  * after it was sent, when other members have failed or somebody else has got the turn.
+ *
+ * A backup begins with a NODE_BACK_UP request, which a member answers only when its database is as new as a
+ * linearizable read. A backup that makes no progress is given up, whether it waits for that or for its
+ * directory. The member then leaves the backups to the others until the work has really ended.
  */
 #ifndef CLUSTER_UPKEEP_H
 #define CLUSTER_UPKEEP_H
@@ -28,14 +32,17 @@ struct upkeep_policy {
 
 /* The present state of the member. */
 struct upkeep_view {
-    int64_t clock;    /* monotonic, in nanoseconds */
-    int64_t time;     /* seconds since 1970 */
-    int minute;       /* of the local day */
-    uint64_t leads;   /* the term in which it is the leader; 0: it is not */
-    uint64_t size;    /* of the database, in bytes */
-    uint64_t in_use;  /* the part of it that a defragmentation would not free */
-    bool is_full;     /* it has raised the alarm NOSPACE */
-    bool is_occupied; /* somebody defragments it by hand */
+    int64_t clock;           /* monotonic, in nanoseconds */
+    int64_t time;            /* seconds since 1970 */
+    int minute;              /* of the local day */
+    uint64_t leads;          /* the term in which it is the leader; 0: it is not */
+    uint64_t size;           /* of the database, in bytes */
+    uint64_t in_use;         /* the part of it that a defragmentation would not free */
+    bool is_full;            /* it has raised the alarm NOSPACE */
+    bool is_occupied;        /* somebody defragments it by hand */
+    bool is_behind;          /* it is still joining the cluster, or installing a snapshot */
+    bool is_corrupt;         /* there is a CORRUPT alarm for it, or one that names no member */
+    int64_t backup_moved_at; /* the clock when a backup last made progress */
 };
 
 struct upkeep {
@@ -45,8 +52,9 @@ struct upkeep {
     struct turns_member heard;
     int64_t heard_at;
     bool is_defragmenting, is_backing_up;
-    int64_t defragments_since, defragments_after, backs_up_until, backs_up_after;
-    int64_t last_backup; /* seconds since 1970; 0: none */
+    int64_t defragments_since, defragments_after, backs_up_since, backs_up_until, backs_up_after;
+    const char *obstacle; /* why the present backup was given up */
+    int64_t last_backup;  /* seconds since 1970; 0: none */
     struct turns_leader leader;
     uint64_t led;     /* upkeep_view.leads at the last step */
     int64_t asked_at; /* 0: no answers to upkeep_step are expected */
@@ -76,8 +84,15 @@ struct upkeep_work {
 bool upkeep_hear(struct upkeep *upkeep, const struct upkeep_view *view, const struct turns_question *question,
                  struct turns_answer *answer, struct upkeep_work *work);
 void upkeep_defragmented(struct upkeep *upkeep, int64_t clock);
-/* `time` is that of the new backup; 0: it failed. */
+/* For a directory that does not answer at the start. The member makes no backups until it does. */
+void upkeep_directory_hangs(struct upkeep *upkeep);
+void upkeep_directory_answers(struct upkeep *upkeep, int64_t last_backup);
+/* Call this when the work has ended, even if it was given up. `time` is that of the new backup; 0: it
+ * failed. */
 void upkeep_backed_up(struct upkeep *upkeep, int64_t clock, int64_t time);
+/* Why the backup must be given up, as static text; NULL: it may go on. Ask at every step, and when the node
+ * has answered. */
+const char *upkeep_backup_obstacle(struct upkeep *upkeep, const struct upkeep_view *view);
 /* A backup must be given up when the clock has reached this time, because another member may be making one.
  * Each question that the member hears may postpone it. */
 int64_t upkeep_backup_deadline(const struct upkeep *upkeep);

@@ -1,10 +1,11 @@
 #include "member/backup.h"
 
-#include "base/buf.h"
+#include "backend/backend.h"
 #include "base/memory.h"
 #include "bolt/bolt.h"
+#include "fs/space.h"
 #include "member/datadir.h"
-#include "member/snapshot_file.h"
+#include "mvcc/revision.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,8 @@
 #define TIME_FORMAT "etcd-%Y%m%dT%H%M%SZ.db"
 #define PART        ".part"
 #define DIGEST      ".sha256"
+
+enum { NAMES_TRIED = 60 };
 
 /* ---- names ---- */
 
@@ -41,58 +44,196 @@ static bool is_part(const char *name)
     return time_of(name, &rest) > 0 && strcmp(rest, PART) == 0;
 }
 
-/* ---- old backups ---- */
+/* ---- origins ---- */
 
-static void remove_file(const struct backup_place *place, const char *name, const char *suffix)
+static struct error *open_bucket(const struct bolt_tx *tx, enum backend_bucket name,
+                                 struct bolt_bucket *bucket)
 {
-    char *path = mem_printf("%s/%s%s", place->directory, name, suffix);
-    struct fs_file *file;
-    struct error *unwritable = fs_open(place->fs, path, FS_WRITE, &file);
-    struct error *error =
-        unwritable == NULL ? fs_remove_large(place->fs, path, file) : fs_remove(place->fs, path);
-    error_free(unwritable);
-    if (error != NULL && !error_is(error, ERROR_NOT_FOUND))
-        log_warn(place->logger, "failed to remove an old backup", LOG_STRING("path", path),
-                 LOG_STRING("error", error->text));
-    error_free(error);
-    free(path);
+    bool found;
+    TRY(bolt_bucket(tx, bytes_from_string(backend_bucket_name(name)), bucket, &found));
+    return found ? NULL : error_new(ERROR_CORRUPT, "the bucket %s is missing", backend_bucket_name(name));
 }
 
-static bool list_files(const struct backup_place *place, char ***names, size_t *count)
+static struct error *read_members(const struct bolt_tx *tx, enum backend_bucket name, struct buf *members)
 {
-    struct error *error = fs_list(place->fs, place->directory, names, count);
-    if (error == NULL) return true;
-    log_warn(place->logger, "failed to look for old backups", LOG_STRING("error", error->text));
-    error_free(error);
+    struct bolt_bucket bucket;
+    struct bolt_cursor cursor;
+    TRY(open_bucket(tx, name, &bucket));
+    bolt_cursor_init(&cursor, &bucket);
+    TRY(bolt_cursor_first(&cursor));
+    while (cursor.valid) {
+        buf_printf(members, "\n%.*s\n", (int)cursor.key.size, (const char *)cursor.key.data);
+        TRY(bolt_cursor_next(&cursor));
+    }
+    return NULL;
+}
+
+/* That of the last row, unless a compaction has removed it. */
+static struct error *read_revision(const struct bolt_tx *tx, int64_t *revision)
+{
+    struct mvcc_revision last = {0}, compacted = {0};
+    struct bolt_bucket bucket;
+    struct bolt_cursor cursor;
+    struct bytes value;
+    bool found;
+    TRY(open_bucket(tx, BUCKET_KEY, &bucket));
+    bolt_cursor_init(&cursor, &bucket);
+    TRY(bolt_cursor_last(&cursor));
+    if (cursor.valid) mvcc_row_key_parse(cursor.key, &last, NULL);
+    TRY(open_bucket(tx, BUCKET_META, &bucket));
+    TRY(bolt_get(&bucket, MVCC_META_SCHEDULED, &value, &found));
+    if (found) mvcc_row_key_parse(value, &compacted, NULL);
+    *revision = last.main > compacted.main ? last.main : compacted.main;
+    return NULL;
+}
+
+struct error *backup_origin_read(const struct bolt_tx *tx, struct backup_origin *origin)
+{
+    *origin = (struct backup_origin){0};
+    TRY(read_members(tx, BUCKET_MEMBERS, &origin->members));
+    TRY(read_members(tx, BUCKET_MEMBERS_REMOVED, &origin->members));
+    return read_revision(tx, &origin->revision);
+}
+
+void backup_origin_deinit(struct backup_origin *origin)
+{
+    buf_deinit(&origin->members);
+}
+
+/* Reads a few pages only. */
+static struct error *origin_of_file(const struct backup_place *place, const char *name,
+                                    struct backup_origin *origin)
+{
+    const struct bolt_options options = {.read_only = true};
+    char *path = mem_printf("%s/%s", place->directory, name);
+    struct bolt *bolt = NULL;
+    struct bolt_tx *tx = NULL;
+    *origin = (struct backup_origin){0};
+    struct error *error = bolt_open(place->fs, path, &options, &bolt);
+    if (error == NULL) error = bolt_begin_read(bolt, &tx);
+    if (error == NULL) error = backup_origin_read(tx, origin);
+    bolt_end_read(tx);
+    error_free(bolt_close(bolt));
+    free(path);
+    return error;
+}
+
+static bool have_common_member(const struct buf *one, const struct buf *other)
+{
+    for (size_t at = 0; at < one->size && other->size > 0;) {
+        const uint8_t *id = one->data + at, *end = memchr(id + 1, '\n', one->size - at - 1);
+        if (end == NULL) break;
+        size_t size = (size_t)(end - id) + 1;
+        if (memmem(other->data, other->size, id, size) != NULL) return true;
+        at += size;
+    }
     return false;
 }
 
-static void remove_parts(const struct backup_place *place)
+enum worth {
+    WORTHLESS,     /* no database, or that of a member which had not joined its cluster yet */
+    SUPERSEDED,    /* an earlier state of the same cluster */
+    IRREPLACEABLE, /* anything else, also a file that cannot be read at present */
+};
+
+static enum worth worth_beside(const struct backup_place *place, const char *name,
+                               const struct backup_origin *newer)
+{
+    struct backup_origin origin;
+    struct error *error = origin_of_file(place, name, &origin);
+    enum worth worth = IRREPLACEABLE;
+    if (error_is(error, ERROR_CORRUPT) || (error == NULL && origin.members.size == 0 && origin.revision == 0))
+        worth = WORTHLESS;
+    else if (error == NULL && origin.revision <= newer->revision &&
+             have_common_member(&origin.members, &newer->members))
+        worth = SUPERSEDED;
+    error_free(error);
+    backup_origin_deinit(&origin);
+    return worth;
+}
+
+/* ---- old backups ---- */
+
+/* One call of backup_make. */
+struct making {
+    const struct backup_place *place;
+    const struct snapshot_source *source;
+    struct backup_made *made;
+    char *path, *part;
+    struct fs_file *file; /* `part`, locked */
+};
+
+static bool goes_on(const struct making *making)
+{
+    return making->source->goes_on(making->source->context);
+}
+
+/* Old files that stay do not make the backup fail. */
+static void note_untidy(const struct making *making, struct error *error)
+{
+    if (making->made->untidy == NULL && !error_is(error, ERROR_NOT_FOUND))
+        making->made->untidy = error;
+    else
+        error_free(error);
+}
+
+/* Returns false if another process is using the file. Not every file system has locks. */
+static bool lock(struct fs_file *file)
+{
+    struct error *error = fs_file_lock(file, FS_LOCK_EXCLUSIVE);
+    bool is_used = error_is(error, ERROR_LOCKED);
+    error_free(error);
+    return !is_used;
+}
+
+static void remove_file(const struct making *making, const char *name, const char *suffix)
+{
+    struct fs *fs = making->place->fs;
+    char *path = mem_printf("%s/%s%s", making->place->directory, name, suffix);
+    struct fs_file *file;
+    error_free(fs_open(fs, path, FS_WRITE, &file));
+    if (file == NULL)
+        note_untidy(making, fs_remove(fs, path));
+    else if (is_part(name) && !lock(file))
+        error_free(fs_file_close(file));
+    else
+        note_untidy(making, fs_remove_large(fs, path, file));
+    free(path);
+}
+
+static void remove_parts(const struct making *making)
 {
     char **names;
     size_t count;
-    if (!list_files(place, &names, &count)) return;
+    note_untidy(making, fs_list(making->place->fs, making->place->directory, &names, &count));
     for (size_t i = 0; i < count; i++)
-        if (is_part(names[i])) remove_file(place, names[i], "");
+        if (is_part(names[i]) && goes_on(making)) remove_file(making, names[i], "");
     fs_names_free(names, count);
 }
 
-/* Backups with a later time than `newest` are neither counted nor removed: one of the two clocks was wrong,
- * and it is unknown which. The digest goes last, because it does less harm without its backup than the other
- * way round. */
-static void remove_old(const struct backup_place *place, const char *newest)
+/* Backups with a later time than the new one are neither counted nor removed: one of the two clocks was
+ * wrong, and it is unknown which. A worthless file goes when its turn has come, but takes the place of no
+ * other. The digest goes last, because it does less harm without its backup than the other way round. */
+static void remove_old(const struct making *making)
 {
-    char **names;
-    size_t count, backups = 0;
-    if (place->keep == 0 || !list_files(place, &names, &count)) return;
-    for (size_t i = 0; i < count; i++) backups += is_backup(names[i]) && strcmp(names[i], newest) <= 0;
-    for (size_t i = 0; backups > place->keep; i++) {
-        if (!is_backup(names[i])) continue;
-        backups--;
-        remove_file(place, names[i], "");
-        remove_file(place, names[i], DIGEST);
+    const struct backup_place *place = making->place;
+    struct backup_origin origin;
+    char **names = NULL;
+    size_t count = 0, good = 1, all = 1;
+    struct error *error = origin_of_file(place, making->made->name, &origin);
+    note_untidy(making, error != NULL ? error : fs_list(place->fs, place->directory, &names, &count));
+    for (size_t i = count; i-- > 0 && goes_on(making);) {
+        if (!is_backup(names[i]) || strcmp(names[i], making->made->name) >= 0) continue;
+        enum worth worth = worth_beside(place, names[i], &origin);
+        if (worth == IRREPLACEABLE) continue;
+        all++;
+        good += worth == SUPERSEDED;
+        if ((worth == SUPERSEDED ? good : all) <= place->keep) continue;
+        remove_file(making, names[i], "");
+        remove_file(making, names[i], DIGEST);
     }
     fs_names_free(names, count);
+    backup_origin_deinit(&origin);
 }
 
 /* ---- new backups ---- */
@@ -120,50 +261,79 @@ static struct error *write_digest(const struct backup_place *place, const char *
     return error;
 }
 
-/* A backup must not keep the place of the database in the page cache. */
-static struct error *evict(struct fs *fs, const char *path)
+/* Creates the .part file for this time. Returns ERROR_EXISTS if another backup has or will have its name. */
+static struct error *take_name(struct making *making, time_t seconds)
 {
-    struct fs_file *file;
-    TRY(fs_open(fs, path, FS_READ, &file));
-    fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED);
-    return fs_file_close(file);
-}
-
-static struct error *make(const struct backup_place *place, const struct bolt_tx *tx, const char *name,
-                          bool (*goes_on)(void *context), void *context)
-{
-    uint8_t digest[SNAPSHOT_DIGEST_SIZE];
-    char *path = mem_printf("%s/%s", place->directory, name), *part = mem_printf("%s" PART, path);
-    struct error *error = snapshot_file_save(place->fs, part, tx, goes_on, context, digest);
-    if (error == NULL) error = snapshot_file_verify(place->fs, part, false);
-    if (error == NULL) error = evict(place->fs, part);
-    if (error == NULL && !goes_on(context)) error = error_new(ERROR_CANCELED, "canceled");
-    if (error == NULL) error = write_digest(place, name, digest);
-    if (error == NULL) error = fs_rename(place->fs, part, path);
-    if (error == NULL) error = fs_sync_directory(place->fs, place->directory);
-    if (error != NULL) error_free(fs_remove(place->fs, part));
-    free(path);
-    free(part);
-    return error;
-}
-
-struct error *backup_make(const struct backup_place *place, const struct bolt_tx *tx, int64_t now,
-                          bool (*goes_on)(void *context), void *context, struct backup_made *made)
-{
+    struct fs *fs = making->place->fs;
     struct tm parts;
-    time_t seconds = (time_t)now;
+    bool exists = false;
     gmtime_r(&seconds, &parts);
-    strftime(made->name, sizeof(made->name), TIME_FORMAT, &parts);
-    remove_parts(place); /* the new backup may need their space */
-    struct error *error = make(place, tx, made->name, goes_on, context);
-    if (error != NULL) return error_wrap(error, "backup %s/%s", place->directory, made->name);
-    made->at = now;
-    made->size = bolt_size(tx) + SNAPSHOT_DIGEST_SIZE;
-    remove_old(place, made->name);
+    strftime(making->made->name, sizeof(making->made->name), TIME_FORMAT, &parts);
+    free(making->path);
+    free(making->part);
+    making->path = mem_printf("%s/%s", making->place->directory, making->made->name);
+    making->part = mem_printf("%s" PART, making->path);
+    TRY(fs_open(fs, making->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, &making->file));
+    bool is_ours = lock(making->file);
+    struct error *error = fs_exists(fs, making->path, &exists);
+    if (error == NULL && is_ours && !exists) return NULL;
+    if (is_ours) error_free(fs_remove(fs, making->part));
+    error_free(fs_file_close(making->file));
+    making->file = NULL;
+    return error != NULL ? error : error_new(ERROR_EXISTS, "%s exists", making->path);
+}
+
+static struct error *fill_and_rename(const struct making *making)
+{
+    struct fs *fs = making->place->fs;
+    uint8_t digest[SNAPSHOT_DIGEST_SIZE];
+    TRY(snapshot_file_save(making->file, making->source, digest));
+    if (goes_on(making)) TRY(snapshot_file_verify(fs, making->part, false));
+    /* A backup must not keep the place of the database in the page cache. */
+    fs_file_advise(making->file, 0, INT64_MAX, FS_DONT_NEED);
+    if (!goes_on(making)) return error_new(ERROR_CANCELED, "it was canceled");
+    TRY(write_digest(making->place, making->made->name, digest));
+    return fs_rename(fs, making->part, making->path);
+}
+
+static struct error *make(struct making *making, int64_t now)
+{
+    const struct backup_place *place = making->place;
+    remove_parts(making); /* the new backup may need their space */
+    TRY(space_require(place->fs, place->directory, making->made->size, place->reserve));
+    int64_t at = now;
+    struct error *error = take_name(making, (time_t)at);
+    while (error_is(error, ERROR_EXISTS) && ++at < now + NAMES_TRIED) {
+        error_free(error);
+        error = take_name(making, (time_t)at);
+    }
+    if (error != NULL) return error;
+    error = fill_and_rename(making);
+    if (error != NULL) {
+        error_free(fs_remove(place->fs, making->part));
+        error_free(fs_file_close(making->file));
+        return error;
+    }
+    TRY(fs_file_close(making->file));
+    TRY(fs_sync_directory(place->fs, place->directory));
+    making->made->at = at;
     return NULL;
 }
 
-struct error *backup_look(const struct backup_place *place, int64_t *newest)
+struct error *backup_make(const struct backup_place *place, const struct snapshot_source *source, int64_t now,
+                          struct backup_made *made)
+{
+    struct making making = {.place = place, .source = source, .made = made};
+    *made = (struct backup_made){.size = source->size + SNAPSHOT_DIGEST_SIZE};
+    struct error *error = make(&making, now);
+    if (error == NULL && place->keep != 0) remove_old(&making);
+    free(making.path);
+    free(making.part);
+    return error == NULL ? NULL : error_wrap(error, "backup in %s", place->directory);
+}
+
+struct error *backup_look(const struct backup_place *place, const struct backup_origin *origin,
+                          int64_t *newest)
 {
     char **names;
     size_t count;
@@ -175,8 +345,9 @@ struct error *backup_look(const struct backup_place *place, int64_t *newest)
     TRY(exists ? fs_sync_directory(place->fs, place->directory)
                : datadir_make_folder(place->fs, place->directory));
     TRY(fs_list(place->fs, place->directory, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        if (is_backup(names[i])) *newest = time_of(names[i], &rest);
+    for (size_t i = count; i-- > 0 && *newest == 0;)
+        if (is_backup(names[i]) && worth_beside(place, names[i], origin) == SUPERSEDED)
+            *newest = time_of(names[i], &rest);
     fs_names_free(names, count);
     return NULL;
 }

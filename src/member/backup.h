@@ -6,21 +6,24 @@
  *
  * A file gets its final name only after it has been read back and verified, and is durable. Files with other
  * names are never touched.
+ *
+ * A backup is removed only for a newer one that supersedes it: one of the same cluster, with at least the same
+ * revision. So clusters may share a directory, and one that has lost its data leaves the backups that would
+ * bring it back. A writer locks its .part file, so that others can tell it from one that was left behind.
  */
 #ifndef MEMBER_BACKUP_H
 #define MEMBER_BACKUP_H
 
-#include "base/error.h"
-#include "base/log.h"
-#include "fs/fs.h"
+#include "base/buf.h"
+#include "member/snapshot_file.h"
 
 struct bolt_tx;
 
 struct backup_place {
     struct fs *fs;
     const char *directory;
-    uint64_t keep; /* number of backups to keep, including the new one; 0: all */
-    const struct logger *logger;
+    uint64_t keep;    /* number of backups to keep, including the new one; 0: all */
+    uint64_t reserve; /* bytes that must stay free on its disk */
 };
 
 enum { BACKUP_NAME_SIZE = sizeof("etcd-20260102T030405Z.db") };
@@ -29,18 +32,29 @@ struct backup_made {
     char name[BACKUP_NAME_SIZE];
     int64_t at; /* seconds since 1970 */
     uint64_t size;
+    struct error *untidy; /* why an old file could not be removed, or NULL; the caller frees it */
 };
 
-/* Creates a backup of the state that `tx` reads, and removes old ones. `now` is the time in seconds since
- * 1970. Takes long. `goes_on` is called repeatedly; if it returns false, the backup ends with ERROR_CANCELED.
- * Errors while removing old backups are only logged. Any thread. */
-struct error *backup_make(const struct backup_place *place, const struct bolt_tx *tx, int64_t now,
-                          bool (*goes_on)(void *context), void *context, struct backup_made *made)
-    __attribute__((warn_unused_result));
+/* Creates a backup of `source`, and removes old ones. `now` is the time in seconds since 1970; if its name is
+ * taken, the backup gets that of a later second. Takes long. Any thread. */
+struct error *backup_make(const struct backup_place *place, const struct snapshot_source *source, int64_t now,
+                          struct backup_made *made) __attribute__((warn_unused_result));
 
-/* Creates the directory if it is missing. Sets *newest to the time of the newest backup in seconds since
- * 1970; 0: none. */
-struct error *backup_look(const struct backup_place *place, int64_t *newest)
+/* Where a database comes from. It does not contain the id of its cluster, but those of all members that the
+ * cluster has ever had. */
+struct backup_origin {
+    struct buf members; /* their ids, each between two line feeds */
+    int64_t revision;
+};
+
+/* Call backup_origin_deinit even after an error. */
+struct error *backup_origin_read(const struct bolt_tx *tx, struct backup_origin *origin)
     __attribute__((warn_unused_result));
+void backup_origin_deinit(struct backup_origin *origin);
+
+/* Creates the directory if it is missing. Sets *newest to the time of the newest backup from the past of
+ * `origin`, in seconds since 1970; 0: none. */
+struct error *backup_look(const struct backup_place *place, const struct backup_origin *origin,
+                          int64_t *newest) __attribute__((warn_unused_result));
 
 #endif

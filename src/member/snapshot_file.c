@@ -263,24 +263,21 @@ struct error *snapshot_file_verify(struct fs *fs, const char *path, bool skip_di
 struct save {
     struct fs_output file;
     EVP_MD_CTX *pages, *whole; /* digests of the pages, and of the whole file including the first digest */
-    bool (*goes_on)(void *context);
-    void *context;
+    uint8_t *chunk;
 };
 
-static struct error *save_chunk(void *context, struct bytes chunk)
-{
-    struct save *save = context;
-    if (!save->goes_on(save->context)) return error_new(ERROR_CANCELED, "it was canceled");
-    TRY(fs_output_write(&save->file, chunk.data, chunk.size));
-    EVP_DigestUpdate(save->pages, chunk.data, chunk.size);
-    EVP_DigestUpdate(save->whole, chunk.data, chunk.size);
-    return NULL;
-}
-
-static struct error *save_all(struct save *save, const struct bolt_tx *tx,
+static struct error *save_all(struct save *save, const struct snapshot_source *source,
                               uint8_t digest[SNAPSHOT_DIGEST_SIZE])
 {
-    TRY(bolt_write_to(tx, save_chunk, save));
+    while (save->file.offset < source->size) {
+        uint64_t left = source->size - save->file.offset;
+        size_t size = left < COPY_CHUNK ? (size_t)left : COPY_CHUNK;
+        if (!source->goes_on(source->context)) return error_new(ERROR_CANCELED, "it was canceled");
+        TRY(source->read(source->context, save->file.offset, save->chunk, size));
+        TRY(fs_output_write(&save->file, save->chunk, size));
+        EVP_DigestUpdate(save->pages, save->chunk, size);
+    }
+    EVP_MD_CTX_copy_ex(save->whole, save->pages);
     EVP_DigestFinal_ex(save->pages, digest, NULL);
     TRY(fs_output_write(&save->file, digest, SNAPSHOT_DIGEST_SIZE));
     EVP_DigestUpdate(save->whole, digest, SNAPSHOT_DIGEST_SIZE);
@@ -288,21 +285,17 @@ static struct error *save_all(struct save *save, const struct bolt_tx *tx,
     return fs_file_sync(save->file.file);
 }
 
-struct error *snapshot_file_save(struct fs *fs, const char *path, const struct bolt_tx *tx,
-                                 bool (*goes_on)(void *context), void *context,
+struct error *snapshot_file_save(struct fs_file *file, const struct snapshot_source *source,
                                  uint8_t digest[SNAPSHOT_DIGEST_SIZE])
 {
-    struct save save = {.goes_on = goes_on, .context = context};
-    TRY(fs_open(fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &save.file.file));
-    save.pages = EVP_MD_CTX_new();
-    save.whole = EVP_MD_CTX_new();
+    struct save save = {.file.file = file,
+                        .pages = EVP_MD_CTX_new(),
+                        .whole = EVP_MD_CTX_new(),
+                        .chunk = mem_alloc(COPY_CHUNK)};
     EVP_DigestInit_ex(save.pages, EVP_sha256(), NULL);
-    EVP_DigestInit_ex(save.whole, EVP_sha256(), NULL);
-    struct error *error = save_all(&save, tx, digest);
+    struct error *error = save_all(&save, source, digest);
     EVP_MD_CTX_free(save.pages);
     EVP_MD_CTX_free(save.whole);
-    struct error *second = fs_file_close(save.file.file);
-    if (error == NULL) return second;
-    error_free(second);
+    free(save.chunk);
     return error;
 }

@@ -10,8 +10,6 @@
 #include "base/error.h"
 #include "fs/fs.h"
 
-struct bolt_tx;
-
 enum { SNAPSHOT_DIGEST_SIZE = 32 };
 
 struct snapshot_status {
@@ -36,11 +34,18 @@ struct error *snapshot_file_copy(struct fs *fs, const char *from, const char *to
 struct error *snapshot_file_verify(struct fs *fs, const char *path, bool skip_digest)
     __attribute__((warn_unused_result));
 
-/* Writes the state of a read transaction to such a file, which is created or replaced, and syncs it.
- * `goes_on` is called from time to time and can return false to stop with ERROR_CANCELED. `digest` receives
- * the SHA-256 of the whole file, as printed by sha256sum. After an error the file may be incomplete. */
-struct error *snapshot_file_save(struct fs *fs, const char *path, const struct bolt_tx *tx,
-                                 bool (*goes_on)(void *context), void *context,
+/* The image of a database (bolt/bolt.h), which is read once from its beginning to its end. */
+struct snapshot_source {
+    uint64_t size;
+    struct error *(*read)(void *context, uint64_t offset, void *data, size_t size);
+    /* Called whenever the work has made progress. It can return false to stop with ERROR_CANCELED. */
+    bool (*goes_on)(void *context);
+    void *context;
+};
+
+/* Writes the image and its digest to an empty file, and syncs it. `digest` receives the SHA-256 of the whole
+ * file, as printed by sha256sum. After an error the file may be incomplete. */
+struct error *snapshot_file_save(struct fs_file *file, const struct snapshot_source *source,
                                  uint8_t digest[SNAPSHOT_DIGEST_SIZE]) __attribute__((warn_unused_result));
 
 #endif

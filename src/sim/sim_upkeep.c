@@ -3,6 +3,7 @@
 #include "backend/backend.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "bolt/bolt.h"
 #include "node/node.h"
 
 #include <stdlib.h>
@@ -27,6 +28,9 @@ struct process {
     int64_t next_step; /* these are times on the member's clock */
     int64_t done[SIM_CHORES];
     struct round round;
+    enum { NOT_BACKING_UP, CATCHING_UP, CANCELING, ANSWERED, COPYING, HANGING } backup;
+    struct node_request catch_up;
+    int64_t hangs_since;
 };
 
 /* A question, or the answer to it. */
@@ -88,14 +92,14 @@ static struct backup_place place_of(const struct sim_upkeep *upkeep, size_t memb
 {
     return (struct backup_place){.fs = fs_sim_fs(sim_member_disk(member_at(upkeep, member))),
                                  .directory = SIM_UPKEEP_DIRECTORY,
-                                 .keep = upkeep->options.keep,
-                                 .logger = &log_discard};
+                                 .keep = upkeep->options.keep};
 }
 
 static struct upkeep_view look(const struct sim_upkeep *upkeep, size_t member)
 {
     struct node *node = sim_member_node(member_at(upkeep, member));
     struct raft_status raft = raft_status(node_raft(node));
+    const struct process *process = &upkeep->processes[member];
     struct node_status status;
     node_status(node, &status);
     return (struct upkeep_view){
@@ -104,6 +108,10 @@ static struct upkeep_view look(const struct sim_upkeep *upkeep, size_t member)
         .leads = raft.soft_state.role == RAFT_LEADER ? raft.hard_state.term : 0,
         .size = status.backend_size,
         .in_use = status.backend_size_in_use,
+        .is_behind = metric_gauge_read(&node_metrics(node)->published) == 0 ||
+                     metric_gauge_read(&node_metrics(node)->applying_snapshot) != 0,
+        .is_corrupt = status.alarm_corrupt,
+        .backup_moved_at = process->backup == COPYING ? clock_of(upkeep, member) : process->hangs_since,
     };
 }
 
@@ -112,8 +120,14 @@ static void start(struct sim_upkeep *upkeep, size_t member)
 {
     struct process *process = &upkeep->processes[member];
     struct backup_place place = place_of(upkeep, member);
+    struct backup_origin origin = {0};
+    struct backend_reader reader;
     int64_t newest = 0;
-    error_free(backup_look(&place, &newest));
+    struct error *error = backend_read_begin(sim_member_backend(member_at(upkeep, member)), &reader);
+    if (error == NULL) error = backup_origin_read(reader.tx, &origin);
+    backend_read_end(&reader);
+    error_free(error != NULL ? error : backup_look(&place, &origin, &newest));
+    backup_origin_deinit(&origin);
     *process = (struct process){
         .life = life_of(upkeep, member),
         .next_step = clock_of(upkeep, member) + upkeep->options.policy.step,
@@ -162,17 +176,70 @@ static struct letter *first_letter(const struct sim_upkeep *upkeep)
 
 /* ---- work ---- */
 
-static void begin(struct sim_upkeep *upkeep, size_t member, enum sim_chore chore)
+static void schedule_end(struct sim_upkeep *upkeep, size_t member, enum sim_chore chore)
 {
     upkeep->processes[member].done[chore] =
         clock_of(upkeep, member) + 1 +
         (int64_t)rng_below(&upkeep->rng, (uint64_t)upkeep->options.longest[chore]);
+}
+
+static void begin(struct sim_upkeep *upkeep, size_t member, enum sim_chore chore)
+{
+    struct process *process = &upkeep->processes[member];
+    if (chore == SIM_BACK_UP) {
+        process->backup = CATCHING_UP;
+        process->catch_up = (struct node_request){.operation = NODE_BACK_UP, .internal = true};
+        sim_cluster_submit(upkeep->cluster, member, &process->catch_up);
+    } else {
+        schedule_end(upkeep, member, chore);
+    }
     upkeep->options.on_begin(upkeep->options.context, member, chore);
+}
+
+bool sim_upkeep_reply(struct sim_upkeep *upkeep, size_t member, struct node_request *request)
+{
+    struct process *process = &upkeep->processes[member];
+    if (request != &process->catch_up) return false;
+    blob_unref(request->response);
+    process->backup = ANSWERED;
+    process->done[SIM_BACK_UP] = clock_of(upkeep, member);
+    return true;
+}
+
+static const char *obstacle(struct sim_upkeep *upkeep, size_t member)
+{
+    struct upkeep_view view = look(upkeep, member);
+    return upkeep_backup_obstacle(&upkeep->processes[member].upkeep, &view);
+}
+
+/* Returns false if the backup ends here. */
+static bool begin_copy(struct sim_upkeep *upkeep, size_t member)
+{
+    struct process *process = &upkeep->processes[member];
+    struct backend_reader reader;
+    uint64_t index = 0;
+    if (process->catch_up.error != API_OK || obstacle(upkeep, member) != NULL) return false;
+    struct error *error = backend_read_begin(sim_member_backend(member_at(upkeep, member)), &reader);
+    if (error == NULL) error = backend_reader_index(&reader, &index);
+    backend_read_end(&reader);
+    error_free(error); /* the copy meets it again */
+    int64_t hangs = upkeep->options.on_copy(upkeep->options.context, member, index);
+    schedule_end(upkeep, member, SIM_BACK_UP);
+    process->done[SIM_BACK_UP] += hangs;
+    process->backup = hangs > 0 ? HANGING : COPYING;
+    process->hangs_since = clock_of(upkeep, member);
+    return true;
 }
 
 static bool is_given_up(const struct sim_upkeep *upkeep, size_t member)
 {
     return clock_of(upkeep, member) >= upkeep_backup_deadline(&upkeep->processes[member].upkeep);
+}
+
+static struct error *read_image(void *tx, uint64_t offset, void *data, size_t size)
+{
+    size_t read;
+    return bolt_image_read(tx, offset, data, size, &read);
 }
 
 static bool backup_goes_on(void *context)
@@ -186,9 +253,13 @@ static struct error *back_up(struct sim_upkeep *upkeep, size_t member, struct ba
     struct backup_place place = place_of(upkeep, member);
     struct backend_reader reader;
     int64_t time = look(upkeep, member).time;
-    if (is_given_up(upkeep, member)) return error_new(ERROR_CANCELED, "canceled");
+    if (upkeep->processes[member].backup == ANSWERED || obstacle(upkeep, member) != NULL)
+        return error_new(ERROR_CANCELED, "canceled");
     TRY(backend_read_begin(sim_member_backend(member_at(upkeep, member)), &reader));
-    struct error *error = backup_make(&place, reader.tx, time, backup_goes_on, NULL, made);
+    const struct snapshot_source source = {bolt_size(reader.tx), read_image, backup_goes_on, reader.tx};
+    struct error *error = backup_make(&place, &source, time, made);
+    error_free(made->untidy);
+    made->untidy = NULL;
     backend_read_end(&reader);
     return error;
 }
@@ -198,13 +269,16 @@ static void end(struct sim_upkeep *upkeep, size_t member, enum sim_chore chore)
 {
     struct process *process = &upkeep->processes[member];
     struct backup_made made = {0};
+    if (chore == SIM_BACK_UP && process->backup == ANSWERED && begin_copy(upkeep, member)) return;
     struct error *error = chore == SIM_BACK_UP ? back_up(upkeep, member, &made)
                                                : sim_member_defragment(member_at(upkeep, member));
     process->done[chore] = INT64_MAX;
-    if (chore == SIM_BACK_UP)
+    if (chore == SIM_BACK_UP) {
+        process->backup = NOT_BACKING_UP;
         upkeep_backed_up(&process->upkeep, clock_of(upkeep, member), made.at);
-    else
+    } else {
         upkeep_defragmented(&process->upkeep, clock_of(upkeep, member));
+    }
     upkeep->options.on_end(upkeep->options.context, member, chore, error, made.at != 0 ? &made : NULL);
     error_free(error);
 }
@@ -302,6 +376,11 @@ static void step(struct sim_upkeep *upkeep, size_t member)
     struct upkeep_view view = look(upkeep, member);
     struct turns_question question;
     process->next_step = view.clock + upkeep->options.policy.step;
+    if (obstacle(upkeep, member) != NULL && process->backup == CATCHING_UP) {
+        process->backup = CANCELING;
+        node_cancel(sim_member_node(member_at(upkeep, member)), &process->catch_up);
+        sim_member_wake(member_at(upkeep, member));
+    }
     if (!upkeep_step(&process->upkeep, &view, &question)) return;
     ask_everybody(upkeep, member, &question, &process->round);
     if (process->round.waiting == 0) end_round(upkeep, member);
@@ -350,5 +429,12 @@ bool sim_upkeep_is_busy(const struct sim_upkeep *upkeep, size_t member, enum sim
 {
     const struct process *process = &upkeep->processes[member];
     if (process->life == 0 || life_of(upkeep, member) != process->life) return false;
-    return process->done[chore] != INT64_MAX && !(chore == SIM_BACK_UP && is_given_up(upkeep, member));
+    if (chore == SIM_DEFRAGMENT) return process->done[chore] != INT64_MAX;
+    return process->backup != NOT_BACKING_UP && !is_given_up(upkeep, member);
+}
+
+bool sim_upkeep_is_hanging(const struct sim_upkeep *upkeep, size_t member)
+{
+    const struct process *process = &upkeep->processes[member];
+    return life_of(upkeep, member) == process->life && process->backup == HANGING;
 }

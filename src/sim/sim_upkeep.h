@@ -28,6 +28,9 @@ struct sim_upkeep_options {
     /* The leader has sent this question, which is still on its way. */
     void (*on_ask)(void *context, size_t leader, const struct turns_question *question);
     void (*on_begin)(void *context, size_t member, enum sim_chore chore);
+    /* The member may copy its database, which has this index now. Returns for how many nanoseconds its
+     * directory will hang first. */
+    int64_t (*on_copy)(void *context, size_t member, uint64_t index);
     /* Not called if the member goes down first. `error` is borrowed; NULL: success. The member may have gone
      * down because of it. `made` is set after a successful backup. */
     void (*on_end)(void *context, size_t member, enum sim_chore chore, const struct error *error,
@@ -37,12 +40,16 @@ struct sim_upkeep_options {
 
 struct sim_upkeep *sim_upkeep_new(struct sim_cluster *cluster, const struct sim_upkeep_options *options)
     __attribute__((returns_nonnull, warn_unused_result));
+/* Free the cluster first, which returns the last requests. */
 void sim_upkeep_free(struct sim_upkeep *upkeep); /* accepts NULL */
 
 int64_t sim_upkeep_next(const struct sim_upkeep *upkeep);
 void sim_upkeep_run(struct sim_upkeep *upkeep);
+/* Takes a reply of a member. Returns false if the request is somebody else's. */
+bool sim_upkeep_reply(struct sim_upkeep *upkeep, size_t member, struct node_request *request);
 
 /* Whether the member is at work. A paused member is not if it will give up as soon as it continues. */
 bool sim_upkeep_is_busy(const struct sim_upkeep *upkeep, size_t member, enum sim_chore chore);
+bool sim_upkeep_is_hanging(const struct sim_upkeep *upkeep, size_t member);
 
 #endif

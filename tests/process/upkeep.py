@@ -13,10 +13,12 @@ import sys
 sys.dont_write_bytecode = True
 
 import contextlib
+import fcntl
 import itertools
 import json
 import os
 import pathlib
+import signal
 import subprocess
 import time
 
@@ -222,11 +224,46 @@ def an_interrupted_backup_leaves_its_space(scratch):
         server.stop()
 
 
+def a_hanging_directory_stops_nothing_else(scratch):
+    """A lease on a file makes the member's open() wait, like a file server that does not answer."""
+    cluster = Cluster(scratch, {name: etcd.OURS for name in ("h1", "h2")}, flags=[*FAST, "--backup-interval=1s"])
+    for server in cluster.servers:
+        server.flags.append(f"--backup-dir={server.data}.backup")
+    cluster.start()
+    hanging, _ = wait_for("a backup", lambda: backup_member(cluster), LIMIT)
+    other, = (server for server in cluster.servers if server is not hanging)
+    with open(f"{hanging.data}.held", "wb") as held:
+        fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        os.rename(held.name, f"{hanging.data}.backup/etcd-20200101T000000Z.db.part")
+        wait_for("the backup is given up", lambda: lines(hanging, "failed to make a backup"), LIMIT)
+        wait_for("the other member takes over", lambda: backup_member(cluster) is other, LIMIT)
+        hanging.stop()
+    other.stop()
+
+
+def a_corrupt_member_makes_no_backups(scratch):
+    cluster = Cluster(scratch, {name: etcd.OURS for name in ("c1", "c2")}, flags=[*FAST, "--backup-interval=1s", "--backup-keep=1"])
+    for server in cluster.servers:
+        server.flags.append(f"--backup-dir={server.data}.backup")
+    cluster.start()
+    corrupt, _ = wait_for("a backup", lambda: backup_member(cluster), LIMIT)
+    other, = (server for server in cluster.servers if server is not corrupt)
+    with etcd.Client(corrupt) as client:
+        client.alarm(action=1, memberID=cluster.id_of(corrupt), alarm=2)
+    before = len(lines(other, "made a backup"))
+    wait_for("the other member takes over", lambda: len(lines(other, "made a backup")) >= before + 2, LIMIT)
+    expect(len(backups(cluster)[other]) >= 2, "a backup was removed while it is not known which member is right")
+    cluster.stop()
+
+
 def run(scratch):
+    signal.signal(signal.SIGIO, signal.SIG_IGN)  # tells of an open() that waits for a lease
     etcd.side_by_side([("cluster", lambda: a_cluster_maintains_itself(scratch)),
                        *([("beside a real member", lambda: beside_a_real_member(scratch))] if REAL else []),
                        ("quota", lambda: a_full_member_recovers(scratch)),
                        ("clock", lambda: a_wrong_clock_costs_no_backup(scratch)),
+                       ("hanging directory", lambda: a_hanging_directory_stops_nothing_else(scratch)),
+                       ("corrupt member", lambda: a_corrupt_member_makes_no_backups(scratch)),
                        ("interrupted backup", lambda: an_interrupted_backup_leaves_its_space(scratch))])
 
 

@@ -14,9 +14,11 @@
 #define HEARD_AFTER (2 * STEP)
 /* A new leader waits, then it waits for a silent member, then somebody may fail and another one try. */
 #define SETTLED_AFTER (14 * STEP)
+#define HANGS_FOR     (INTERVAL + 2 * SETTLED_AFTER)
 
 enum {
     KEEP = 2,
+    HANGS_ONE_IN = 8, /* backups */
     FREE_PERCENT = 30,
     FREE_BYTES = 1 << 15,
     RESTS = 10, /* a member rests for so many times as long as it has defragmented */
@@ -52,6 +54,7 @@ static uint64_t digest_situation(struct world *world)
         bool is_here = world->housekeeping.presence[i].is_here;
         situation = digest(situation, is_here);
         if (!is_here) continue;
+        situation = digest(situation, sim_upkeep_is_hanging(world->housekeeping.upkeep, i));
         struct sim_member *member = sim_cluster_member(world->cluster, i);
         struct raft_status raft = raft_status(node_raft(sim_member_node(member)));
         situation = digest(digest(situation, sim_member_lives(member)), raft.hard_state.term);
@@ -158,11 +161,25 @@ static void on_begin(void *context, size_t member, enum sim_chore chore)
     world_tell(world, "m%zu begins to %s", member, chore == SIM_DEFRAGMENT ? "defragment" : "make a backup");
     world->housekeeping.began_at[member][chore] = now_in(world);
     check_alone(world, member, chore);
-    if (chore == SIM_DEFRAGMENT)
+    if (chore == SIM_DEFRAGMENT) {
         check_nobody_is_missing(world, member);
-    else
+    } else {
         check_backup_is_due(world, member);
+        sim_checker_begin(world->checker, &world->housekeeping.reads[member]);
+    }
     faults_turn(world, member, 6);
+}
+
+static int64_t on_copy(void *context, size_t member, uint64_t index)
+{
+    struct world *world = context;
+    uint64_t answered = world->housekeeping.reads[member].floor_index;
+    if (index < answered)
+        sim_checker_fail(world->checker, "m%zu backs up index %llu, but %llu was answered before it began",
+                         member, (unsigned long long)index, (unsigned long long)answered);
+    if (!rng_chance(&world->housekeeping.rng, 1, HANGS_ONE_IN)) return 0;
+    world_tell(world, "the directory of m%zu's backups hangs", member);
+    return HANGS_FOR;
 }
 
 static void on_ask(void *context, size_t leader, const struct turns_question *question)
@@ -231,12 +248,25 @@ static size_t find_leader(struct world *world)
     return members;
 }
 
+/* Whether the leader has a member whose directory answers. */
+static bool can_back_up(struct world *world, size_t leader)
+{
+    const struct cluster *cluster = node_cluster(sim_member_node(sim_cluster_member(world->cluster, leader)));
+    for (size_t i = 0; i < sim_cluster_members(world->cluster); i++)
+        if (world->housekeeping.presence[i].is_here && is_connected(world, leader, i) &&
+            cluster_member(cluster, sim_member_id(sim_cluster_member(world->cluster, i))) != NULL &&
+            !sim_upkeep_is_hanging(world->housekeeping.upkeep, i))
+            return true;
+    return false;
+}
+
 static void check_backups_are_made(struct world *world)
 {
     struct housekeeping *keeping = &world->housekeeping;
     int64_t newest = 0;
     if (now_in(world) - keeping->calm_since < INTERVAL + SETTLED_AFTER) return;
-    if (find_leader(world) == sim_cluster_members(world->cluster)) return;
+    size_t leader = find_leader(world);
+    if (leader == sim_cluster_members(world->cluster) || !can_back_up(world, leader)) return;
     for (size_t i = 0; i < sim_cluster_members(world->cluster); i++)
         if (keeping->presence[i].is_here && keeping->backup_at[i] > newest) newest = keeping->backup_at[i];
     if (now_in(world) - newest > INTERVAL + SETTLED_AFTER)
@@ -283,15 +313,23 @@ void housekeeping_init(struct world *world, struct rng *rng)
         .longest = {[SIM_DEFRAGMENT] = 4 * SECOND, [SIM_BACK_UP] = 20 * SECOND},
         .on_ask = on_ask,
         .on_begin = on_begin,
+        .on_copy = on_copy,
         .on_end = on_end,
         .context = world,
     };
+    rng_init(&world->housekeeping.rng, ~options.seed);
     world->housekeeping.upkeep = sim_upkeep_new(world->cluster, &options);
 }
 
 void housekeeping_free(struct world *world)
 {
     sim_upkeep_free(world->housekeeping.upkeep);
+}
+
+bool housekeeping_reply(struct world *world, size_t member, struct node_request *request)
+{
+    return world->housekeeping.upkeep != NULL &&
+           sim_upkeep_reply(world->housekeeping.upkeep, member, request);
 }
 
 int64_t housekeeping_next(const struct world *world)
@@ -304,5 +342,6 @@ void housekeeping_run(struct world *world)
     if (world->housekeeping.upkeep == NULL) return;
     look_around(world);
     sim_upkeep_run(world->housekeeping.upkeep);
+    look_around(world); /* a directory may have begun or ceased to hang */
     check_backups_are_made(world);
 }

@@ -4,13 +4,16 @@
  * - two members never defragment at once, nor make backups at once;
  * - no defragmentation begins while a member is known to be missing, and none makes a member fail;
  * - every backup contains the state at its index, and survives power failures;
- * - there is one backup per interval, made by another member if the one that made them is missing;
+ * - a backup is as new as every answer that a client had got when it began;
+ * - there is one backup per interval, made by another member if the one that made them is missing or its
+ *   directory hangs;
  * - every member gets its turn to defragment.
  */
 #ifndef TESTS_SIM_HOUSEKEEPING_H
 #define TESTS_SIM_HOUSEKEEPING_H
 
 #include "base/rng.h"
+#include "sim/checker.h"
 #include "sim/sim_upkeep.h"
 
 struct world;
@@ -32,6 +35,8 @@ struct housekeeping {
     /* When each member last began a chore, and when it ended one. */
     int64_t began_at[SIM_CLUSTER_MEMBERS_MAX][SIM_CHORES];
     int64_t backup_at[SIM_CLUSTER_MEMBERS_MAX], defragmented_at[SIM_CLUSTER_MEMBERS_MAX];
+    struct sim_operation reads[SIM_CLUSTER_MEMBERS_MAX]; /* each backup is a linearizable read */
+    struct rng rng;
     struct backup_made newest[SIM_CLUSTER_MEMBERS_MAX];
     int64_t ends_at; /* when housekeeping_is_done was first called */
     size_t last;     /* member that made the last backup */
@@ -40,6 +45,8 @@ struct housekeeping {
 
 void housekeeping_init(struct world *world, struct rng *rng);
 void housekeeping_free(struct world *world);
+/* Returns false if the request is a client's. */
+bool housekeeping_reply(struct world *world, size_t member, struct node_request *request);
 /* Takes an event of the cluster. */
 void housekeeping_event(struct world *world, const struct sim_event *event);
 int64_t housekeeping_next(const struct world *world);

@@ -81,7 +81,7 @@ static void look(const struct world *world)
 static void on_reply(void *context, size_t member, struct node_request *request)
 {
     struct world *world = context;
-    workload_reply(world->workload, member, request);
+    if (!housekeeping_reply(world, member, request)) workload_reply(world->workload, member, request);
 }
 
 static void on_watch(void *context, size_t member, struct watch_message *message)
@@ -288,8 +288,8 @@ uint64_t world_run(struct plan *plan, struct totals *totals)
     };
     totals_add(totals, &one);
     uint64_t trace = sim_cluster_trace(world.cluster);
-    housekeeping_free(&world);
     sim_cluster_free(world.cluster);
+    housekeeping_free(&world);
     sim_checker_free(world.checker);
     workload_free(world.workload);
     return trace;

@@ -33,7 +33,7 @@ server/login     base node net
 server/tracing   base net
 server/services  base api mvcc bolt backend node net server/engine server/login server/tracing
 server/peer      base api raft fs wal bolt mvcc cluster member net client server/options server/engine server/login
-server/upkeep    base api fs backend cluster node member net server/options server/engine server/peer
+server/upkeep    base api fs bolt backend cluster node member net server/options server/engine server/peer
 server/http      base api wal backend node net server/process server/options server/engine server/services server/peer server/upkeep
 server/forwarder base net server/log
 server/proxy     base api net client server/process server/log server/http

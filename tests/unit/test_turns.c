@@ -1,6 +1,7 @@
 /* Members take turns at work that only one may do at a time. Tests each rule, and many rounds of a cluster
  * that loses messages, members and leaders. Whole members do the same in tests/sim/housekeeping.h. */
 #include "base/container.h"
+#include "base/duration.h"
 #include "base/rng.h"
 #include "cluster/upkeep.h"
 
@@ -157,6 +158,58 @@ static void an_abandoned_backup_stays_abandoned(void **state)
     assert_int_equal(deadline, 1001 + STEP + TURNS_ABANDONED * STEP);
     told(&upkeep, deadline, (struct turns_question){.term = 1, .round = 4});
     assert_int_equal(upkeep_backup_deadline(&upkeep), deadline);
+}
+
+/* The leader asks every second. Returns for how many seconds a backup keeps its turn. */
+static int keeps_turn(int moves_for, int most)
+{
+    struct upkeep upkeep;
+    struct turns_answer answer;
+    struct upkeep_work work;
+    struct upkeep_view view = at(SECOND);
+    upkeep_init(&upkeep, 1, &(const struct upkeep_policy){.step = SECOND, .backup_interval = 1}, 0);
+    told(&upkeep, view.clock, (struct turns_question){.term = 1, .round = 1});
+    assert_true(
+        told(&upkeep, view.clock, (struct turns_question){.term = 1, .round = 2, .backup = 1}).back_up);
+    for (int second = 1; second < most; second++) {
+        view.clock += SECOND;
+        if (second <= moves_for) view.backup_moved_at = view.clock;
+        const struct turns_question question = {.term = 1, .round = 2 + (uint64_t)second, .backup = 1};
+        assert_true(upkeep_hear(&upkeep, &view, &question, &answer, &work));
+        assert_false(work.back_up);
+        if (answer.is_backing_up) continue;
+        assert_int_equal(answer.backup_interval, 0);
+        assert_true(upkeep_backup_deadline(&upkeep) <= view.clock);
+        return second;
+    }
+    return most;
+}
+
+static void a_backup_without_progress_loses_its_turn(void **state)
+{
+    (void)state;
+    assert_int_equal(keeps_turn(0, 1000), 11);
+    assert_int_equal(keeps_turn(100, 1000), 311);
+    assert_int_equal(keeps_turn(1000, 1000), 1000);
+}
+
+static void members_with_doubtful_data_make_no_backups(void **state)
+{
+    (void)state;
+    struct upkeep upkeep = idle(1);
+    struct turns_question order = {.term = 1, .backup = 1};
+    struct upkeep_view views[] = {at(1000), at(1000), at(1000), at(1000)};
+    struct turns_answer answer;
+    struct upkeep_work work;
+    views[1].is_behind = views[2].is_corrupt = true;
+    for (size_t i = 0; i < 4; i++) {
+        order.round++;
+        upkeep_hear(&upkeep, &views[i], &order, &answer, &work);
+        assert_int_equal(work.back_up, i == 3);
+    }
+    assert_null(upkeep_backup_obstacle(&upkeep, &views[3]));
+    assert_non_null(upkeep_backup_obstacle(&upkeep, &views[2]));
+    assert_non_null(upkeep_backup_obstacle(&upkeep, &views[3]));
 }
 
 static void late_answers_do_not_count(void **state)
@@ -413,6 +466,8 @@ int main(void)
         cmocka_unit_test(older_questions_are_ignored),
         cmocka_unit_test(old_orders_expire),
         cmocka_unit_test(an_abandoned_backup_stays_abandoned),
+        cmocka_unit_test(a_backup_without_progress_loses_its_turn),
+        cmocka_unit_test(members_with_doubtful_data_make_no_backups),
         cmocka_unit_test(late_answers_do_not_count),
         cmocka_unit_test(a_backup_from_the_future_does_not_prevent_others),
         cmocka_unit_test(two_members_never_work_at_the_same_time),
