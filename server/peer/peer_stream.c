@@ -230,8 +230,9 @@ static void on_body(struct http1_client_request *request, struct bytes piece)
     struct peer *peer = reader->peer;
     reader->heard_at = loop_now(peer->peers->config.loop);
     if (!reader->attached) return; /* the text of an error response */
-    /* The failure of an older connection may have been noticed after this one was opened. */
-    peer_became_active(peer, stream_names[reader->stream]);
+    /* The failure of an older connection may have been noticed after these two were opened. */
+    if (peer->writers[reader->stream].exchange != NULL)
+        peer_became_active(peer, stream_names[reader->stream]);
     metric_add(&peer->metrics->received_bytes, piece.size);
     struct error *error = peer_codec_decode(&reader->codec, piece, on_message, peer);
     if (error == NULL) return;

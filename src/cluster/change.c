@@ -273,8 +273,10 @@ static enum api_error check_strict_remove(const struct cluster *cluster, uint64_
     if (member != NULL && member->is_learner) return API_OK;
     struct tally others = count_voters(cluster, id, connected_for, context);
     if (others.started < quorum_of(others.voters)) return API_ERROR_MEMBER_NOT_ENOUGH_STARTED;
-    /* Removing a member that is down loses nothing. An unknown one is refused later. */
-    if (member == NULL || (id != cluster->options.local_id && connected_for(context, id) < 0)) return API_OK;
+    if (member == NULL) return API_OK; /* refused later, with the reason */
+    /* Removing a member that is down loses nothing. But it may only seem so from here, and be needed. */
+    if (id != cluster->options.local_id && connected_for(context, id) < 0)
+        return others.reachable < quorum_of(others.voters) ? API_ERROR_UNHEALTHY : API_OK;
     struct tally all = count_voters(cluster, RAFT_NONE, connected_for, context);
     size_t needed = 2 + (all.voters - 1) / 2;
     return all.connected < needed ? API_ERROR_UNHEALTHY : API_OK;

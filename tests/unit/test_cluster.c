@@ -348,6 +348,8 @@ static void removing_must_leave_a_quorum(void **state)
     assert_int_equal(strict(voters(3, 2), CLUSTER_REMOVE, 3, &up), API_OK);
     /* the disconnected member itself */
     assert_int_equal(strict(voters(3, 3), CLUSTER_REMOVE, 3, &third_down), API_OK);
+    assert_int_equal(strict(voters(3, 3), CLUSTER_REMOVE, 3, &(struct links){{0, 0, -1, -1}}),
+                     API_ERROR_UNHEALTHY);
     assert_int_equal(strict(voters(3, 3), CLUSTER_REMOVE, 3, &second_down), API_ERROR_UNHEALTHY);
     assert_int_equal(strict(voters(3, 3), CLUSTER_REMOVE, 1, &second_down), API_ERROR_UNHEALTHY);
     assert_int_equal(strict(voters(2, 2), CLUSTER_REMOVE, 2, &up), API_OK);
