@@ -136,10 +136,9 @@ static void keep_alive_message(struct grpc_call *call, struct bytes message)
     struct renewal_stream *stream = grpc_call_context(call);
     if (stream->has_last_request) return;
     struct arena *arena = arena_new();
-    struct error *error = NULL;
     const Etcdserverpb__LeaseKeepAliveRequest *decoded =
-        (const void *)message_unpack_request(&etcdserverpb__lease_keep_alive_request__descriptor, message,
-                                             arena, &error);
+        (const void *)message_unpack(&etcdserverpb__lease_keep_alive_request__descriptor, message, arena,
+                                     NULL);
     if (decoded != NULL) {
         renew(stream, decoded->id);
         if (!takes_more(stream)) grpc_call_pause(call);
@@ -148,7 +147,6 @@ static void keep_alive_message(struct grpc_call *call, struct bytes message)
         stream->has_last_request = true;
         advance(stream);
     }
-    error_free(error);
     arena_free(arena);
 }
 
