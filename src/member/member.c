@@ -217,12 +217,12 @@ static struct error *force_alone(const struct member_options *options, struct me
 {
     uint64_t first;
     TRY(member_force_alone(member->id, applied_index(member), snapshot, content, &first, options->logger));
-    member->forced.hard_state = content->hard_state;
+    member->unsaved.hard_state = content->hard_state;
     for (size_t i = 0; i < content->entries.count; i++) {
         struct raft_entry entry = content->entries.items[i];
         if (entry.index < first) continue;
         entry.data = blob_ref(entry.data);
-        raft_entries_append_owned(&member->forced.entries, entry);
+        raft_entries_append_owned(&member->unsaved.entries, entry);
     }
     log_info(options->logger, "forcing restart member", LOG_HEX("cluster-id", member->cluster_id),
              LOG_HEX("local-member-id", member->id), LOG_UINT("commit-index", content->hard_state.commit));
@@ -270,6 +270,15 @@ static struct error *install_received(const struct member_options *options, stru
     return error;
 }
 
+/* A power failure may take the last commit index. Without it, the next start would not accept a snapshot of
+ * the applied entries, although the segments before that may be gone by then. */
+static void restore_commit(struct member *member, struct raft_hard_state *state)
+{
+    if (state->term == 0 || state->commit >= applied_index(member)) return;
+    state->commit = applied_index(member);
+    member->unsaved.hard_state = *state;
+}
+
 /* Entries without their data must not reach raft, which might send them to other members. */
 static void give_to_raft(struct raft_memory_storage *log, const struct wal_content *content)
 {
@@ -310,6 +319,7 @@ static struct error *load_log(const struct member_options *options, struct membe
     }
     member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
     TRY(membership_correct(member->backend, &sources));
+    restore_commit(member, &content->hard_state);
     if (options->force_new_cluster) TRY(force_alone(options, member, snapshot, content));
     log_info(options->logger, "restarting local member", LOG_HEX("cluster-id", member->cluster_id),
              LOG_HEX("local-member-id", member->id), LOG_UINT("commit-index", content->hard_state.commit));
@@ -401,14 +411,14 @@ struct error *member_begin(struct member *member)
 {
     const struct wal_options *options = &member->wal_options;
     const struct snap_options snap = {.fs = options->fs, .logger = options->logger};
-    const struct raft_entries *forced = &member->forced.entries;
+    const struct raft_entries *entries = &member->unsaved.entries;
     bool must_sync = false;
     TRY(datadir_remove_leftovers(&member->directory, options->fs, options->logger));
     TRY(wal_resume(member->wal));
     TRY(release_databases(member, UINT64_MAX));
     TRY(snap_set_broken_aside(&snap, member->directory.snap, member->recovery.snapshot_index));
     TRY(backend_commit_active(member->backend)); /* the corrected members */
-    TRY(wal_save(member->wal, &member->forced.hard_state, forced->items, forced->count, &must_sync));
+    TRY(wal_save(member->wal, &member->unsaved.hard_state, entries->items, entries->count, &must_sync));
     return wal_sync(member->wal);
 }
 
@@ -437,7 +447,7 @@ struct error *member_close(struct member *member)
     if (member->recovery.log != NULL) raft_memory_storage_deinit(member->recovery.log);
     free(member->recovery.log);
     mvcc_stored_keys_free(member->recovery.keys);
-    raft_entries_deinit(&member->forced.entries);
+    raft_entries_deinit(&member->unsaved.entries);
     datadir_deinit(&member->directory);
     *member = (struct member){0};
     return error;

@@ -79,7 +79,7 @@ struct member {
     struct {
         struct raft_hard_state hard_state;
         struct raft_entries entries;
-    } forced; /* what force_new_cluster adds to the log */
+    } unsaved; /* what member_begin adds to the log */
 };
 
 /* After an error everything is closed. Returns ERROR_LOCKED, without touching anything, if another process

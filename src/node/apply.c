@@ -471,6 +471,7 @@ static struct error *apply_entry(struct node *node, const struct raft_entry *ent
     TRY(apply_effects(node, entry));
     node->applied = entry->index;
     node->applied_term = entry->term;
+    node->applied_bytes += sizeof(*entry) + blob_bytes(entry->data).size;
     return NULL;
 }
 

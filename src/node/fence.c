@@ -131,6 +131,7 @@ static void hold(struct node *node, const struct raft_message *message)
 struct error *node_message(struct node *node, const struct raft_message *message)
 {
     if (node->fence.reason != NULL || raft_ids_contain(&node->fence.ignored, message->from)) return NULL;
+    if (node_log_refuses(node, message)) return NULL;
     if (node_needs_witness(node, message->from))
         hold(node, message);
     else if (is_from_stranger(node, message))

@@ -7,6 +7,9 @@
  *
  * Sending a large database takes long. If the entries of that time were dropped, the member would need one
  * snapshot after the other for as long as clients write.
+ *
+ * Entries that are not applied yet cannot be dropped. Once the log holds log_backlog_bytes more than the table
+ * allows, the member takes no new ones, neither from clients nor from the leader, until it has caught up.
  */
 #include "node/node_internal.h"
 
@@ -100,6 +103,21 @@ static bool drop_some(struct node *node, struct retention usual, struct retentio
     assert(result == RAFT_OK);
     log_debug(node->logger, "compacted Raft logs", LOG_UINT("compact-index", index - 1));
     return is_enough;
+}
+
+bool node_log_is_full(const struct node *node)
+{
+    uint64_t payload = node->log->payload, backlog = node->config.limits.log_backlog_bytes;
+    if (payload <= backlog || node->log_has_surplus) return false;
+    return payload - backlog > retention_for_members(node, 0).bytes;
+}
+
+/* Raft sends the entries again. If nothing can be applied, they may be what a commit is waiting for. During
+ * an installation they are taken, so that the leader need not keep them. */
+bool node_log_refuses(const struct node *node, const struct raft_message *message)
+{
+    return message->type == RAFT_APP && message->entries.count > 0 && node->committed > node->applied &&
+           !node_is_installing(node) && node_log_is_full(node);
 }
 
 void node_compact_log(struct node *node)

@@ -17,6 +17,8 @@ struct node_limits node_limits_default(void)
         .max_txn_operations = KV_MAX_TXN_OPERATIONS_DEFAULT,
         .quota_bytes = UINT64_C(2) << 30,
         .log_memory_bytes = 64 << 20,
+        .log_backlog_bytes = 256 << 20,
+        .snapshot_bytes = 32 << 20, /* half a segment, so that the log needs only its last two */
         .log_compact_step = 100,
         .max_message_bytes = 1 << 20,
         .backend_memory_bytes = 64 << 20,

@@ -157,6 +157,8 @@ struct node_limits {
     uint64_t max_txn_operations;
     uint64_t quota_bytes;       /* limit for the backend's size; 0: none */
     uint64_t log_memory_bytes;  /* usual limit of the in-memory log (log_memory.c) */
+    uint64_t log_backlog_bytes; /* entries are refused while the log holds this much more than that */
+    uint64_t snapshot_bytes;    /* applied bytes between two snapshots on disk, beside snapshot_count */
     uint64_t log_compact_step;  /* applied entries between two compactions of the in-memory log */
     uint64_t max_message_bytes; /* size of the entries in one message to a peer; 0: one entry per message */
     uint64_t backend_memory_bytes; /* applying pauses while uncommitted batches hold more than this */

@@ -168,6 +168,7 @@ struct node {
 
     /* Snapshots saved by this member */
     uint64_t snapshot_index; /* index of the newest one on disk */
+    uint64_t applied_bytes;  /* size of the entries that were applied since the last one was begun */
     /* Being saved; it waits until the backend is committed up to its index. index 0: none. */
     struct raft_snapshot snapshot;
     bool snapshot_has_file; /* it was handed out as node_ready.snapshot_file */
@@ -461,6 +462,10 @@ void node_leave_hung_disk(struct node *node);
 void node_compact_log(struct node *node);
 /* Keeps the log for a while, because a member has received a snapshot and will ask for the next entries. */
 void node_keep_log(struct node *node);
+/* Whether so many entries wait to be committed or applied that no client may add more. */
+bool node_log_is_full(const struct node *node);
+/* Whether the message must be dropped, because it brings more entries than this member can hold. */
+bool node_log_refuses(const struct node *node, const struct raft_message *message);
 
 /* ---- snapshot.c ---- */
 /* Saves a snapshot if enough entries were applied since the last one. */

@@ -215,7 +215,7 @@ void node_propose(struct node *node, struct node_request *request)
     enum api_error error = check_shape(node, request);
     uint64_t gap = NODE_APPLY_GAP_MAX;
     if (node->config.priority_requests && request->operation == NODE_LEASE_REVOKE) gap *= 2;
-    bool behind = node->committed > node->applied + gap;
+    bool behind = node->committed > node->applied + gap || node_log_is_full(node);
     bool full = node->proposal_count >= UNPROPOSED_MAX && node_cannot_propose(node);
     if (error == API_OK && (behind || full)) error = API_ERROR_TOO_MANY_REQUESTS;
     /* A login has no user yet, whatever token it shows. */

@@ -237,6 +237,7 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
     node->arena = arena_new();
     node->tokens = auth_tokens_new(config->token_ttl);
     node->snapshot_index = recovery->snapshot_index;
+    node->newer_index = node->log->compacted_index; /* entries that were not loaded may be of any version */
     node->next_id = first_id(config->member_id, wall_ms);
     node->backend_durable = backend_consistent_index(node->backend);
     rng_init(&node->rng, config->seed);

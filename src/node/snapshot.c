@@ -3,8 +3,8 @@
  * Saved. A snapshot records a point (index, term, membership) up to which the backend is committed, so the
  * log before it is no longer needed:
  *
- *     applied - last snapshot > snapshot_count ─▶ seal the backend ─▶ committed ─▶ .snap + WAL record ─▶
- *     old segments are removed
+ *     snapshot_count entries or snapshot_bytes applied ─▶ seal the backend ─▶ committed ─▶
+ *     .snap + WAL record ─▶ old segments are removed
  *
  * The .snap file needs two syncs, for which all writes would wait. So it is saved together with the commit,
  * unless that is already under way.
@@ -50,6 +50,14 @@ static bool is_forced(const struct node *node)
     return node->newer_index > node->snapshot_index;
 }
 
+/* After a restart the members are those at the backend's index, so an earlier point cannot be described. */
+static bool is_due(const struct node *node)
+{
+    if (node->applied < backend_consistent_index(node->backend)) return false;
+    return node->applied > node->snapshot_index + node->config.snapshot_count ||
+           node->applied_bytes > node->config.limits.snapshot_bytes || is_forced(node);
+}
+
 static void begin_own(struct node *node)
 {
     log_info(node->logger, "triggering snapshot", LOG_HEX("local-member-id", node->config.member_id),
@@ -58,6 +66,7 @@ static void begin_own(struct node *node)
              LOG_UINT("local-member-snapshot-count", node->config.snapshot_count),
              LOG_BOOL("snapshot-forced", is_forced(node)));
     fill_in(node, &node->snapshot);
+    node->applied_bytes = 0;
     node->seal_now = true;
 }
 
@@ -89,7 +98,7 @@ static void end_own(struct node *node)
 void node_snapshot_when_due(struct node *node)
 {
     if (!own_in_progress(node)) {
-        if (node->applied <= node->snapshot_index + node->config.snapshot_count && !is_forced(node)) return;
+        if (!is_due(node)) return;
         begin_own(node);
     }
     if (!node->snapshot_written && node->backend_durable >= node->snapshot.index) write_own(node);
@@ -258,6 +267,7 @@ static void take_backend_back(struct node *node)
     assert(backend_consistent_index(node->backend) == node->install_index);
     node->applied = node->install_index;
     node->applied_term = node->install_term;
+    node->applied_bytes = 0;
     node->backend_durable = node->sealed_index = node->applied;
     node->batches_committed = ++node->batches_sealed;
     node->seal_now = false;

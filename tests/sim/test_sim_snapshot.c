@@ -818,6 +818,86 @@ static void the_log_is_kept_for_as_long_as_a_slow_member_gets_on(void **state)
     end(&absence);
 }
 
+/* ---- bounds in bytes ---- */
+
+enum { BOUND = 4000, FITTING = BOUND / 200 /* entries of story_fill */ };
+
+static struct absence begin_with_limits(uint64_t seed, const struct node_limits *limits)
+{
+    struct absence absence = {
+        .story = story_of(&(const struct sim_cluster_options){
+            .seed = seed, .members = 3, .snapshot_count = SNAPSHOT_NEVER, .limits = limits})};
+    absence.leader = story_leader(absence.story);
+    absence.away = (absence.leader + 1) % 3;
+    return absence;
+}
+
+static uint64_t entries_held(struct absence *absence)
+{
+    struct raft_status status = raft_status(node_raft(story_node(absence->story, absence->away)));
+    return status.last_index + 1 - status.first_index;
+}
+
+static uint64_t entries_loaded_by_restart(struct absence *absence)
+{
+    wait_equal(absence);
+    story_run(absence->story, SECOND);
+    sim_cluster_crash(absence->story->cluster, absence->away, FS_SIM_LOSE_ALL);
+    must(sim_cluster_start(absence->story->cluster, absence->away));
+    return entries_held(absence);
+}
+
+static void few_large_entries_cause_a_snapshot(void **state)
+{
+    (void)state;
+    struct node_limits limits = node_limits_default();
+    limits.snapshot_bytes = BOUND;
+    struct absence absence = begin_with_limits(51, &limits);
+    write_much(&absence);
+    assert_in_range(entries_loaded_by_restart(&absence), 0, FITTING);
+    wait_equal(&absence);
+    end(&absence);
+}
+
+/* Such a log is what etcd leaves. The entries that add the members are among those that are not loaded. */
+static void a_restart_loads_only_the_end_of_a_long_log(void **state)
+{
+    (void)state;
+    struct node_limits limits = node_limits_default();
+    limits.log_memory_bytes = BOUND;
+    struct absence absence = begin_with_limits(52, &limits);
+    write_much(&absence);
+    assert_in_range(entries_loaded_by_restart(&absence), 1, FITTING);
+    assert_in_range(entries_loaded_by_restart(&absence), 0, 2); /* it has made a snapshot */
+    wait_equal(&absence);
+    move_leader(&absence);
+    story_put(absence.story, absence.away, "after", "1", 0);
+    wait_equal(&absence);
+    end(&absence);
+}
+
+static void a_member_that_applies_slowly_takes_no_more_than_it_can_hold(void **state)
+{
+    (void)state;
+    enum { VALUE = 32 << 10, HELD = 20, PUTS = 400 };
+    static char value[VALUE];
+    struct node_limits limits = node_limits_default();
+    limits.log_backlog_bytes = HELD * VALUE;
+    limits.log_memory_bytes = HELD * VALUE;
+    limits.backend_memory_bytes = 2 * VALUE; /* applying waits for the commits */
+    struct absence absence = begin_with_limits(53, &limits);
+    uint64_t most = 0;
+    memset(value, 'v', VALUE - 1);
+    sim_member_set_write_time(member_away(&absence), 20 * MILLISECOND);
+    for (unsigned i = 0; i < PUTS; i++) {
+        story_put(absence.story, absence.leader, "key", value, 0);
+        if (entries_held(&absence) > most) most = entries_held(&absence);
+    }
+    assert_in_range(most, 2 * HELD, 5 * HELD); /* with those that its disk is still writing */
+    wait_equal(&absence);
+    end(&absence);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -844,6 +924,9 @@ int main(void)
         cmocka_unit_test(a_damaged_image_is_refused),
         cmocka_unit_test(a_damaged_snapshot_file_is_named_at_every_start),
         cmocka_unit_test(it_recovers_from_a_power_cut_at_any_point),
+        cmocka_unit_test(few_large_entries_cause_a_snapshot),
+        cmocka_unit_test(a_restart_loads_only_the_end_of_a_long_log),
+        cmocka_unit_test(a_member_that_applies_slowly_takes_no_more_than_it_can_hold),
         cmocka_unit_test(a_short_absence_needs_no_large_snapshot),
         cmocka_unit_test(one_large_snapshot_is_enough_while_clients_write),
         cmocka_unit_test(the_log_is_kept_for_as_long_as_a_slow_member_gets_on),
