@@ -4,6 +4,7 @@
 
 #include "base/container.h"
 #include "base/duration.h"
+#include "member/past.h"
 #include "net/notify.h"
 #include "server/engine/rpc.h"
 
@@ -115,6 +116,13 @@ static void on_membership(void *context, const struct cluster *cluster)
 static void on_failed(void *context, const struct error *error)
 {
     struct server *server = context;
+    if (error_is(error, ERROR_FENCED)) {
+        struct error *refusal = past_fence(&server->member, error->text);
+        LOG_AT(server->logger, LOG_FATAL,
+               "this member's data do not belong to its cluster; stopping for good",
+               LOG_STRING("error", refusal->text));
+        _exit(1);
+    }
     if (error_is(error, ERROR_NO_SPACE))
         log_error(server->logger, "the disk is full; free space on it, then start this member again",
                   LOG_STRING("data-dir", server->options->data_dir),

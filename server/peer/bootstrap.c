@@ -19,8 +19,6 @@
  * leader. */
 #define DOWNGRADE_TIMEOUT SECOND
 
-enum { ANSWER_MAX = 4 << 20 };
-
 /* ---- sending the same GET request to several URLs ---- */
 
 struct answer {
@@ -73,7 +71,7 @@ static void ask(struct answer *answer, const struct transport_security *security
         .method = "GET",
         .target = target,
         .deadline = deadline,
-        .gather_limit = ANSWER_MAX,
+        .gather_limit = PEER_MEMBERS_BODY_MAX,
         .handler = &handler,
         .context = answer,
     };
@@ -141,11 +139,17 @@ static const struct answer *ask_all(struct asking *asking, const struct bootstra
 /* ---- /members ---- */
 
 struct members {
-    const struct bootstrap *bootstrap;
-    struct cluster_member *items;
+    struct bootstrap *bootstrap;
+    struct cluster_member *items; /* the last valid answer */
     size_t count;
     uint64_t cluster_id;
     bool tells_failures;
+    /* Whether this answer makes the others unnecessary. */
+    bool (*is_final)(struct members *members);
+    const struct cluster_initial *initial;
+    const char *name;
+    uint64_t id;        /* of this member; when it joins, as far as known */
+    uint64_t published; /* the id under which an answer has listed it as published; 0: none has */
 };
 
 static void members_free(struct cluster_member *members, size_t count)
@@ -154,25 +158,39 @@ static void members_free(struct cluster_member *members, size_t count)
     free(members);
 }
 
-static bool is_member_list(void *context, const struct answer *answer)
+static bool take_member_list(void *context, const struct answer *answer)
 {
     struct members *members = context;
+    struct cluster_member *items = NULL;
+    size_t count = 0;
+    uint64_t cluster_id = 0;
     struct error *error = NULL;
     const char *failure = answer->failure;
-    if (failure == NULL)
-        error = cluster_members_parse(buf_bytes(&answer->body), &members->items, &members->count);
+    if (failure == NULL) error = cluster_members_parse(buf_bytes(&answer->body), &items, &count);
     if (error != NULL) failure = error->text;
-    if (failure == NULL && !peer_parse_id(bytes_from_string(answer->cluster_id), &members->cluster_id))
+    if (failure == NULL && !peer_parse_id(bytes_from_string(answer->cluster_id), &cluster_id))
         failure = "the response has no cluster ID";
-    if (failure != NULL && members->items != NULL) {
-        members_free(members->items, members->count);
-        members->items = NULL;
+    if (failure == NULL && count == 0) failure = "it knows no members yet";
+    if (failure != NULL) {
+        if (members->tells_failures)
+            log_warn(members->bootstrap->logger, "failed to get cluster response",
+                     LOG_STRING("address", answer->url), LOG_STRING("error", failure));
+        members_free(items, count);
+        error_free(error);
+        return false;
     }
-    if (failure != NULL && members->tells_failures)
-        log_warn(members->bootstrap->logger, "failed to get cluster response",
-                 LOG_STRING("address", answer->url), LOG_STRING("error", failure));
-    error_free(error);
-    return failure == NULL;
+    members_free(members->items, members->count);
+    members->items = items;
+    members->count = count;
+    members->cluster_id = cluster_id;
+    return members->is_final(members);
+}
+
+static bool lists_as_published(const struct members *members, uint64_t id)
+{
+    for (size_t i = 0; i < members->count; i++)
+        if (members->items[i].id == id) return cluster_member_is_published(&members->items[i]);
+    return false;
 }
 
 /* Collects the peer URLs of all configured members except `name`, sorted. */
@@ -187,31 +205,32 @@ static void list_others(struct cluster_urls *urls, const struct cluster_initial 
     cluster_urls_sort(urls);
 }
 
-static bool ask_for_members(const struct bootstrap *bootstrap, const struct cluster_initial *initial,
-                            const char *name, int64_t timeout, struct members *members)
+static void ask_for_members(struct members *members, int64_t timeout)
 {
     struct cluster_urls urls = {0};
     struct asking asking;
-    list_others(&urls, initial, name);
-    members->bootstrap = bootstrap;
-    asking_init(&asking, bootstrap, &urls);
-    bool found = ask_all(&asking, bootstrap, "/members", timeout, is_member_list, members) != NULL;
+    list_others(&urls, members->initial, members->name);
+    asking_init(&asking, members->bootstrap, &urls);
+    (void)ask_all(&asking, members->bootstrap, "/members", timeout, take_member_list, members);
     asking_deinit(&asking);
     cluster_urls_deinit(&urls);
-    return found;
+}
+
+/* One member that knows is enough; the others may be behind. */
+static bool knows_founder(struct members *members)
+{
+    if (lists_as_published(members, members->id)) members->published = members->id;
+    return members->published != 0;
 }
 
 struct error *bootstrap_check_new(void *context, const struct cluster_initial *initial, const char *name,
                                   uint64_t id)
 {
-    struct members members = {0};
-    bool has_started = false;
-    if (!ask_for_members(context, initial, name, NEW_TIMEOUT, &members)) return NULL;
-    for (size_t i = 0; i < members.count; i++)
-        if (members.items[i].id == id) has_started = members.items[i].client_urls.count > 0;
+    struct members members = {
+        .bootstrap = context, .is_final = knows_founder, .initial = initial, .name = name, .id = id};
+    ask_for_members(&members, NEW_TIMEOUT);
     members_free(members.items, members.count);
-    return has_started ? error_new(ERROR_EXISTS, "member %" PRIx64 " has already been bootstrapped", id)
-                       : NULL;
+    return members.published == 0 ? NULL : cluster_refuse_published(id);
 }
 
 /* ---- versions ---- */
@@ -351,23 +370,47 @@ static struct error *not_matching(const struct cluster_initial *initial, struct 
     return error;
 }
 
+static struct error *match(const struct members *members, uint64_t *ids, uint64_t *own)
+{
+    const struct cluster_initial *initial = members->initial;
+    struct error *error =
+        cluster_match(initial, members->items, members->count, bootstrap_same_urls, members->bootstrap, ids);
+    if (error != NULL) return not_matching(initial, error);
+    *own = ids[cluster_initial_find(initial, members->name) - initial->items];
+    return NULL;
+}
+
+/* A member that is behind may not know the new one yet, or may still list the one that it replaces. */
+static bool expects_newcomer(struct members *members)
+{
+    uint64_t ids[CLUSTER_MEMBERS_MAX];
+    struct error *error = match(members, ids, &members->id);
+    if (error == NULL && lists_as_published(members, members->id)) members->published = members->id;
+    bool is_expected = error == NULL && members->id != members->published;
+    error_free(error);
+    return is_expected;
+}
+
 struct error *bootstrap_find_running(void *context, const struct cluster_initial *initial, const char *name,
                                      uint64_t *cluster_id, uint64_t *ids)
 {
     struct bootstrap *bootstrap = context;
-    struct members members = {.tells_failures = true};
-    if (!ask_for_members(bootstrap, initial, name, RUNNING_TIMEOUT, &members))
+    struct members members = {.bootstrap = bootstrap,
+                              .tells_failures = true,
+                              .is_final = expects_newcomer,
+                              .initial = initial,
+                              .name = name};
+    ask_for_members(&members, RUNNING_TIMEOUT);
+    if (members.count == 0)
         return error_new(ERROR_UNAVAILABLE, "cannot fetch cluster info from peer urls: could not retrieve "
                                             "cluster information from the given URLs");
     bootstrap_deinit(bootstrap);
     bootstrap->remotes = members.items;
     bootstrap->remote_count = members.count;
     bootstrap->cluster_id = *cluster_id = members.cluster_id;
-    struct error *error =
-        cluster_match(initial, members.items, members.count, bootstrap_same_urls, bootstrap, ids);
-    if (error != NULL) return not_matching(initial, error);
-    uint64_t own = ids[cluster_initial_find(initial, name) - initial->items];
-    TRY(check_versions(bootstrap, own));
+    TRY(match(&members, ids, &members.id));
+    if (members.id == members.published) return cluster_refuse_published(members.id);
+    TRY(check_versions(bootstrap, members.id));
     return check_learners(bootstrap);
 }
 

@@ -1,10 +1,11 @@
 /* bootstrap: the requests that a member sends to other members' peer URLs when it starts for the first time.
  *
  *     a new cluster       GET /members   to check that this member has not been started before
- *     a running cluster   GET /members   for its ID and its members, which must match --initial-cluster
+ *     a running cluster   GET /members   for its ID and its members, which must match --initial-cluster,
+ *                                        and for the same check
  *                         GET /version, /downgrade/enabled   to check that this release may join
  *
- * Each request goes to all members at once, and the first valid response counts. The functions block the
+ * Each request goes to all members at once, and the first response that settles it counts. The functions block the
  * calling thread, within etcd's time limits, and use their own loop.
  */
 #ifndef SERVER_PEER_BOOTSTRAP_H
@@ -33,8 +34,8 @@ struct bootstrap {
 /* Frees the members that were found. */
 void bootstrap_deinit(struct bootstrap *bootstrap);
 
-/* The functions for struct member_bootstrap; their context is a struct bootstrap. Errors are ERROR_INVALID
- * and ERROR_UNAVAILABLE, with etcd's texts. */
+/* The functions for struct member_bootstrap; their context is a struct bootstrap. Errors are ERROR_INVALID,
+ * ERROR_FENCED and ERROR_UNAVAILABLE, with etcd's texts. */
 struct error *bootstrap_check_new(void *context, const struct cluster_initial *initial, const char *name,
                                   uint64_t id) __attribute__((warn_unused_result));
 struct error *bootstrap_find_running(void *context, const struct cluster_initial *initial, const char *name,

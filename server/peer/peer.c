@@ -20,6 +20,7 @@ struct peer_batch {
     struct peer_share {
         uint64_t id;
         size_t count;
+        bool needs_witness;     /* set by the node thread */
     } shares[BATCH_SHARES_MAX]; /* number of messages from each member */
     size_t share_count;
     size_t bytes;
@@ -88,6 +89,7 @@ static void count_back(struct loop *loop, struct loop_task *task)
     for (size_t i = 0; i < batch->share_count; i++) {
         struct peer *peer = peers_find(batch->peers, batch->shares[i].id);
         if (peer == NULL) continue;
+        if (batch->shares[i].needs_witness) peer_witness_ask(peer);
         peer->receiving -=
             batch->shares[i].count < peer->receiving ? batch->shares[i].count : peer->receiving;
     }
@@ -103,6 +105,8 @@ static void step_batch(struct engine *engine, struct node *node, struct engine_t
     for (size_t i = 0; i < batch->messages.count; i++)
         error_free(node_message(node, &batch->messages.items[i]));
     raft_messages_deinit(&batch->messages);
+    for (size_t i = 0; i < batch->share_count; i++)
+        batch->shares[i].needs_witness = node_needs_witness(node, batch->shares[i].id);
     batch->counted.run = count_back;
     loop_post(batch->peers->config.loop, &batch->counted);
 }
@@ -374,6 +378,7 @@ static void stop_peer(struct peer *peer)
     peer_streams_stop(peer);
     peer_pipeline_stop(peer);
     peer_prober_stop(peer);
+    peer_witness_stop(peer);
     peer_forward_stop(peer);
     peer_sendings_stop(peer);
     metric_set(&peer->metrics->active, 0);

@@ -36,6 +36,7 @@ struct peers_config {
     struct loop *loop;
     uint64_t member_id;
     uint64_t cluster_id;
+    int64_t origin;                            /* node_recovery.origin */
     const char *version;                       /* for X-Server-Version, as X.Y.Z; borrowed */
     const struct cluster_urls *own_urls;       /* our advertised peer URLs; borrowed */
     const struct transport_security *security; /* for https URLs; NULL: those are unreachable */

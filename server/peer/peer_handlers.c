@@ -235,6 +235,11 @@ static void serve_members(struct http_exchange *exchange)
     struct buf body = {0};
     if (!method_allowed(exchange, "GET")) return;
     http_add_header(exchange, "X-Etcd-Cluster-ID", peers->cluster_id_text);
+    if (peers->config.origin != 0) {
+        char origin[PEER_ID_SIZE];
+        snprintf(origin, sizeof(origin), "%" PRIx64, (uint64_t)peers->config.origin);
+        http_add_header(exchange, PEER_ORIGIN_HEADER, origin);
+    }
     if (peers->cluster != NULL)
         cluster_members_write(&body, peers->cluster);
     else

@@ -9,6 +9,7 @@
  *   peer_round.c      sends the same request to all members
  *   peer_hash.c       hashes of the other members' data
  *   peer_turns.c      which member may defragment or back up now
+ *   peer_witness.c    what the other members know of this one's past
  *   peer_snapshot_send.c, peer_snapshot_receive.c
  *                     POST /raft/snapshot
  *   peer_handlers.c   requests that the peer ports serve
@@ -40,8 +41,10 @@ enum {
 
 /* Total bytes of received entries that may wait for the node. */
 #define PEER_RECEIVE_BYTES_MAX ((size_t)512 << 20)
-#define PEER_TURNS_PATH        "/members/turns"    /* not in etcd, which answers 404 */
-#define PEER_PROMOTE_PATH      "/members/promote/" /* followed by the ID in decimal */
+#define PEER_MEMBERS_BODY_MAX  ((size_t)4 << 20)
+#define PEER_ORIGIN_HEADER     "x-etcd-origin-revision" /* of a response to GET /members, in hex; not in etcd */
+#define PEER_TURNS_PATH        "/members/turns"         /* not in etcd, which answers 404 */
+#define PEER_PROMOTE_PATH      "/members/promote/"      /* followed by the ID in decimal */
 /* Not in etcd. A member that serves this path says so with the header, in the response that opens a stream. */
 #define PEER_RENEWALS_PATH   "/leases/renewals"
 #define PEER_RENEWALS_HEADER "x-lease-renewals"
@@ -111,6 +114,12 @@ struct peer_prober {
     char version[PEER_VERSION_SIZE]; /* "": unknown */
 };
 
+struct peer_witness {
+    struct http1_client *client; /* NULL: no question is under way */
+    size_t url;
+    int64_t origin;
+};
+
 /* One of the other members. */
 struct peer {
     struct peers *peers;
@@ -126,6 +135,7 @@ struct peer {
     int64_t posts_after; /* send no POST before this time, because the last one failed */
     struct peer_post posts[PEER_PIPELINE_POSTS];
     struct peer_prober prober;
+    struct peer_witness witness;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
     bool takes_renewals;                                        /* it serves PEER_RENEWALS_PATH */
     bool is_remote; /* a remote (see peer.h), until it appears in the member list */
@@ -286,6 +296,12 @@ void peer_rounds_close(struct peers *peers);
 /* ---- peer_turns.c ---- */
 
 void peer_serve_turns(struct http_exchange *exchange, struct peers *peers);
+
+/* ---- peer_witness.c ---- */
+
+/* Asks the member, unless that is under way, and passes the answer to node_witness. */
+void peer_witness_ask(struct peer *peer);
+void peer_witness_stop(struct peer *peer);
 
 /* ---- peer_snapshot_send.c ---- */
 

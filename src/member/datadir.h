@@ -2,6 +2,7 @@
  *
  *     ROOT/                          mode 0700, like all folders here
  *       member/
+ *         origin, fenced             ours alone (past.h)
  *         wal/    (or --wal-dir)     segments (wal.h)
  *         wal.tmp/                   a log that is being created; removed at start
  *         snap/   db                 the backend

@@ -1,4 +1,4 @@
-/* image: checks a database received from another member, before this member uses it. */
+/* image: looks at a database that came from elsewhere, before this member uses it. */
 #ifndef MEMBER_IMAGE_H
 #define MEMBER_IMAGE_H
 
@@ -11,6 +11,11 @@
  * to the snapshot (membership.h). The file is not synced afterwards. This takes long. */
 struct error *member_check_image(struct fs *fs, const char *path, const struct raft_snapshot *snapshot,
                                  bool pass_over_v2_keys, const struct logger *logger)
+    __attribute__((warn_unused_result));
+
+struct backend;
+/* The revision of the last committed row, without a scan; 1 if there is none. */
+struct error *member_newest_revision(struct backend *backend, int64_t *newest)
     __attribute__((warn_unused_result));
 
 #endif

@@ -4,6 +4,7 @@
 #include "member/first_log.h"
 #include "member/force.h"
 #include "member/membership.h"
+#include "member/past.h"
 #include "member/preload.h"
 #include "raft/memory_storage.h"
 #include "wal/snap.h"
@@ -123,9 +124,11 @@ static struct error *join_cluster(const struct member_options *options, struct m
     const struct member_bootstrap *bootstrap = options->bootstrap;
     uint64_t ids[CLUSTER_MEMBERS_MAX];
     TRY(cluster_initial_check(initial, options->name, NULL, false, NULL));
-    TRY(bootstrap->find_running(bootstrap->context, initial, options->name, &member->cluster_id, ids));
-    member->id = ids[cluster_initial_find(initial, options->name) - initial->items];
-    return NULL;
+    struct error *error =
+        bootstrap->find_running(bootstrap->context, initial, options->name, &member->cluster_id, ids);
+    if (error == NULL || error_is(error, ERROR_FENCED))
+        member->id = ids[cluster_initial_find(initial, options->name) - initial->items];
+    return error;
 }
 
 /* Refuses a new log next to an old database, whose index would hide the new entries. */
@@ -139,6 +142,17 @@ static struct error *check_is_fresh(const struct member *member)
                      member->directory.snap, (unsigned long long)index, member->directory.wal);
 }
 
+/* The others know it as started. If only its log is missing, a volume may not be mounted, and it may come back. */
+static struct error *refuse_emptied(const struct member_options *options, struct member *member,
+                                    struct error *reason)
+{
+    struct error *error = open_backend(options, member, NULL);
+    if (error == NULL) error = check_is_fresh(member);
+    error = error == NULL ? past_fence(member, reason->text) : error_wrap(error, "%s", reason->text);
+    error_free(reason);
+    return error;
+}
+
 static struct error *start_new(const struct member_options *options, struct member *member)
 {
     struct cluster_initial initial = {0};
@@ -148,6 +162,8 @@ static struct error *start_new(const struct member_options *options, struct memb
     if (error == NULL)
         error = options->initial_cluster_exists ? join_cluster(options, member, &initial)
                                                 : found_cluster(options, member, &initial, first);
+    if (error_is(error, ERROR_FENCED)) error = refuse_emptied(options, member, error);
+    if (error == NULL) error = past_check_fence(member);
     if (error == NULL) error = open_backend(options, member, NULL);
     if (error == NULL) error = check_is_fresh(member);
     if (error == NULL) error = write_first_log(first, member);
@@ -310,6 +326,7 @@ static struct error *load_log(const struct member_options *options, struct membe
     TRY(wal_open(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &member->wal,
                  content));
     TRY(take_metadata(member, buf_bytes(&content->metadata)));
+    if (!options->force_new_cluster) TRY(past_check_fence(member));
     TRY(check_log_is_whole(member, snapshot, content));
     TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
     if (member->backend == NULL) TRY(open_backend(options, member, NULL));
@@ -402,6 +419,7 @@ struct error *member_open(const struct member_options *options, struct member *m
     raft_memory_storage_init(member->recovery.log);
     struct error *error = wal_exists(options->fs, member->directory.wal, &has_log);
     if (error == NULL) error = has_log ? restart(options, member) : start_new(options, member);
+    if (error == NULL) error = past_load_origin(member);
     if (error != NULL) error_free(member_close(member));
     return error;
 }
@@ -419,7 +437,8 @@ struct error *member_begin(struct member *member)
     TRY(snap_set_broken_aside(&snap, member->directory.snap, member->recovery.snapshot_index));
     TRY(backend_commit_active(member->backend)); /* the corrected members */
     TRY(wal_save(member->wal, &member->unsaved.hard_state, entries->items, entries->count, &must_sync));
-    return wal_sync(member->wal);
+    TRY(wal_sync(member->wal));
+    return past_begin(member);
 }
 
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,

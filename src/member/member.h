@@ -27,10 +27,10 @@
 /* Questions to other members on a first start. The caller provides these functions, which may wait for
  * the network. */
 struct member_bootstrap {
-    /* In a new cluster: fails if another member reports that `id` has already been started. */
+    /* In a new cluster: returns ERROR_FENCED if another member reports that `id` has run before. */
     struct error *(*check_new)(void *context, const struct cluster_initial *initial, const char *name,
                                uint64_t id);
-    /* In a running cluster: finds its id and the ids of its members, in the order of `initial`. */
+    /* In a running cluster: finds its id and the ids of its members, in the order of `initial`. They are set with ERROR_FENCED, too. */
     struct error *(*find_running)(void *context, const struct cluster_initial *initial, const char *name,
                                   uint64_t *cluster_id, uint64_t *ids);
     /* Whether two different lists of URLs mean the same addresses. */
@@ -71,6 +71,7 @@ struct member {
     uint64_t id;
     uint64_t cluster_id;
     bool is_new;
+    bool is_founding; /* its log has the entries that add the founders, and no others */
     struct datadir directory;
     struct wal_options wal_options; /* borrowed by the log */
     struct wal *wal;                /* NULL after another owner has taken it */

@@ -5,9 +5,9 @@
 #include "base/buf.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "bolt/bolt.h"
 #include "member/datadir.h"
 #include "member/first_log.h"
+#include "member/image.h"
 #include "member/snapshot_file.h"
 #include "mvcc/revision.h"
 #include "wal/snap.h"
@@ -102,32 +102,14 @@ static void log_members(const struct restore *restore)
     }
 }
 
-static struct error *newest_revision(struct backend *backend, uint64_t *newest)
-{
-    struct backend_reader reader;
-    struct bolt_bucket bucket;
-    struct bolt_cursor cursor;
-    bool found = false;
-    *newest = 1;
-    TRY(backend_read_begin(backend, &reader));
-    struct error *error =
-        bolt_bucket(reader.tx, bytes_from_string(backend_bucket_name(BUCKET_KEY)), &bucket, &found);
-    if (error == NULL && found) {
-        bolt_cursor_init(&cursor, &bucket);
-        error = bolt_cursor_last(&cursor);
-        if (error == NULL && cursor.valid && cursor.key.size >= MVCC_REVISION_SIZE)
-            *newest = be64_get(cursor.key.data);
-    }
-    backend_read_end(&reader);
-    return error;
-}
-
 /* Adds an empty row at the new revision. It reads as a key without a name, which no client can request. */
 static struct error *bump_revision(const struct restore *restore, struct backend *backend)
 {
-    uint64_t amount = restore->options->bump_revision, newest;
+    uint64_t amount = restore->options->bump_revision;
+    int64_t found = 0;
     if (amount == 0) return NULL;
-    TRY(newest_revision(backend, &newest));
+    TRY(member_newest_revision(backend, &found));
+    uint64_t newest = (uint64_t)found;
     if (amount > INT64_MAX - newest)
         return error_new(ERROR_INVALID, "revision %" PRIu64 " cannot be raised by %" PRIu64, newest, amount);
     log_info(restore->options->logger, "bumping latest revision", LOG_UINT("latest-revision", newest),

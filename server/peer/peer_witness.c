@@ -1,0 +1,117 @@
+/* Asks another member what it knows of this one's past (node/fence.c), with GET /members. Any etcd answers with
+ * its members; ours add their origin in a header. The node wants this whenever messages of that member wait, so
+ * a question that fails is not repeated here. */
+#include "server/peer/peer_internal.h"
+
+#include "base/container.h"
+#include "base/text.h"
+
+#include <stdlib.h>
+
+/* The answer on its way to the node. */
+struct answer {
+    struct engine_task task;
+    uint64_t id;
+    bool is_silent;
+    struct node_testimony testimony;
+};
+
+static void tell_node(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    struct answer *answer = CONTAINER(task, struct answer, task);
+    (void)engine;
+    node_witness(node, answer->id, answer->is_silent ? NULL : &answer->testimony);
+    free(answer);
+}
+
+static void report(const struct peer *peer, bool is_silent, bool has_started)
+{
+    if (peer->peers->closed) return;
+    struct answer *answer = mem_alloc(sizeof(*answer));
+    *answer = (struct answer){.task.run = tell_node,
+                              .id = peer->id,
+                              .is_silent = is_silent,
+                              .testimony = {.has_started = has_started, .origin = peer->witness.origin}};
+    engine_post(peer->peers->engine, &answer->task);
+}
+
+static void fail(struct peer *peer, const char *why)
+{
+    if (!peer->closing)
+        log_warn(peer->peers->logger,
+                 "failed to ask a member whether this one has run before; its messages are ignored until it "
+                 "answers at its peer URL",
+                 LOG_HEX("remote-peer-id", peer->id), LOG_STRING("error", why));
+    peer->witness.url++;
+    report(peer, true, false);
+}
+
+static void on_response(struct http1_client_request *request, int status, const struct http_header *headers,
+                        size_t count)
+{
+    struct peer *peer = http1_client_request_context(request);
+    (void)status;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t origin = 0;
+        if (bytes_equal(headers[i].name, BYTES_LITERAL(PEER_ORIGIN_HEADER)) &&
+            peer_parse_id(headers[i].value, &origin) && origin <= INT64_MAX)
+            peer->witness.origin = (int64_t)origin;
+    }
+}
+
+static bool is_listed_as_started(struct bytes body, uint64_t id)
+{
+    struct cluster_member *members = NULL;
+    size_t count = 0;
+    bool has_started = false;
+    error_free(cluster_members_parse(body, &members, &count));
+    for (size_t i = 0; i < count; i++) {
+        has_started = has_started || (members[i].id == id && cluster_member_is_published(&members[i]));
+        cluster_member_deinit(&members[i]);
+    }
+    free(members);
+    return has_started;
+}
+
+/* A proxy between the members that does not pass on this path will never tell more. */
+static void on_done(struct http1_client_request *request, const struct error *error)
+{
+    struct peer *peer = http1_client_request_context(request);
+    if (error != NULL)
+        fail(peer, error->text);
+    else if (http1_client_request_status(request) >= 500)
+        fail(peer, "it answers with a server error");
+    else
+        report(peer, false,
+               is_listed_as_started(http1_client_request_body(request), peer->peers->config.member_id));
+    peer_witness_stop(peer);
+}
+
+void peer_witness_ask(struct peer *peer)
+{
+    static const struct http1_client_handler handler = {.on_response = on_response, .on_done = on_done};
+    struct peer_witness *witness = &peer->witness;
+    if (witness->client != NULL || peer->closing) return;
+    witness->origin = 0;
+    witness->client = peer->urls.count == 0 ? NULL : peer_client(peer, witness->url % peer->urls.count);
+    if (witness->client == NULL) {
+        fail(peer, "the address cannot be used");
+        return;
+    }
+    const struct http1_client_options options = {
+        .method = "GET",
+        .target = "/members",
+        .deadline = clock_monotonic() + peer->peers->config.request_timeout,
+        .gather_limit = PEER_MEMBERS_BODY_MAX,
+        .handler = &handler,
+        .context = peer,
+    };
+    http1_client_request(witness->client, &options);
+}
+
+void peer_witness_stop(struct peer *peer)
+{
+    struct http1_client *client = peer->witness.client;
+    peer->witness.client = NULL;
+    http1_client_free(client);
+}

@@ -1,0 +1,30 @@
+/* past: two small files that keep a member out of a cluster whose past it does not share (node/fence.c). etcd
+ * ignores them, and either may be missing. Their first line has the version of their format.
+ *
+ *     member/origin    origin 1                        the revision of the data with which the member founded its
+ *                      revision 1234                   cluster: 1, or that of the snapshot that it was restored from
+ *
+ *     member/fenced    fenced 1                        this member of this cluster must not start again; the
+ *                      member 8e9e05c52164694d         remaining lines say why. A member that is added in its
+ *                      cluster cdf818194e3a8c32        place has another id, and removes the file
+ *                      it has lost entries ...
+ */
+#ifndef MEMBER_PAST_H
+#define MEMBER_PAST_H
+
+#include "member/member.h"
+
+/* Sets member->recovery.origin, once log and backend are open. A founder whose log has no entry from a leader yet
+ * takes it from the backend. */
+struct error *past_load_origin(struct member *member) __attribute__((warn_unused_result));
+/* Returns ERROR_FENCED, with reason and advice, if this member was fenced. Its ids must be known. */
+struct error *past_check_fence(const struct member *member) __attribute__((warn_unused_result));
+/* The member starts: saves a founder's origin, and removes a fence that does not hold for it. */
+struct error *past_begin(const struct member *member) __attribute__((warn_unused_result));
+
+/* Saves the reason durably, and returns the ERROR_FENCED to report, with the advice. If the file cannot be
+ * written, the error says that, too. Any thread. */
+struct error *past_fence(const struct member *member, const char *reason)
+    __attribute__((returns_nonnull, warn_unused_result));
+
+#endif
