@@ -313,6 +313,12 @@ static void check_vote(struct sim_checker *checker, const struct sim_event *even
     seen->voted_for = message->to;
 }
 
+void sim_checker_forget(struct sim_checker *checker, size_t member)
+{
+    struct seen *seen = &checker->members[member];
+    seen->voted_term = seen->voted_for = seen->asked_term = 0;
+}
+
 void sim_checker_event(struct sim_checker *checker, const struct sim_event *event)
 {
     if (failed(checker)) return;

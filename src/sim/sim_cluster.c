@@ -22,8 +22,8 @@ struct place {
     struct sim_cluster *cluster;
     size_t number;
     char name[NAME_SIZE], url[URL_SIZE];
-    char *initial; /* --initial-cluster of a member that joins later; NULL: an initial member */
-    struct fs_sim *disk;
+    char *initial;       /* --initial-cluster of a member that joins later; NULL: an initial member */
+    struct fs_sim *disk; /* its first one */
     struct sim_member *member;
     bool paused, clock_stopped;
     /* The member's clock showed `clock_local` at `clock_at`, and runs at `clock_rate`. */
@@ -295,8 +295,9 @@ void sim_cluster_free(struct sim_cluster *cluster)
     for (size_t i = 0; i < cluster->options.members; i++) {
         struct place *place = &cluster->places[i];
         if (sim_member_is_up(place->member)) sim_member_crash(place->member, FS_SIM_LOSE_ALL);
+        struct fs_sim *disk = sim_member_disk(place->member);
         sim_member_free(place->member);
-        fs_sim_free(place->disk);
+        fs_sim_free(disk);
         empty_inbox(place, false);
         free(place->inbox);
         free(place->initial);
@@ -315,7 +316,8 @@ static void fail(struct place *place, struct error *error)
                                               .kind = SIM_EVENT_FAIL,
                                               .member = place->number,
                                               .peer = place->number,
-                                              .text = error->text});
+                                              .text = error->text,
+                                              .is_fenced = error_is(error, ERROR_FENCED)});
     error_free(error);
 }
 
@@ -340,6 +342,31 @@ static bool is_from_removed(const struct place *place, const struct sim_packet *
                               sim_member_id(place->cluster->places[packet->from].member));
 }
 
+static void ask_witness(struct sim_cluster *cluster, struct sim_member *asker, uint64_t id)
+{
+    struct node *node = sim_member_node(asker);
+    size_t number = sim_cluster_find(cluster, id);
+    if (!node_needs_witness(node, id)) return;
+    if (number == cluster->options.members || !sim_cluster_is_up(cluster, number)) {
+        node_witness(node, id, NULL);
+        return;
+    }
+    struct sim_member *witness = cluster->places[number].member;
+    const struct cluster_member *listed =
+        cluster_member(node_cluster(sim_member_node(witness)), sim_member_id(asker));
+    node_witness(node, id,
+                 &(const struct node_testimony){.has_started =
+                                                    listed != NULL && cluster_member_is_published(listed),
+                                                .origin = sim_member_origin(witness)});
+}
+
+void sim_cluster_pass(struct sim_cluster *cluster, struct sim_member *receiver,
+                      const struct raft_message *message)
+{
+    sim_member_message(receiver, message);
+    ask_witness(cluster, receiver, message->from);
+}
+
 static void receive(struct place *place, const struct sim_packet *packet, const struct raft_message *message)
 {
     struct sim_cluster *cluster = place->cluster;
@@ -355,6 +382,7 @@ static void receive(struct place *place, const struct sim_packet *packet, const 
                                      .text = error == NULL ? NULL : error->text,
                                      .is_damaged = error_is(error, ERROR_CORRUPT) && !packet->is_cut_short});
     report(cluster, packet, error == NULL);
+    ask_witness(cluster, place->member, message->from);
     error_free(error);
 }
 
@@ -368,8 +396,10 @@ static void hand_over(struct place *place, const struct sim_packet *packet)
         raft_message_deinit(&message);
         return;
     }
-    happen_between(place, packet->from, SIM_EVENT_DELIVER, &message);
-    sim_member_message(place->member, &message);
+    if (message.to == sim_member_id(place->member)) { /* or the transport refuses it */
+        happen_between(place, packet->from, SIM_EVENT_DELIVER, &message);
+        sim_cluster_pass(place->cluster, place->member, &message);
+    }
     raft_message_deinit(&message);
 }
 
@@ -403,13 +433,26 @@ static void refuse(struct sim_cluster *cluster, const struct sim_packet *packet)
     sim_member_wake(sender->member);
 }
 
+static bool is_intercepted(const struct sim_cluster *cluster, const struct sim_packet *packet)
+{
+    struct raft_message message = {0};
+    if (cluster->options.intercept == NULL) return false;
+    struct error *error = raft_decode_message(&message, blob_bytes(packet->bytes));
+    assert(error == NULL);
+    bool is_taken = cluster->options.intercept(cluster->options.context, packet->to, &message);
+    raft_message_deinit(&message);
+    return is_taken;
+}
+
 static void deliver(struct sim_cluster *cluster)
 {
     struct sim_packet packet;
     bool taken = sim_network_take(cluster->network, cluster->now, &packet);
     assert(taken);
     struct place *place = &cluster->places[packet.to];
-    if (!sim_member_is_up(place->member) || is_from_removed(place, &packet))
+    if (is_intercepted(cluster, &packet))
+        report(cluster, &packet, false);
+    else if (!sim_member_is_up(place->member) || is_from_removed(place, &packet))
         refuse(cluster, &packet);
     else if (place->paused)
         keep_in_inbox(place, &packet);

@@ -60,6 +60,7 @@ struct sim_event {
     const struct raft_message *message; /* SEND, DELIVER and RECEIVE; otherwise NULL. Borrowed */
     const char *text; /* FAIL: the error; RECEIVE: why it was refused, or NULL; otherwise NULL */
     bool is_damaged;  /* RECEIVE: the database arrived complete but is invalid, so it was sent like that */
+    bool is_fenced;   /* FAIL: not its storage, but it does not share the cluster's past (ERROR_FENCED) */
 };
 
 struct sim_cluster_options {
@@ -80,6 +81,8 @@ struct sim_cluster_options {
     void (*on_reply)(void *context, size_t member, struct node_request *request);
     void (*on_watch)(void *context, size_t member, struct watch_message *message);
     void (*on_event)(void *context, const struct sim_event *event); /* may be NULL */
+    /* Sees each message that arrives at a place, and returns true to take it away. May be NULL. */
+    bool (*intercept)(void *context, size_t member, const struct raft_message *message);
     void *context;
 };
 
@@ -139,6 +142,11 @@ struct sim_network *sim_cluster_network(struct sim_cluster *cluster);
 /* Loses a message in transit, identified by the number in its struct sim_packet. Returns false if there is no
  * such message. */
 bool sim_cluster_drop(struct sim_cluster *cluster, uint64_t number);
+
+/* Passes a message to a process that is up, which need not be one of the cluster's. If it needs a witness, the
+ * sender answers at once, unless it is down. */
+void sim_cluster_pass(struct sim_cluster *cluster, struct sim_member *receiver,
+                      const struct raft_message *message);
 
 /* Submits a request to a member that is up. The member then runs as the next event, or after it is
  * resumed. */

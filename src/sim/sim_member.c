@@ -5,12 +5,15 @@
 #include "member/image.h"
 #include "member/log.h"
 #include "member/member.h"
+#include "member/past.h"
+#include "member/restore.h"
 #include "wal/snap.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 #define DATA_DIRECTORY "/member"
+#define CLUSTER_TOKEN  "sim"
 #define TOKEN_TTL      (100000000 * MILLISECOND) /* longer than any run */
 
 enum { LONG_WRITES = 4 /* an operation on the whole database takes as long as this many writes */ };
@@ -109,6 +112,16 @@ uint64_t sim_member_cluster_id(const struct sim_member *member)
     return member->cluster_id;
 }
 
+int64_t sim_member_origin(const struct sim_member *member)
+{
+    return member->member.recovery.origin;
+}
+
+const struct sim_member_options *sim_member_options(const struct sim_member *member)
+{
+    return &member->options;
+}
+
 bool sim_member_is_removed(const struct sim_member *member)
 {
     return member->node != NULL && member->ready.removed;
@@ -171,6 +184,7 @@ static void configure(struct sim_member *member, struct node_config *config)
         .election_ticks = 10,
         .pre_vote = !member->no_pre_vote,
         .no_check_quorum = member->no_check_quorum,
+        .asks_witnesses = true,
         .snapshot_count = member->options.snapshot_count != 0 ? member->options.snapshot_count : 10000,
         .catch_up_entries = member->options.catch_up_entries != 0 ? member->options.catch_up_entries : 50,
         .backend_batch_interval = 100 * MILLISECOND,
@@ -201,10 +215,11 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
         .data_directory = DATA_DIRECTORY,
         .wal_directory = "",
         .initial_cluster = member->options.initial_cluster,
-        .initial_cluster_token = "sim",
+        .initial_cluster_token = CLUSTER_TOKEN,
         .initial_advertise_peer_urls = member->options.peer_urls,
         .initial_cluster_exists = member->options.bootstrap != NULL,
         .bootstrap = member->options.bootstrap,
+        .force_new_cluster = member->options.force_new_cluster,
         .fs = fs,
         .logger = member->options.logger,
         .sha1 = digest,
@@ -586,6 +601,11 @@ struct error *sim_member_run(struct sim_member *member, int64_t now)
     member->now = now;
     node_tick(member->node, now, wall_ms(now));
     struct error *error = run(member);
+    if (error_is(error, ERROR_FENCED)) {
+        struct error *reason = error;
+        error = past_fence(&member->member, reason->text);
+        error_free(reason);
+    }
     if (error != NULL) power_off(member);
     return error;
 }
@@ -637,6 +657,49 @@ struct error *sim_member_purge(struct sim_member *member)
     node_status(member->node, &status);
     int64_t saved = metric_gauge_read(&node_metrics(member->node)->saved_snapshot);
     return member_purge(&member->member, MAX_WALS, MAX_SNAPSHOTS, (uint64_t)saved, status.applied);
+}
+
+/* ---- other data directories ---- */
+
+struct fs_sim *sim_member_set_disk(struct sim_member *member, struct fs_sim *disk)
+{
+    struct fs_sim *former = member->disk;
+    assert(member->node == NULL);
+    member->disk = disk;
+    return former;
+}
+
+void sim_member_swap_disks(struct sim_member *one, struct sim_member *other)
+{
+    uint64_t id = one->id;
+    one->id = other->id;
+    other->id = id;
+    sim_member_set_disk(one, sim_member_set_disk(other, one->disk));
+}
+
+struct error *sim_member_restore(struct sim_member *member, struct sim_member *source)
+{
+    const struct restore_options options = {
+        .snapshot = "/snapshot.db",
+        .name = member->options.name,
+        .data_directory = DATA_DIRECTORY,
+        .wal_directory = "",
+        .initial_cluster = member->options.initial_cluster,
+        .initial_cluster_token = CLUSTER_TOKEN,
+        .initial_advertise_peer_urls = member->options.peer_urls,
+        .skip_hash_check = true,
+        .fs = fs_sim_fs(member->disk),
+        .logger = member->options.logger,
+        .sha1 = digest,
+    };
+    struct backend_reader reader;
+    struct buf content = {0};
+    TRY(backend_read_begin(source->member.backend, &reader));
+    struct error *error = bolt_write_to(reader.tx, append_chunk, &content);
+    backend_read_end(&reader);
+    if (error == NULL) error = write_file(options.fs, options.snapshot, buf_bytes(&content));
+    buf_deinit(&content);
+    return error != NULL ? error : member_restore(&options);
 }
 
 /* ---- stopping and crashing ---- */

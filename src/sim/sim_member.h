@@ -33,7 +33,8 @@ struct sim_member_options {
     const char *initial_cluster; /* such as "m=http://..." */
     const char *peer_urls;
     const struct member_bootstrap *bootstrap; /* not NULL: the member joins a running cluster; borrowed */
-    uint64_t snapshot_count;                  /* 0: etcd's default */
+    bool force_new_cluster;
+    uint64_t snapshot_count; /* 0: etcd's default */
     /* 0: etcd's default. */
     uint64_t wal_segment_size;
     /* 0: etcd's default. */
@@ -66,6 +67,14 @@ struct sim_member *sim_member_new(const struct sim_member_options *options, stru
 /* The member must be stopped or crashed. Accepts NULL. */
 void sim_member_free(struct sim_member *member);
 
+const struct sim_member_options *sim_member_options(const struct sim_member *member);
+/* For these three the member must be down. The first one returns the disk that it had. */
+struct fs_sim *sim_member_set_disk(struct sim_member *member, struct fs_sim *disk);
+void sim_member_swap_disks(struct sim_member *one, struct sim_member *other);
+/* Restores a snapshot of `source`, which is up, to the member's empty disk, with the member's own flags. */
+struct error *sim_member_restore(struct sim_member *member, struct sim_member *source)
+    __attribute__((warn_unused_result));
+
 /* Starts the member from what is on its disk. */
 struct error *sim_member_start(struct sim_member *member, int64_t now) __attribute__((warn_unused_result));
 bool sim_member_is_up(const struct sim_member *member);
@@ -74,6 +83,7 @@ struct node *sim_member_node(struct sim_member *member);
 struct backend *sim_member_backend(struct sim_member *member);
 uint64_t sim_member_id(const struct sim_member *member); /* 0 before the first start */
 uint64_t sim_member_cluster_id(const struct sim_member *member);
+int64_t sim_member_origin(const struct sim_member *member); /* it must be up */
 /* Whether it knows that it was removed from the cluster and must be stopped. */
 bool sim_member_is_removed(const struct sim_member *member);
 /* The same, even if it is down. */
@@ -86,7 +96,7 @@ uint64_t sim_member_consistent_index(const struct sim_member *member);
 
 /* The next time at which there is work to do. */
 int64_t sim_member_next(const struct sim_member *member);
-/* Does all work that is due at `now`. An error means that the storage failed. The member is then down, like
+/* Does all work that is due at `now`. An error means that the storage failed, or that the member is fenced. The member is then down, like
  * the real process. */
 struct error *sim_member_run(struct sim_member *member, int64_t now) __attribute__((warn_unused_result));
 /* Defragments the backend at once. After an error the member may still be up: see sim_member_is_up. */

@@ -115,6 +115,11 @@ static void crash(struct world *world, size_t member)
     fate->resume_at = fate->crash_at = INT64_MAX;
 }
 
+void faults_crash(struct world *world, size_t member)
+{
+    crash(world, member);
+}
+
 static void crash_one(struct world *world)
 {
     size_t member = some_member(world);
@@ -223,7 +228,8 @@ static void failing_disk(struct world *world)
 static void flip_bit(struct world *world)
 {
     size_t member = some_member(world);
-    if (operator_has_removed(world, member)) return;
+    /* A damaged member and one whose past is gone could be a majority. */
+    if (operator_has_removed(world, member) || world->mistakes.are_made) return;
     if (is_up(world, member)) crash(world, member);
     fate_of(world, member)->flip_seed = rng_next(&world->faults.rng) | 1;
 }
@@ -722,7 +728,7 @@ static void restart(struct world *world, size_t member)
     struct fate *fate = fate_of(world, member);
     if (fate->may_fail) crash(world, member);
     fate->restart_at = INT64_MAX;
-    if (operator_has_removed(world, member)) return;
+    if (operator_has_removed(world, member) || mistakes_keep_down(world, member)) return;
     if (fate->flip_seed != 0) {
         uint64_t seed = fate->flip_seed;
         fate->flip_seed = 0;
@@ -730,7 +736,7 @@ static void restart(struct world *world, size_t member)
     }
     if (is_up(world, member) || operator_replaces(world, member)) return;
     /* The disk may refuse this; the member then starts with the rows it has. */
-    if (world->plan->seed >= PLAN_SEED_OLD_ROWS && !world->faults.flips)
+    if (world->plan->seed >= PLAN_SEED_OLD_ROWS && !world->faults.flips && !world->mistakes.are_made)
         error_free(old_rows_write(disk_of(world, member)));
     world_tell(world, "m%zu starts", member);
     struct error *error = sim_cluster_start(world->cluster, member);
@@ -796,6 +802,7 @@ void faults_init(struct world *world, struct rng *rng)
                                          .crash_at = INT64_MAX,
                                          .defragment_at = INT64_MAX};
     faults->next = later(world, 5 * SECOND);
+    if (world->mistakes.are_made) return;
     /* Only some seeds have these, so that the seeds known to catch a planted bug keep doing so. */
     faults->membership = world->plan->seed % 10 == 7 || world->plan->seed % 10 == 9;
     faults->flips = world->plan->seed % 10 == 5;

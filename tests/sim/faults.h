@@ -8,6 +8,7 @@
  *                orderly stops; pauses, with or without the clock; long absences; leadership transfers
  *   disks        slow, full, failing operations, flipped bits (flips.h)
  *   membership   changes (operator.h)
+ *   directories  emptied, rolled back, copied and so on (mistakes.h)
  *   clocks       running at different rates
  *   moments      compaction (even of the whole history), defragmentation (even of a database that is being
  *                sent) and removal of old files, often followed by a power cut; crashes while a database is
@@ -67,6 +68,8 @@ void faults_turn(struct world *world, size_t member, uint64_t one_in);
 /* An operation of a member, such as a defragmentation, has failed. This ends the run, unless the member's
  * disk has a fault. */
 void faults_disk_error(struct world *world, size_t member, const struct error *error);
+/* The member is killed or loses power, and is started again later. */
+void faults_crash(struct world *world, size_t member);
 /* When the next fault or repair is due. */
 int64_t faults_next(const struct world *world);
 void faults_run(struct world *world);

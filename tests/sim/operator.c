@@ -103,22 +103,41 @@ bool operator_replaces(const struct world *world, size_t member)
     return world->operator.damaged[member];
 }
 
-bool operator_replace(struct world *world, size_t member)
+bool operator_is_busy(const struct world *world)
+{
+    size_t under_way = world->operator.to_add;
+    for (size_t i = 0; i < SIM_CLUSTER_MEMBERS_MAX; i++) under_way += world->operator.damaged[i];
+    return under_way > 0;
+}
+
+void operator_must_replace(struct world *world, size_t member)
 {
     struct operator* state = & world->operator;
-    size_t asked = find_awake(world), under_way = state->to_add;
-    for (size_t i = 0; i < SIM_CLUSTER_MEMBERS_MAX; i++) under_way += state->damaged[i];
-    if (world->faults.next == INT64_MAX || asked == sim_cluster_members(world->cluster) || under_way > 0 ||
-        state->removed[member] || cluster_voter_count(seen_by(world, asked)) <= VOTERS_MIN ||
-        sim_cluster_members(world->cluster) == SIM_CLUSTER_MEMBERS_MAX)
-        return false;
     world_tell(world, "m%zu is to be replaced", member);
     state->damaged[member] = state->has_added = state->has_removed = true;
+}
+
+bool operator_replace(struct world *world, size_t member)
+{
+    size_t asked = find_awake(world);
+    if (world->faults.next == INT64_MAX || asked == sim_cluster_members(world->cluster) ||
+        operator_is_busy(world) ||
+        world->operator.removed[member] || cluster_voter_count(seen_by(world, asked)) <= VOTERS_MIN ||
+        sim_cluster_members(world->cluster) == SIM_CLUSTER_MEMBERS_MAX)
+        return false;
+    operator_must_replace(world, member);
     return true;
+}
+
+void operator_grow(struct world *world, size_t count)
+{
+    world->operator.has_added = true;
+    world->operator.to_add += count;
 }
 
 void operator_end(struct world *world)
 {
+    if (world->mistakes.are_made) return; /* those members cannot be used again */
     memset(world->operator.damaged, 0, sizeof(world->operator.damaged));
     world->operator.to_add = 0;
 }

@@ -29,6 +29,12 @@ void operator_change(struct world *world, struct rng *rng);
 /* Begins to replace a member that is down. False: it cannot be replaced, because too few members would be
  * left, the cluster has no room for another one, or the faults have ended. */
 bool operator_replace(struct world *world, size_t member);
+/* The same for a member that cannot be used again; the caller knows that the cluster can do without it. */
+void operator_must_replace(struct world *world, size_t member);
+/* Adds so many voters, one after the other. */
+void operator_grow(struct world *world, size_t count);
+/* Whether a member is still to be removed or added. */
+bool operator_is_busy(const struct world *world);
 /* Whether the member is being replaced. */
 bool operator_replaces(const struct world *world, size_t member);
 /* Stops replacing members; those not yet removed are started again. */

@@ -14,6 +14,8 @@
 
 /* From this seed on, members find their databases at every start as etcd 3.5 would have left them. */
 #define PLAN_SEED_OLD_ROWS (UINT64_C(1) << 32)
+/* From this one on they do not, but operators make mistakes in every seed, not only in every tenth. */
+#define PLAN_SEED_MISTAKES (UINT64_C(1) << 33)
 
 enum { PLAN_CHOICES_MAX = 1 << 16, PLAN_TEXT_SIZE = 2048 };
 

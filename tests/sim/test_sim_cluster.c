@@ -1,7 +1,7 @@
 /* Whole clusters under random faults, on simulated time: no guarantee may be broken (sim/checker.h), and the
  * cluster must recover when the faults end.
  *
- *     test_sim_cluster                        two fixed sets of seeds, from 1 and PLAN_SEED_OLD_ROWS on
+ *     test_sim_cluster                        fixed seeds from 1, PLAN_SEED_OLD_ROWS and PLAN_SEED_MISTAKES on
  *     test_sim_cluster SEED                   one seed
  *     test_sim_cluster FIRST COUNT [JOBS]     many seeds in parallel processes, until one fails
  *     test_sim_cluster FIRST 0 [JOBS]         endless, until a seed fails or SIM_SECONDS have passed
@@ -63,6 +63,7 @@ static void print_totals(const struct totals *totals, double seconds)
            (unsigned long long)totals->housekeeping.successions, (unsigned long long)totals->checks,
            (double)totals->checks / seconds * 60);
     flips_print(&faults->flips);
+    mistakes_print(&totals->mistakes);
     fflush(stdout);
 }
 
@@ -159,6 +160,7 @@ int main(int argc, char **argv)
     if (jobs < 1 || jobs > JOBS_MAX) jobs = 1;
     int status = run_many(first, count, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_OLD_ROWS, DEFAULT_SEEDS, jobs);
+    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;
     return status;
 }

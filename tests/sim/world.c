@@ -13,6 +13,7 @@ enum {
     HOUSEKEEPING_CHAOS_SECONDS = 300,
     HOUSEKEEPING_LOAD_SECONDS = 120,
     SILENCE_SECONDS = 16, /* no new requests; running ones finish and leases expire */
+    MENDING_SECONDS = 60, /* for the last mistake, after the faults have ended */
     ANSWER_SECONDS = 2,
     EVENTS_AT_ONCE_MAX = 100000, /* without time passing: an endless loop */
 };
@@ -99,11 +100,16 @@ static void on_event(void *context, const struct sim_event *event)
     sim_checker_event(world->checker, event);
     workload_event(world->workload, event);
     housekeeping_event(world, event);
-    faults_event(world, event);
+    if (!mistakes_event(world, event)) faults_event(world, event);
     if (event->kind == SIM_EVENT_RUN) tell_leader(world, event->member);
     if (event->kind == SIM_EVENT_RECEIVE)
         world_tell(world, "m%zu receives the database of m%zu: %s", event->member, event->peer,
                    event->text == NULL ? "good" : event->text);
+}
+
+static bool intercept(void *context, size_t member, const struct raft_message *message)
+{
+    return mistakes_intercept(context, member, message);
 }
 
 /* ---- a run ---- */
@@ -132,9 +138,11 @@ static void run_for(struct world *world, int64_t seconds)
         int64_t turn = housekeeping_next(world);
         if (wish < until) until = wish;
         if (turn < until) until = turn;
+        if (mistakes_next(world) < until) until = mistakes_next(world);
         if (end < until) until = end;
         step_until(world, until);
         faults_run(world);
+        mistakes_run(world);
         housekeeping_run(world);
         workload_run(world->workload);
         look(world);
@@ -219,13 +227,17 @@ static void set_up(struct world *world, struct plan *plan)
     static const uint64_t keep_most[] = {0, 1, 2, 5, 10, 10, 20, 60};
     static const size_t sizes[] = {3, 3, 3, 5, 3, 1, 4, 2, 3, 1, 7};
     struct rng rng;
-    *world = (struct world){.plan = plan, .is_long = plan->seed % 10 == 3};
+    static const size_t sizes_with_mistakes[] = {3, 1, 3, 5, 1, 3, 4};
+    bool errs = plan->seed % 10 == 6 || plan->seed >= PLAN_SEED_MISTAKES;
+    *world =
+        (struct world){.plan = plan, .is_long = !errs && plan->seed % 10 == 3, .mistakes.are_made = errs};
     rng_init(&rng, plan->seed);
     choose_limits(world, &rng);
     world->faults.link = (struct sim_link){.delay = MILLISECOND / 2, .jitter = MILLISECOND};
     struct sim_cluster_options options = {
         .seed = rng_next(&rng),
-        .members = sizes[plan->seed % (sizeof(sizes) / sizeof(sizes[0]))],
+        .members = errs ? sizes_with_mistakes[plan->seed % (sizeof(sizes_with_mistakes) / sizeof(size_t))]
+                        : sizes[plan->seed % (sizeof(sizes) / sizeof(sizes[0]))],
         .link = world->faults.link,
         .snapshot_count = 20 + rng_below(&rng, 300),
         .catch_up_entries = keep_most[rng_below(&rng, sizeof(keep_most) / sizeof(keep_most[0]))],
@@ -242,6 +254,7 @@ static void set_up(struct world *world, struct plan *plan)
         .on_reply = on_reply,
         .on_watch = on_watch,
         .on_event = on_event,
+        .intercept = errs ? intercept : NULL,
         .context = world,
     };
     world->cluster = sim_cluster_new(&options);
@@ -250,6 +263,7 @@ static void set_up(struct world *world, struct plan *plan)
     world->checker = sim_checker_new(world->cluster);
     world->workload = workload_new(world, &rng);
     faults_init(world, &rng);
+    if (errs) mistakes_init(world);
     if (world->is_long) housekeeping_init(world, &rng);
 }
 
@@ -267,6 +281,10 @@ uint64_t world_run(struct plan *plan, struct totals *totals)
     set_up(&world, plan);
     run_for(&world, world.is_long ? HOUSEKEEPING_CHAOS_SECONDS : CHAOS_SECONDS);
     faults_end(&world);
+    for (int waited = 0; !mistakes_are_mended(&world); waited++) {
+        if (waited == MENDING_SECONDS) world_give_up(&world, "the member cannot be replaced");
+        run_for(&world, 1);
+    }
     run_for(&world, world.is_long ? HOUSEKEEPING_LOAD_SECONDS : LOAD_SECONDS);
     workload_quiet(world.workload);
     run_for(&world, SILENCE_SECONDS);
@@ -285,11 +303,13 @@ uint64_t world_run(struct plan *plan, struct totals *totals)
         .counts = workload_counts(world.workload),
         .fault_counts = world.faults.counts,
         .housekeeping = world.housekeeping.counts,
+        .mistakes = world.mistakes.counts,
     };
     totals_add(totals, &one);
     uint64_t trace = sim_cluster_trace(world.cluster);
     sim_cluster_free(world.cluster);
     housekeeping_free(&world);
+    mistakes_free(&world);
     sim_checker_free(world.checker);
     workload_free(world.workload);
     return trace;

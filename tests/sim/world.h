@@ -10,6 +10,7 @@
 
 #include "faults.h"
 #include "housekeeping.h"
+#include "mistakes.h"
 #include "operator.h"
 #include "plan.h"
 #include "workload.h"
@@ -20,6 +21,7 @@ struct totals {
     struct workload_counts counts;
     struct fault_counts fault_counts;
     struct housekeeping_counts housekeeping;
+    struct mistake_counts mistakes;
 };
 
 struct world {
@@ -29,6 +31,7 @@ struct world {
     struct workload *workload;
     struct faults faults;
     struct operator operator;
+    struct mistakes mistakes;
     bool is_long; /* with housekeeping, and much longer than others */
     struct housekeeping housekeeping;
     struct node_limits limits;
