@@ -19,8 +19,8 @@
  * transaction, but each needs its own cursors. Use everything that belongs to a write transaction on the
  * writer's thread only.
  *
- * Long readers. Pages freed by a transaction are reused once no older reader is open. So a reader that stays
- * open for long makes the file grow, but never blocks the writer.
+ * Long readers. A freed page is reused once no open reader sees it. So a reader that stays open for long makes
+ * the file grow by at most the size of its own state, and never blocks the writer.
  *
  * Errors. The file is never trusted. Every page is checked before it is used, and an invalid one returns
  * ERROR_CORRUPT with its number and the reason; nothing crashes or loops. (The exception is a file that

@@ -225,6 +225,8 @@ static void publish(struct bolt_tx *tx, const struct meta *meta)
 {
     struct bolt *db = tx->db;
     freelist_extend(&db->freelist, meta->high_water);
+    for (size_t i = 0; i < tx->dirty_count; i++)
+        freelist_written(&db->freelist, tx->dirty[i].page, tx->dirty[i].pages, meta->txid);
     freelist_commit(&db->freelist, meta->txid);
     tx->allocated.count = 0;
     db->rows = tx->rows;

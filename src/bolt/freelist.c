@@ -73,20 +73,21 @@ static uint64_t run_length(const struct freelist *list, uint64_t page, uint64_t 
 void freelist_init(struct freelist *list)
 {
     *list = (struct freelist){.hopeless = UINT64_MAX};
-    STAILQ_INIT(&list->batches);
+    SLIST_INIT(&list->batches);
 }
 
 void freelist_deinit(struct freelist *list)
 {
-    while (!STAILQ_EMPTY(&list->batches)) {
-        struct freelist_batch *batch = STAILQ_FIRST(&list->batches);
-        STAILQ_REMOVE_HEAD(&list->batches, link);
+    while (!SLIST_EMPTY(&list->batches)) {
+        struct freelist_batch *batch = SLIST_FIRST(&list->batches);
+        SLIST_REMOVE_HEAD(&list->batches, link);
         spans_deinit(&batch->spans);
         free(batch);
     }
     spans_deinit(&list->current);
     free(list->free);
     free(list->pending);
+    free(list->written);
 }
 
 void freelist_extend(struct freelist *list, uint64_t high_water)
@@ -97,10 +98,12 @@ void freelist_extend(struct freelist *list, uint64_t high_water)
         words += words / 4 + 64;
         list->free = mem_realloc(list->free, words * sizeof(uint64_t));
         list->pending = mem_realloc(list->pending, words * sizeof(uint64_t));
+        list->written = mem_realloc(list->written, words * WORD_BITS * sizeof(uint64_t));
         memset(list->free + list->words, 0, (words - list->words) * sizeof(uint64_t));
         memset(list->pending + list->words, 0, (words - list->words) * sizeof(uint64_t));
         list->words = words;
     }
+    memset(list->written + list->limit, 0, (size_t)(high_water - list->limit) * sizeof(uint64_t));
     list->limit = high_water;
 }
 
@@ -156,6 +159,12 @@ bool freelist_allocate(struct freelist *list, uint64_t count, uint64_t *page)
     return false;
 }
 
+void freelist_written(struct freelist *list, uint64_t page, uint64_t count, uint64_t txid)
+{
+    assert(page + count <= list->limit);
+    for (uint64_t i = 0; i < count; i++) list->written[page + i] = txid;
+}
+
 bool freelist_free_pages(struct freelist *list, uint64_t page, uint64_t count)
 {
     if (page < 2 || page >= list->limit || count > list->limit - page) return false;
@@ -170,10 +179,10 @@ void freelist_commit(struct freelist *list, uint64_t txid)
 {
     if (list->current.count == 0) return;
     struct freelist_batch *batch = mem_alloc(sizeof(*batch));
-    batch->txid = txid;
+    batch->txid = txid - 1;
     batch->spans = list->current;
     list->current = (struct spans){0};
-    STAILQ_INSERT_TAIL(&list->batches, batch, link);
+    SLIST_INSERT_HEAD(&list->batches, batch, link);
 }
 
 static void clear_pending(struct freelist *list, const struct spans *spans)
@@ -192,18 +201,47 @@ void freelist_forget(struct freelist *list)
     list->current.count = 0;
 }
 
-void freelist_release(struct freelist *list, uint64_t txid)
+/* Frees the pages that `reader` does not see, and adds the others to `seen`. NULL: there is no reader. */
+static void sift(struct freelist *list, const struct spans *spans, const uint64_t *reader, struct spans *seen)
 {
-    struct freelist_batch *batch;
-    while ((batch = STAILQ_FIRST(&list->batches)) != NULL && batch->txid <= txid) {
-        STAILQ_REMOVE_HEAD(&list->batches, link);
-        clear_pending(list, &batch->spans);
-        for (size_t i = 0; i < batch->spans.count; i++) {
-            bool added = freelist_add(list, batch->spans.items[i].page, batch->spans.items[i].count);
-            assert(added); /* they were pending, so they cannot be free */
+    for (size_t i = 0; i < spans->count; i++) {
+        const struct span *span = &spans->items[i];
+        for (uint64_t page = span->page; page < span->page + span->count; page++) {
+            if (reader != NULL && list->written[page] <= *reader) {
+                spans_add(seen, page, 1);
+                continue;
+            }
+            assert(bit_get(list->pending, page) && !bit_get(list->free, page));
+            bit_clear(list->pending, page);
+            bit_set(list->free, page);
+            list->pending_count--;
+            became_free(list, page, 1);
         }
-        spans_deinit(&batch->spans);
-        free(batch);
+    }
+}
+
+/* Leaves at most one batch for each reader, so a long reader does not slow down the commits. */
+void freelist_release(struct freelist *list, const uint64_t *readers, size_t count)
+{
+    struct freelist_batch **link = &SLIST_FIRST(&list->batches), *batch;
+    while ((batch = *link) != NULL) {
+        while (count > 0 && readers[count - 1] > batch->txid) count--;
+        const uint64_t *reader = count > 0 ? &readers[count - 1] : NULL;
+        if (reader == NULL || *reader != batch->txid) {
+            struct freelist_batch *older = SLIST_NEXT(batch, link);
+            struct spans spans = batch->spans;
+            bool merges = reader != NULL && older != NULL && older->txid >= *reader;
+            batch->spans = (struct spans){0};
+            sift(list, &spans, reader, merges ? &older->spans : &batch->spans);
+            spans_deinit(&spans);
+        }
+        if (batch->spans.count == 0) {
+            *link = SLIST_NEXT(batch, link);
+            free(batch);
+            continue;
+        }
+        batch->txid = readers[count - 1];
+        link = &SLIST_NEXT(batch, link);
     }
 }
 

@@ -67,11 +67,13 @@ struct error *bolt_begin_write(struct bolt *db, struct bolt_tx **result)
     tx->meta = db->meta;
     tx->map = db->map;
     tx->map->references++;
-    const struct bolt_tx *oldest = TAILQ_FIRST(&db->readers);
-    uint64_t oldest_txid = oldest != NULL ? oldest->meta.txid : tx->meta.txid;
+    uint64_t *readers = arena_alloc(db->arena, (size_t)db->open_readers * sizeof(*readers));
+    size_t count = 0;
+    const struct bolt_tx *reader;
+    TAILQ_FOREACH (reader, &db->readers, link) readers[count++] = reader->meta.txid;
     pthread_mutex_unlock(&db->mutex);
     /* This takes long after a long reader. Readers that begin meanwhile need none of these pages. */
-    freelist_release(&db->freelist, oldest_txid);
+    freelist_release(&db->freelist, readers, count);
     pthread_mutex_lock(&db->mutex);
     bolt_publish_free_counts(db);
     pthread_mutex_unlock(&db->mutex);

@@ -440,13 +440,36 @@ static void freed_pages_wait_for_older_readers(void **state)
     bolt_stats(db, &during);
     assert_int_equal(during.oldest_reader, before.txid);
     assert_int_equal(during.open_readers, 1);
-    assert_true(during.pending_pages >= 100);
+    assert_true(during.pending_pages >= before.in_use / before.page_size / 2);
     bolt_end_read(reader);
     must(bolt_begin_write(db, &tx));
     bolt_rollback(tx);
     bolt_stats(db, &after);
     assert_int_equal(after.pending_pages, 0);
     assert_true(after.free_pages >= during.pending_pages);
+    must_be_sound(db);
+    must(bolt_close(db));
+}
+
+static void pages_that_an_old_reader_never_saw_are_reused(void **state)
+{
+    struct bolt *db = open_db(*state);
+    struct bolt_tx *tx, *reader = NULL;
+    struct bolt_bucket bucket;
+    struct bolt_stats stats;
+    uint64_t violations;
+    for (unsigned round = 0; round < 50; round++) {
+        must(bolt_begin_write(db, &tx));
+        must(bolt_bucket_create(tx, BYTES_LITERAL("b"), &bucket));
+        fill(&bucket, 0, 1000, 100 + round % 2);
+        must(bolt_commit(tx));
+        if (reader == NULL) must(bolt_begin_read(db, &reader));
+    }
+    bolt_stats(db, &stats);
+    assert_true(stats.size < 4 * bolt_size(reader));
+    must(bolt_check(reader, print_violation, NULL, &violations));
+    assert_int_equal(violations, 0);
+    bolt_end_read(reader);
     must_be_sound(db);
     must(bolt_close(db));
 }
@@ -947,6 +970,7 @@ int main(void)
         test(less_address_space_than_wished_for_is_enough),
         test(the_map_grows_under_open_readers),
         test(freed_pages_wait_for_older_readers),
+        test(pages_that_an_old_reader_never_saw_are_reused),
         test(a_locked_file_is_refused),
         test(a_missing_file_is_not_made_for_reading),
         test(other_page_sizes_are_taken_from_the_file),
