@@ -27,7 +27,7 @@ struct error *startup_defragment(const struct options *options, struct backend *
 {
     uint64_t threshold = options->bootstrap_defrag_threshold_megabytes << 20;
     uint64_t size = backend_size(backend), in_use = backend_size_in_use(backend);
-    bool is_fatal = false; /* not needed: any error ends the start */
+    bool is_fatal = false;
     if (threshold == 0) return NULL;
     if (size - in_use < threshold) {
         log_info(logger, "Skipping defragmentation", LOG_UINT("current-db-size-bytes", size),
@@ -38,6 +38,11 @@ struct error *startup_defragment(const struct options *options, struct backend *
         return NULL;
     }
     struct error *error = backend_defragment(backend, &is_fatal);
+    if (error_is(error, ERROR_NO_SPACE) && !is_fatal) {
+        log_warn(logger, "starting without defragmentation", LOG_STRING("error", error->text));
+        error_free(error);
+        return NULL;
+    }
     if (error == NULL) error = backend_refresh(backend);
     return error == NULL ? NULL : error_wrap(error, "defragmentation at startup");
 }

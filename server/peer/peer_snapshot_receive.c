@@ -11,7 +11,7 @@
 #include "base/background.h"
 #include "base/container.h"
 #include "base/wire.h"
-#include "fs/fs.h"
+#include "fs/space.h"
 #include "member/image.h"
 #include "raft/codec.h"
 #include "wal/snap.h"
@@ -48,7 +48,8 @@ struct peer_receiving {
     bool is_working;
     enum { JOB_WRITE, JOB_FINISH, JOB_DISCARD } job;
     struct buf writing;
-    char *path; /* temporary file; NULL: not created yet, or already renamed */
+    uint64_t announced; /* size of the body; 0: not known, as when etcd sends it */
+    char *path;         /* temporary file; NULL: not created yet, or already renamed */
     struct fs_output file;
     struct error *error;
 
@@ -68,6 +69,7 @@ static struct loop *loop_of(const struct peer_receiving *receiving)
 static struct error *create_file(struct peer_receiving *receiving)
 {
     const struct peers_config *config = &receiving->peers->config;
+    TRY(space_require(config->fs, config->snap_directory, receiving->announced, 0));
     receiving->path = mem_printf("%s/tmp%" PRIx64 "-%" PRIx64, config->snap_directory,
                                  receiving->message.snapshot->index, (uint64_t)receiving->began);
     return fs_open(config->fs, receiving->path, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, &receiving->file.file);
@@ -369,6 +371,8 @@ void peer_receiving_begin(struct peers *peers, struct peer *from, struct http_ex
     receiving->peers = peers;
     receiving->exchange = http_exchange_ref(exchange);
     receiving->metrics = &from->metrics->snapshots[PEER_RECEIVED];
+    int64_t length = http_request(exchange)->content_length;
+    receiving->announced = length > 0 ? (uint64_t)length : 0;
     receiving->began = clock_monotonic();
     receiving->silence.run = on_silence;
     receiving->step.run = step;

@@ -11,7 +11,7 @@
  */
 #include "backend/backend_internal.h"
 #include "base/memory.h"
-#include "fs/fs.h"
+#include "fs/space.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -21,7 +21,8 @@ enum {
     RECORDING_MAX = 256 << 20, /* bytes; if more is recorded, the copy cannot keep up */
     FEW_BYTES = 1 << 20,       /* bytes left for the part under the write lock */
     ROUNDS_MAX = 100,
-    TRIES_MAX = 3, /* if snapshots are installed meanwhile */
+    RESERVE_PART = 8, /* of the data, for emptier pages in the copy and for what is written meanwhile */
+    TRIES_MAX = 3,    /* if snapshots are installed meanwhile */
 };
 
 void backend_record(struct backend *backend, struct backend_batch *batch)
@@ -199,6 +200,18 @@ static void stats_of(struct backend *backend, struct bolt_stats *stats)
     pthread_mutex_unlock(&backend->file_lock);
 }
 
+/* To fill the disk would stop the member, whose next write would fail. */
+static struct error *require_space(const struct backend *backend, const char *path, uint64_t in_use)
+{
+    bool is_left = false;
+    TRY(fs_exists(backend->fs, path, &is_left));
+    if (is_left) TRY(fs_remove(backend->fs, path));
+    char *directory = fs_parent(path);
+    struct error *error = space_require(backend->fs, directory, in_use, in_use / RESERVE_PART);
+    free(directory);
+    return error;
+}
+
 struct error *backend_defragment(struct backend *backend, bool *is_fatal)
 {
     struct bolt_stats before, after;
@@ -213,7 +226,8 @@ struct error *backend_defragment(struct backend *backend, bool *is_fatal)
              LOG_SIZE("current-db-size-in-use", before.in_use));
     char *path = mem_printf("%s.tmp.defrag", backend->path);
     bool again = false;
-    struct error *error = replace(backend, path, is_fatal, &again);
+    struct error *error = require_space(backend, path, before.in_use);
+    if (error == NULL) error = replace(backend, path, is_fatal, &again);
     for (unsigned tries = 1; again && tries < TRIES_MAX; tries++) {
         error_free(error);
         error = replace(backend, path, is_fatal, &again);

@@ -15,9 +15,8 @@ struct error *space_require(struct fs *fs, const char *directory, uint64_t size,
     buf_append_string(&text, " are free, but it takes ");
     text_humanize_bytes(&text, size);
     if (reserve > 0) {
-        buf_append_string(&text, ", and the member needs another ");
+        buf_append_string(&text, " and a reserve of ");
         text_humanize_bytes(&text, reserve);
-        buf_append_string(&text, " to go on");
     }
     error = error_new(ERROR_NO_SPACE, "no space left on device for %s: %s; remove files or enlarge the disk",
                       directory, buf_string(&text));

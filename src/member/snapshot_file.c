@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "bolt/bolt.h"
+#include "fs/space.h"
 #include "mvcc/revision.h"
 #include "mvcc/store.h"
 
@@ -203,6 +204,14 @@ static struct error *compare_digest(struct copy *copy)
     return error;
 }
 
+static struct error *create_copy(struct copy *copy, struct fs *fs, const char *to)
+{
+    char *directory = fs_parent(to);
+    struct error *error = space_require(fs, directory, copy->size, 0);
+    free(directory);
+    return error != NULL ? error : fs_open(fs, to, FS_WRITE | FS_CREATE | FS_TRUNCATE, &copy->to.file);
+}
+
 static struct error *copy_opened(struct copy *copy, struct fs *fs, const char *to, bool skip_digest)
 {
     uint64_t size;
@@ -211,7 +220,7 @@ static struct error *copy_opened(struct copy *copy, struct fs *fs, const char *t
     copy->size = copy->has_digest ? size - SNAPSHOT_DIGEST_SIZE : size;
     if (!copy->has_digest && !skip_digest)
         return error_new(ERROR_CORRUPT, "snapshot missing hash but --skip-hash-check=false");
-    if (to != NULL) TRY(fs_open(fs, to, FS_WRITE | FS_CREATE | FS_TRUNCATE, &copy->to.file));
+    if (to != NULL) TRY(create_copy(copy, fs, to));
     copy->digest = EVP_MD_CTX_new();
     EVP_DigestInit_ex(copy->digest, EVP_sha256(), NULL);
     struct error *error = copy_pages(copy);

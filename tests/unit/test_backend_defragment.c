@@ -313,6 +313,22 @@ static void a_failing_disk_leaves_the_old_file_in_use(void **state)
     assert_true(failed_softly && failed_for_good);
 }
 
+static void nothing_is_written_to_a_disk_without_room(void **state)
+{
+    (void)state;
+    struct fs_sim *disk = new_disk(1);
+    struct backend *backend = holey_backend(fs_sim_fs(disk), path);
+    bool fatal;
+    fs_sim_set_capacity(disk, fs_sim_used(disk) + backend_size_in_use(backend) / 2);
+    uint64_t operations = fs_sim_operations(disk);
+    struct error *error = backend_defragment(backend, &fatal);
+    assert_true(error_is(error, ERROR_NO_SPACE) && !fatal);
+    assert_int_equal(fs_sim_operations(disk), operations);
+    error_free(error);
+    must(backend_close(backend));
+    fs_sim_free(disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -322,6 +338,7 @@ int main(void)
         cmocka_unit_test(concurrent_writes_reach_the_new_file),
         cmocka_unit_test(a_power_cut_leaves_the_old_or_the_new_file),
         cmocka_unit_test(a_failing_disk_leaves_the_old_file_in_use),
+        cmocka_unit_test(nothing_is_written_to_a_disk_without_room),
     };
     return cmocka_run_group_tests_name("backend_defragment", tests, NULL, NULL);
 }
