@@ -178,7 +178,7 @@ static bool copy_compressed(const char *from, gzFile to)
     return got == 0;
 }
 
-/* Deletes the original once the compressed file is complete. After a crash, the file is compressed again. */
+/* Deletes the original once the compressed file is durable. After a crash, the file is compressed again. */
 static void compress_file(const char *name)
 {
     struct stat status;
@@ -190,7 +190,8 @@ static void compress_file(const char *name)
     if (stream == NULL) {
         if (file >= 0) close(file);
     } else {
-        bool complete = copy_compressed(name, stream);
+        bool complete =
+            copy_compressed(name, stream) && gzflush(stream, Z_FINISH) == Z_OK && fsync(file) == 0;
         if (gzclose(stream) != Z_OK) complete = false;
         unlink(complete ? name : target);
     }
