@@ -1,8 +1,8 @@
 #include "shell/base/archive.h"
 
 #include "base/memory.h"
+#include "fs/replacement.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,22 +21,21 @@ struct header {
 _Static_assert(sizeof(struct header) == RECORD, "a header is one record");
 
 struct archive {
-    char *path;
+    struct replacement target;
     gzFile file;
     bool failed;
 };
 
 struct error *archive_open(const char *path, struct archive **result)
 {
-    int descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (descriptor < 0) return error_system(errno, "create %s", path);
+    struct replacement target;
+    TRY(replacement_open(&target, path, REPLACEMENT_PRIVATE | REPLACEMENT_FIRST));
     struct archive *archive = mem_zalloc(1, sizeof(*archive));
-    archive->path = mem_strdup(path);
+    int descriptor = fcntl(fileno(target.stream), F_DUPFD_CLOEXEC, 0); /* zlib closes it */
+    archive->target = target;
     archive->file = gzdopen(descriptor, "wb");
-    if (archive->file == NULL) {
-        close(descriptor);
-        archive->failed = true;
-    }
+    archive->failed = archive->file == NULL;
+    if (archive->failed && descriptor >= 0) close(descriptor);
     *result = archive;
     return NULL;
 }
@@ -73,11 +72,8 @@ struct error *archive_close(struct archive *archive)
     struct error *error = NULL;
     put(archive, end, sizeof(end));
     if (archive->file != NULL && gzclose(archive->file) != Z_OK) archive->failed = true;
-    if (archive->failed) {
-        error = error_new(ERROR_IO, "%s could not be written", archive->path);
-        (void)unlink(archive->path);
-    }
-    free(archive->path);
+    if (archive->failed) error = error_new(ERROR_IO, "%s could not be written", archive->target.path);
+    error = replacement_close(&archive->target, error);
     free(archive);
     return error;
 }

@@ -14,7 +14,7 @@ struct error *archive_open(const char *path, struct archive **archive) __attribu
 /* Names are relative paths of at most 99 bytes; longer ones are cut off. `modified` is in seconds since
  * 1970. */
 void archive_add(struct archive *archive, const char *name, struct bytes content, int64_t modified);
-/* Fails if anything could not be written, and removes the file in that case. */
+/* Only now does the file get its name, unless anything could not be written. */
 struct error *archive_close(struct archive *archive) __attribute__((warn_unused_result));
 
 #endif

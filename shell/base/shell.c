@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <termios.h>
 #include <time.h>
@@ -146,6 +147,28 @@ static void write_sink(const struct shell_sink *sink, struct bytes bytes)
     if (bytes.size > 0) sink->write(sink->context, bytes);
 }
 
+/* In a session, the owner of the output sees its failures. Nothing follows a failure, so there is no hole. */
+static void write_output(struct shell *shell, struct bytes bytes)
+{
+    const struct shell_streams *streams = &shell->streams;
+    if (streams->manner != SHELL_ONE_SHOT || streams->write_checked == NULL) {
+        write_sink(&streams->out, bytes);
+    } else if (shell->output_failure == 0) {
+        int failure = streams->write_checked(streams->out.context, bytes);
+        if (failure == 0 || failure == EPIPE || failure == EBADF) return; /* nobody wants it */
+        shell->output_failure = failure;
+        shell_interrupt(shell); /* otherwise a watch would continue for nobody */
+    }
+}
+
+int shell_exit_status(struct shell *shell, int status)
+{
+    if (shell->output_failure == 0) return status;
+    shell_print_error(shell, "Error: the output was not written whole: %s\n",
+                      strerror(shell->output_failure));
+    return status == SHELL_OK ? SHELL_FAILED : status;
+}
+
 static void vprint(const struct shell_sink *sink, const char *format, va_list arguments)
 {
     struct buf text = {0};
@@ -156,15 +179,18 @@ static void vprint(const struct shell_sink *sink, const char *format, va_list ar
 
 void shell_print(struct shell *shell, const char *format, ...)
 {
+    struct buf text = {0};
     va_list arguments;
     va_start(arguments, format);
-    vprint(&shell->streams.out, format, arguments);
+    buf_vprintf(&text, format, arguments);
     va_end(arguments);
+    write_output(shell, buf_bytes(&text));
+    buf_deinit(&text);
 }
 
 void shell_print_bytes(struct shell *shell, struct bytes bytes)
 {
-    write_sink(&shell->streams.out, bytes);
+    write_output(shell, bytes);
 }
 
 struct error *shell_print_checked(struct shell *shell, struct bytes bytes)
@@ -273,7 +299,7 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
     struct print_target target = {.out = &text, .style = shell->style};
     print(&target, response, detail);
     shell->showed_nothing = text.size == 0;
-    write_sink(&shell->streams.out, buf_bytes(&text));
+    write_output(shell, buf_bytes(&text));
     buf_deinit(&text);
     return SHELL_OK;
 }
@@ -444,6 +470,10 @@ static int write_descriptor_checked(void *context, struct bytes bytes)
     while (bytes.size > 0) {
         ssize_t size = write(descriptor, bytes.data, bytes.size);
         if (size < 0 && errno == EINTR) continue;
+        if (size < 0 && errno == EAGAIN) { /* another process has made it non-blocking */
+            (void)poll(&(struct pollfd){.fd = descriptor, .events = POLLOUT}, 1, -1);
+            continue;
+        }
         if (size <= 0) return size < 0 ? errno : EIO;
         bytes = bytes_of(bytes.data + (size_t)size, bytes.size - (size_t)size);
     }

@@ -1,8 +1,8 @@
 /* export: writes the keys below a prefix at one revision as text for people and programs. */
+#include "fs/replacement.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/keys.h"
-#include "shell/transfer/replacement.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -74,10 +74,13 @@ static struct error *export_to_output(struct target *target, struct keys *keys, 
                                       uint64_t *count)
 {
     const char *path = flag_string(&line->flags, "output");
-    if (path[0] == 0) return export_all(target, keys, line, count);
+    if (path[0] == 0) {
+        TRY(export_all(target, keys, line, count));
+        return target->shell->streams.manner == SHELL_ONE_SHOT ? replacement_sync(stdout, NULL) : NULL;
+    }
     struct replacement file;
-    TRY(replacement_open(&file, path, target->shell->arena));
-    target->descriptor = file.descriptor;
+    TRY(replacement_open(&file, path, REPLACEMENT_PRIVATE));
+    target->descriptor = fileno(file.stream);
     return replacement_close(&file, export_all(target, keys, line, count));
 }
 

@@ -1,15 +1,15 @@
 /* snapshot: saves a snapshot of the backend to a file. */
 #include "fs/fs.h"
+#include "fs/replacement.h"
+#include "fs/space.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/offline/etcdutl.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* The stream contains the database and then its SHA-256 checksum, which stays in the file. A database
  * consists of whole pages of at least this size, so the remainder shows whether the checksum is present. */
@@ -19,7 +19,9 @@ enum {
 };
 
 struct download {
-    struct fs_output file;
+    struct replacement file;
+    uint64_t size;               /* bytes received so far */
+    bool is_output;              /* the file is the standard output */
     EVP_MD_CTX *digest;          /* of everything except the last CHECKSUM_SIZE bytes */
     uint8_t tail[CHECKSUM_SIZE]; /* the last bytes received so far */
     size_t tail_size;
@@ -40,27 +42,38 @@ static void digest_chunk(struct download *download, struct bytes chunk)
     download->tail_size = all - due;
 }
 
+/* The disk may be that of a member. */
+static struct error *require_space(const struct download *download, uint64_t size)
+{
+    if (download->file.part == NULL) return NULL;
+    char *folder = fs_parent(download->file.part);
+    struct error *error = space_require(fs_real(), folder, size, 0);
+    free(folder);
+    return error;
+}
+
 static struct error *take_chunk(struct download *download, const Etcdserverpb__SnapshotResponse *response)
 {
     struct bytes chunk = bytes_of(response->blob.data, response->blob.len);
     if (download->version == NULL && response->version[0] != 0) download->version = strdup(response->version);
     digest_chunk(download, chunk);
-    TRY(fs_output_write(&download->file, chunk.data, chunk.size));
-    progress_set(&download->progress, download->file.offset,
-                 download->file.offset + response->remaining_bytes);
+    if (download->size == 0) TRY(require_space(download, chunk.size + response->remaining_bytes));
+    TRY(replacement_put(&download->file, chunk));
+    download->size += chunk.size;
+    progress_set(&download->progress, download->size, download->size + response->remaining_bytes);
     return NULL;
 }
 
 static struct error *check_download(struct download *download)
 {
-    if (download->file.offset % SECTOR_SIZE != CHECKSUM_SIZE)
+    if (download->size % SECTOR_SIZE != CHECKSUM_SIZE)
         return error_new(ERROR_CORRUPT, "sha256 checksum not found [bytes: %llu]",
-                         (unsigned long long)download->file.offset);
+                         (unsigned long long)download->size);
     uint8_t computed[EVP_MAX_MD_SIZE];
     EVP_DigestFinal_ex(download->digest, computed, NULL);
     if (memcmp(computed, download->tail, CHECKSUM_SIZE) != 0)
         return error_new(ERROR_CORRUPT, "the snapshot's sha256 checksum does not match its content");
-    return fs_file_sync(download->file.file);
+    return NULL;
 }
 
 static struct error *as_error(struct client_error *failure)
@@ -109,31 +122,22 @@ static int fail(struct shell *shell, struct error *error)
 static int save(struct shell *shell, const char *path, const struct client_call_options *options,
                 struct download *download)
 {
-    const char *part = arena_printf(shell->arena, "%s.part", path);
-    struct error *error = fs_open(fs_real(), part, FS_WRITE | FS_CREATE | FS_TRUNCATE, &download->file.file);
+    struct error *error = replacement_open(&download->file, path, REPLACEMENT_PRIVATE | REPLACEMENT_OF_NAME);
     if (error != NULL) {
+        const char *part = arena_printf(shell->arena, "%s.part", path); /* as etcd names it */
         const char *why = strerror(error->system);
         error_free(error);
         return shell_fail(shell, SHELL_INTERRUPTED, "could not open %s (open %s: %c%s)", part, part,
                           tolower((unsigned char)why[0]), why + 1);
     }
-    const struct log_field created = LOG_STRING("path", part);
-    shell_log(shell, LOG_INFO, "created temporary db file", &created, 1);
-    error = receive(shell, download, options);
-    struct error *second = fs_file_close(download->file.file);
-    if (error == NULL)
-        error = second;
-    else
-        error_free(second);
-    if (error == NULL && rename(part, path) != 0)
-        error = error_system(errno, "could not rename %s to %s", part, path);
-    if (error == NULL) {
-        const struct log_field fields[] = {LOG_SIZE("size", download->file.offset), LOG_STRING("path", path)};
-        shell_log(shell, LOG_INFO, "saved", fields, 2);
-        return SHELL_OK;
-    }
-    unlink(part);
-    return fail(shell, error);
+    const struct log_field created = LOG_STRING("path", download->file.part);
+    if (download->file.part != NULL) shell_log(shell, LOG_INFO, "created temporary db file", &created, 1);
+    download->is_output = download->file.is_output;
+    error = replacement_close(&download->file, receive(shell, download, options));
+    if (error != NULL) return fail(shell, error);
+    const struct log_field fields[] = {LOG_SIZE("size", download->size), LOG_STRING("path", path)};
+    shell_log(shell, LOG_INFO, "saved", fields, 2);
+    return SHELL_OK;
 }
 
 static int refuse_endpoints(struct shell *shell, const struct flag_value *endpoints)
@@ -196,7 +200,7 @@ static int run_save(struct shell *shell, const struct invocation *line)
         if (options.endpoint == NULL) return SHELL_INTERRUPTED;
     }
     const char *path = word_string(&line->words, 0);
-    struct download download = {.file.is_uncached = true, .digest = EVP_MD_CTX_new()};
+    struct download download = {.digest = EVP_MD_CTX_new()};
     EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL);
     /* Large databases take long, so there is no time limit unless one was given. */
     if (flag_changed(&line->flags, "command-timeout"))
@@ -204,9 +208,9 @@ static int run_save(struct shell *shell, const struct invocation *line)
     progress_begin(&download.progress, shell, line, "saving", PROGRESS_BYTES);
     status = save(shell, path, &options, &download);
     progress_end(&download.progress);
-    if (status == SHELL_OK) shell_print(shell, "Snapshot saved at %s\n", path);
-    if (status == SHELL_OK && download.version != NULL)
-        shell_print(shell, "Server version %s\n", download.version);
+    bool tells = status == SHELL_OK && !download.is_output;
+    if (tells) shell_print(shell, "Snapshot saved at %s\n", path);
+    if (tells && download.version != NULL) shell_print(shell, "Server version %s\n", download.version);
     EVP_MD_CTX_free(download.digest);
     free(download.version);
     return status;

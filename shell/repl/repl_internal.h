@@ -18,6 +18,7 @@ enum {
 /* The destination of the running command's output. */
 struct repl_output {
     FILE *file;        /* for > or |; NULL: the terminal */
+    const char *path;  /* for >; borrowed from the statement */
     bool is_own;       /* opened by this statement, which closes it */
     bool is_program;   /* the file is the input of a program */
     volatile int pipe; /* descriptor of the pipe to that program, for the signal handler; else 0 */

@@ -5,6 +5,8 @@
 
 #include "shell/base/program.h"
 
+#include "fs/replacement.h"
+
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -146,6 +148,7 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
     }
     output->file =
         path == NULL ? popen(statement->program, "we") : fopen(path, statement->appends ? "ae" : "we");
+    output->path = path;
     output->is_program = path == NULL;
     output->is_own = output->file != NULL;
     if (output->file == NULL) repl_fail(repl, "%s: %s", path != NULL ? path : "/bin/sh", strerror(errno));
@@ -215,7 +218,9 @@ static int close_target(struct repl_output *output)
 {
     enum { BY_SIGNAL = 128 };
     if (!output->is_program) {
-        if (fclose(output->file) != 0 && output->failure == 0) output->failure = errno;
+        struct error *error = replacement_sync_and_close(output->file, output->path);
+        if (error != NULL && output->failure == 0) output->failure = error->system != 0 ? error->system : EIO;
+        error_free(error);
         return SHELL_OK;
     }
     int end = pclose(output->file);

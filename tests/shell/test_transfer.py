@@ -6,6 +6,7 @@
 TRANSFER_KEYS=100000 runs the long form. REPL_ETCDCTL and REPL_ETCD in the environment also set the programs.
 """
 import base64
+import hashlib
 import json
 import os
 import pathlib
@@ -147,11 +148,27 @@ class Transfer(unittest.TestCase):
             self.etcdctl(silent, 'export', '-o', link, '--command-timeout=50ms', status=1)
             self.etcdctl(silent, 'diff', 'a', 'b', '--command-timeout=50ms', status=2)
         self.assertEqual(backup.read_text(), 'earlier')
-        self.assertFalse(os.path.exists(self.path('backup.part')))
+        self.assertEqual(list(pathlib.Path(self.folder).glob('backup*.part')), [])
         self.etcdctl(self.first, 'put', '/backup', '1')
         self.etcdctl(self.first, 'export', '/backup', '-o', link)
         self.assertEqual(backup.read_text(), self.etcdctl(self.first, 'export', '/backup', '-o', '/dev/stdout'))
         self.assertEqual(backup.stat().st_mode & 0o777, 0o640)
+
+    def output_to(self, file, *words):
+        return subprocess.run([run_tests.options.etcdctl, '--endpoints=' + self.first.endpoints, *words], check=False,
+                              env=own_environment(), stdout=file, stderr=subprocess.PIPE, timeout=600)
+
+    def test_output_that_is_lost_is_a_failure(self):
+        self.etcdctl(self.first, 'put', '/lost', '1')
+        for words in (['get', '/lost'], ['watch', '/lost', '--rev=1'], ['export', '/lost']):
+            with open('/dev/full', 'wb') as full:
+                ended = self.output_to(full, *words)
+            self.assertNotEqual(ended.returncode, 0)
+            self.assertIn(b'no space left', ended.stderr.lower())
+
+    def test_a_snapshot_goes_to_the_standard_output_alone(self):
+        data = self.output_to(subprocess.PIPE, 'snapshot', 'save', '/dev/fd/1').stdout
+        self.assertEqual(hashlib.sha256(data[:-32]).digest(), data[-32:])
 
     def test_diff_reads_a_pipe_and_refuses_revisions_that_a_file_lacks(self):
         run, cluster = self.etcdctl, self.second

@@ -40,15 +40,15 @@ server/proxy     base api net client server/process server/log server/http
 server           base api backend cluster member net server/log server/options server/engine server/login server/services server/peer
                  server/upkeep server/http server/forwarder server/proxy server/tracing server/process
 shell/present    base api
-shell/base       base api net client shell/present
+shell/base       base api fs net client shell/present
 shell/transfer   base api fs bolt backend mvcc client shell/base
 shell/offline    base fs backend mvcc member shell/base
 shell/commands   base api fs net client triage shell/present shell/base shell/transfer shell/offline
-shell/repl       base api mvcc net client shell/present shell/base shell/commands
+shell/repl       base api fs mvcc net client shell/present shell/base shell/commands
 shell            base shell/base shell/repl
 tui/screen       base net triage
-tui/data         base api net client triage shell/present shell/commands tui/screen
-tui/app          base api net client triage shell/base shell/commands tui/screen tui/data
+tui/data         base api fs net client triage shell/present shell/commands tui/screen
+tui/app          base api fs net client triage shell/base shell/commands tui/screen tui/data
 tui/views        base api triage shell/present tui/screen tui/data tui/app
 tui/lab          base api raft fs wal mvcc node sim net client shell/base tui/screen tui/app
 tui              base api net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab

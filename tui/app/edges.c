@@ -1,10 +1,10 @@
 #include "tui/app/edges.h"
 
+#include "fs/replacement.h"
 #include "tui/app/settings.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/svg.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -46,13 +46,13 @@ void edge_picture(struct app *app, const char *path)
     screen_size(&width, &height);
     app_draw(app, &canvas, width, height);
     svg_write(&canvas, &picture);
-    FILE *file = fopen(path, "we");
-    bool written = file != NULL && fwrite(picture.data, 1, picture.size, file) == picture.size;
-    if (file != NULL) written &= fclose(file) == 0;
-    if (written)
+    struct error *error = replacement_write(path, 0, buf_bytes(&picture));
+    if (error == NULL)
         app_message(app, MODEL_NOTE, "the picture is in %s", path);
     else
-        app_message(app, MODEL_WARNING, "%s cannot be written: %s", path, strerror(errno));
+        app_message(app, MODEL_WARNING, "%s cannot be written: %s", path,
+                    error->system != 0 ? strerror(error->system) : error->text);
+    error_free(error);
     buf_deinit(&picture);
     canvas_deinit(&canvas);
 }

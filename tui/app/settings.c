@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
+#include "fs/replacement.h"
 #include "tui/app/typed.h"
 
 #include <errno.h>
@@ -112,19 +113,12 @@ struct error *settings_save(const struct settings *settings)
 {
     if (settings->path == NULL) return error_new(ERROR_IO, "there is no HOME to keep the settings in");
     make_folders(settings->path);
-    char *temporary = mem_printf("%s.%d", settings->path, (int)getpid());
-    FILE *file = fopen(temporary, "we");
-    for (size_t i = 0; file != NULL && i < settings->count; i++)
-        fprintf(file, "%s = %s\n", settings->items[i].name, settings->items[i].value);
-    bool written = file != NULL && !ferror(file);
-    if (file != NULL) written &= fclose(file) == 0;
-    written = written && rename(temporary, settings->path) == 0;
-    struct error *error = written ? NULL
-                                  : error_new(ERROR_IO, "the settings cannot be kept in %s: %s",
-                                              settings->path, strerror(errno));
-    if (!written) (void)unlink(temporary);
-    free(temporary);
-    return error;
+    struct replacement file;
+    struct error *error = replacement_open(&file, settings->path, 0);
+    for (size_t i = 0; error == NULL && i < settings->count; i++)
+        fprintf(file.stream, "%s = %s\n", settings->items[i].name, settings->items[i].value);
+    if (error == NULL) error = replacement_close(&file, NULL);
+    return error == NULL ? NULL : error_wrap(error, "the settings cannot be kept in %s", settings->path);
 }
 
 void settings_deinit(struct settings *settings)

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/list.h"
 #include "base/text.h"
+#include "fs/replacement.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -84,7 +85,10 @@ static void write_gap(FILE *file, int64_t revision)
 /* Returns an errno, or 0. */
 static int close_file(struct followed *followed)
 {
-    int reason = followed->file != NULL && fclose(followed->file) != 0 ? errno : 0;
+    const char *path = followed->stream != NULL ? followed->stream->file : NULL;
+    struct error *error = followed->file != NULL ? replacement_sync_and_close(followed->file, path) : NULL;
+    int reason = error == NULL ? 0 : error->system != 0 ? error->system : EIO;
+    error_free(error);
     followed->file = NULL;
     if (followed->stream == NULL) return reason;
     free(followed->stream->file);

@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/memory.h"
 #include "base/wire.h"
+#include "fs/replacement.h"
 #include "triage/failure.h"
 
 #include <assert.h>
@@ -76,14 +77,14 @@ struct recorder {
     char *path;
     struct pages pages;
     struct buf record;
-    bool failed;
 };
 
+/* The stream remembers a failure. Nothing follows it, so that the file has no hole. */
 static void write_record(struct recorder *recorder)
 {
     struct buf framed = {0};
     wire_bytes_field(&framed, FIELD_RECORD, buf_bytes(&recorder->record));
-    recorder->failed |= fwrite(framed.data, 1, framed.size, recorder->file) != framed.size;
+    if (!ferror(recorder->file)) (void)fwrite(framed.data, 1, framed.size, recorder->file);
     buf_deinit(&framed);
     buf_clear(&recorder->record);
 }
@@ -162,15 +163,15 @@ void recorder_refresh(struct recorder *recorder, int64_t now, int64_t wall)
     wire_uint_field(&recorder->record, FIELD_WALL, (uint64_t)wall);
     write_record(recorder);
     /* Whatever happens to this program, everything that it has seen is in the file. */
-    recorder->failed |= fflush(recorder->file) != 0;
+    (void)fflush(recorder->file);
 }
 
 struct error *recorder_close(struct recorder *recorder)
 {
     if (recorder == NULL) return NULL;
-    bool failed = fclose(recorder->file) != 0 || recorder->failed;
-    struct error *error =
-        failed ? error_new(ERROR_IO, "%s is not complete: it could not be written", recorder->path) : NULL;
+    struct error *error = replacement_sync_and_close(recorder->file, recorder->path);
+    if (error != NULL)
+        error = error_wrap(error, "%s is not complete: it could not be written", recorder->path);
     pages_deinit(&recorder->pages);
     buf_deinit(&recorder->record);
     free(recorder->path);

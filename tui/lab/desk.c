@@ -1,4 +1,5 @@
 #include "base/memory.h"
+#include "fs/replacement.h"
 #include "tui/app/typed.h"
 #include "tui/app/view.h"
 #include "tui/lab/condition.h"
@@ -187,12 +188,9 @@ static struct error *run_save(struct desk *desk, const struct lab_words *words)
                          "%s 已经存在，而且不是会话文件：请换一个名字", words->rest);
     struct buf text = {0};
     journal_write(session_journal(desk->session), session_frame(desk->session)->event, &text);
-    FILE *file = fopen(words->rest, "we");
-    bool is_written = file != NULL && fwrite(text.data, 1, text.size, file) == text.size;
-    int reason = errno;
-    if (file != NULL && fclose(file) != 0) is_written = false;
+    struct error *error = replacement_write(words->rest, 0, buf_bytes(&text));
     buf_deinit(&text);
-    if (!is_written) return error_system(reason, "write %s", words->rest);
+    if (error != NULL) return error;
     desk_tell(desk, false, desk_say(desk, "saved", "已保存"));
     return NULL;
 }

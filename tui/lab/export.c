@@ -3,11 +3,11 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/replacement.h"
 #include "tui/lab/words.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/svg.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -160,33 +160,23 @@ static struct error *play_lesson(struct film *film)
     return NULL;
 }
 
-static FILE *open_file(const char *name, const char *ending, struct error **error)
+static struct error *open_file(struct replacement *file, const char *name, const char *ending)
 {
     char *path = mem_printf("%s.%s", name, ending);
-    FILE *file = *error == NULL ? fopen(path, "we") : NULL;
-    if (file == NULL && *error == NULL) *error = error_system(errno, "write %s", path);
+    struct error *error = replacement_open(file, path, 0);
     free(path);
-    return file;
-}
-
-static void close_file(FILE *file, struct error **error)
-{
-    if (file == NULL) return;
-    bool failed = ferror(file) != 0;
-    if ((fclose(file) != 0 || failed) && *error == NULL)
-        *error = lab_error(ERROR_IO, "write failed", "写入失败");
+    return error;
 }
 
 static struct error *write_picture(const struct film *film, const char *name)
 {
-    struct error *error = NULL;
+    struct replacement file;
     struct buf picture = {0};
-    FILE *file = open_file(name, "svg", &error);
+    TRY(open_file(&file, name, "svg"));
     svg_write(&film->canvas, &picture);
-    if (file != NULL) fwrite(picture.data, 1, picture.size, file);
-    close_file(file, &error);
+    struct error *error = replacement_put(&file, buf_bytes(&picture));
     buf_deinit(&picture);
-    return error;
+    return replacement_close(&file, error);
 }
 
 static void open_film(struct film *film)
@@ -201,18 +191,18 @@ static void open_film(struct film *film)
 
 struct error *lab_export(struct session *session, struct desk *desk, const char *name)
 {
-    struct film film = {.session = session, .desk = desk};
-    struct error *error = NULL;
-    film.cast = open_file(name, "cast", &error);
-    film.story = open_file(name, "txt", &error);
+    struct replacement cast, story;
+    TRY(open_file(&cast, name, "cast"));
+    struct error *error = open_file(&story, name, "txt");
+    struct film film = {.session = session, .desk = desk, .cast = cast.stream, .story = story.stream};
     if (error == NULL) {
         open_film(&film);
         error = desk_lesson(desk) == DESK_NO_LESSON ? play_session(&film) : play_lesson(&film);
         tell_picture(&film);
         if (error == NULL) error = write_picture(&film, name);
+        error = replacement_close(&story, error);
     }
-    close_file(film.cast, &error);
-    close_file(film.story, &error);
+    error = replacement_close(&cast, error);
     canvas_deinit(&film.canvas);
     canvas_deinit(&film.before);
     buf_deinit(&film.line);

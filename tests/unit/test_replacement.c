@@ -1,0 +1,142 @@
+/* A file that is reported as written is whole, and one that is not leaves the earlier one alone. */
+#include "base/buf.h"
+#include "fs/fs.h"
+#include "fs/replacement.h"
+#include "tests/unit/expect.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static int enter_folder(void **state)
+{
+    char name[] = "replacement-XXXXXX";
+    *state = mkdtemp(name) == NULL ? NULL : realpath(name, NULL);
+    return *state == NULL ? -1 : chdir(*state);
+}
+
+static int leave_folder(void **state)
+{
+    int result = chdir("..");
+    must(fs_remove_tree(fs_real(), *state));
+    free(*state);
+    return result;
+}
+
+static void must_hold(const char *path, const char *text)
+{
+    struct buf content = {0};
+    must(fs_read_file(fs_real(), path, FS_PORTION, &content));
+    assert_string_equal(buf_string(&content), text);
+    buf_deinit(&content);
+}
+
+static size_t count_files(void)
+{
+    char **names;
+    size_t count;
+    must(fs_list(fs_real(), ".", &names, &count));
+    fs_names_free(names, count);
+    return count;
+}
+
+static void must_be(struct error *error, enum error_kind kind)
+{
+    assert_true(error_is(error, kind));
+    error_free(error);
+}
+
+static void two_writers_of_one_name_do_not_mix(void **state)
+{
+    (void)state;
+    struct replacement slow;
+    must(replacement_open(&slow, "file", 0));
+    must(replacement_put(&slow, BYTES_LITERAL("slow ")));
+    must(replacement_write("file", 0, BYTES_LITERAL("quick and long")));
+    must(replacement_put(&slow, BYTES_LITERAL("one")));
+    must_hold("file", "quick and long");
+    must(replacement_close(&slow, NULL));
+    must_hold("file", "slow one");
+    assert_int_equal(count_files(), 1);
+}
+
+static void leftovers_are_removed_and_nothing_else(void **state)
+{
+    (void)state;
+    const char *names[] = {"file.part", "file.tmp-0123abcd.part", "file.20260102.part", "file2.part"};
+    for (size_t i = 0; i < 4; i++) must(replacement_write(names[i], 0, BYTES_EMPTY));
+    must(replacement_write("file", 0, BYTES_EMPTY));
+    for (size_t i = 0; i < 4; i++) assert_int_equal(access(names[i], F_OK), i < 2 ? -1 : 0);
+}
+
+static void a_write_that_fails_keeps_the_earlier_file(void **state)
+{
+    (void)state;
+    struct rlimit before;
+    must(replacement_write("file", 0, BYTES_LITERAL("old")));
+    getrlimit(RLIMIT_FSIZE, &before);
+    (void)signal(SIGXFSZ, SIG_IGN);
+    setrlimit(RLIMIT_FSIZE, &(const struct rlimit){4, before.rlim_max});
+    struct error *error = replacement_write("file", 0, BYTES_LITERAL("too long"));
+    setrlimit(RLIMIT_FSIZE, &before);
+    assert_non_null(error);
+    error_free(error);
+    must_hold("file", "old");
+    assert_int_equal(count_files(), 1);
+}
+
+static void links_are_followed_or_replaced(void **state)
+{
+    (void)state;
+    struct stat status;
+    assert_int_equal(symlink("file", "link"), 0);
+    must(replacement_write("link", 0, BYTES_LITERAL("first")));
+    assert_int_equal(chmod("file", 0640), 0);
+    must(replacement_write("link", REPLACEMENT_PRIVATE, BYTES_LITERAL("second")));
+    must(replacement_write("link", REPLACEMENT_OF_NAME, BYTES_LITERAL("third")));
+    must_hold("file", "second");
+    must_hold("link", "third");
+    assert_int_equal(stat("file", &status), 0);
+    assert_int_equal(status.st_mode & ACCESSPERMS, 0640);
+}
+
+static void a_first_file_replaces_none(void **state)
+{
+    (void)state;
+    struct replacement late;
+    must(replacement_open(&late, "file", REPLACEMENT_FIRST));
+    must(replacement_write("file", REPLACEMENT_FIRST, BYTES_LITERAL("early")));
+    must_be(replacement_close(&late, NULL), ERROR_EXISTS);
+    must_be(replacement_write("file", REPLACEMENT_FIRST, BYTES_EMPTY), ERROR_EXISTS);
+    must_hold("file", "early");
+}
+
+static void a_pipe_is_written_directly(void **state)
+{
+    (void)state;
+    char received[8] = "";
+    assert_int_equal(mkfifo("pipe", 0600), 0);
+    FILE *reader = fopen("pipe", "r+e");
+    assert_non_null(reader);
+    must(replacement_write("pipe", REPLACEMENT_OF_NAME, BYTES_LITERAL("text\n")));
+    assert_non_null(fgets(received, sizeof(received), reader));
+    assert_string_equal(received, "text\n");
+    assert_int_equal(fclose(reader), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, enter_folder, leave_folder)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(two_writers_of_one_name_do_not_mix),
+        TEST(leftovers_are_removed_and_nothing_else),
+        TEST(a_write_that_fails_keeps_the_earlier_file),
+        TEST(links_are_followed_or_replaced),
+        TEST(a_first_file_replaces_none),
+        TEST(a_pipe_is_written_directly),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
