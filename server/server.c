@@ -136,6 +136,7 @@ static void make_io(struct server *server)
         .helpers = server->helpers,
         .tokens = &server->tokens,
         .watches = &server->watch_metrics,
+        .election_timeout = (int64_t)options->election_timeout * MILLISECOND,
         .bcrypt_cost = bcrypt_cost(server),
         .shares = server->metrics.shares,
         .client_cert_auth = options->client_tls.client_cert_auth,

@@ -161,9 +161,10 @@ static void begin_portion(struct peer_sending *sending)
     assert(failure == 0);
 }
 
-/* The whole body has been queued; now limit the time for the response. */
+/* The whole body has been queued; now limit the time for the response, which needs no reader. */
 static void end_body(struct peer_sending *sending)
 {
+    backend_read_end(&sending->reader);
     int64_t time = ANSWER_EXTRA + (int64_t)(sending->size / ANSWER_RATE) * SECOND;
     loop_timer_set(sending->peers->config.loop, &sending->limit, clock_monotonic() + time);
     http1_client_send_end(sending->request);

@@ -35,7 +35,8 @@ struct service_context {
     struct helper_pool *helpers;
     const struct token_provider *tokens;
     struct service_watch_metrics *watches;
-    struct shares *shares; /* NULL: clients are not limited */
+    struct shares *shares;    /* NULL: clients are not limited */
+    int64_t election_timeout; /* nanoseconds */
     unsigned bcrypt_cost;
     bool client_cert_auth;   /* the common name in a verified certificate identifies the user */
     bool stop_on_defragment; /* report NOT_SERVING to health checks during a defragmentation */

@@ -8,6 +8,8 @@
  *     Defragment   rpc ─▶ backend_defragment ─▶ the node moves its reads to the new file ─▶ response
  *
  * A snapshot needs memory for two portions, regardless of the size of the file or the speed of the client.
+ * But its read transaction keeps pages from being reused, so it is ended if the client takes nothing for too
+ * long.
  */
 #include "server/services/service.h"
 
@@ -32,7 +34,8 @@ enum {
     CHUNK_SIZE = 32 * 1024, /* size of each message, except the last of the file */
     PORTION_CHUNKS = 4,
     DIGEST_SIZE = 32,
-    SNAPSHOTS_MAX = 16, /* concurrent snapshots of all clients */
+    SNAPSHOTS_MAX = 16,   /* concurrent snapshots of all clients */
+    STALL_ELECTIONS = 40, /* election timeouts for which a client may take nothing */
     DEFRAGMENTS_MAX = 2,
     FIELD_REMAINING = 2,
     FIELD_BLOB = 3,
@@ -75,6 +78,8 @@ struct snapshot {
     bool is_waiting; /* waiting for on_writable */
     bool closed;     /* on_close has been called */
     int64_t began;
+    struct loop_timer stall; /* set while it is waiting */
+    size_t unsent;           /* bytes of the call when the timer was set */
 
     struct backend_reader reader;
     uint64_t size;
@@ -88,15 +93,23 @@ struct snapshot {
     struct error *error;
 };
 
+/* The call lives until its last byte is sent, which may be never. */
+static void stop_reading(struct snapshot *snapshot)
+{
+    loop_timer_clear(grpc_call_loop(snapshot->call), &snapshot->stall);
+    backend_read_end(&snapshot->reader);
+    if (snapshot->entered) atomic_fetch_sub(&snapshot->service->snapshots, 1);
+    snapshot->entered = snapshot->is_waiting = false;
+}
+
 static void free_when_over(struct snapshot *snapshot)
 {
     if (!snapshot->closed || snapshot->settling || snapshot->working) return;
-    if (snapshot->reader.tx != NULL) backend_read_end(&snapshot->reader);
+    stop_reading(snapshot);
     EVP_MD_CTX_free(snapshot->digest);
     blob_unref(snapshot->version);
     free(snapshot->version_text);
     error_free(snapshot->error);
-    if (snapshot->entered) atomic_fetch_sub(&snapshot->service->snapshots, 1);
     grpc_call_unref(snapshot->call);
     free(snapshot);
 }
@@ -168,6 +181,35 @@ static void finish_snapshot(struct snapshot *snapshot)
     grpc_call_finish(snapshot->call, GRPC_OK, BYTES_EMPTY);
 }
 
+static void on_stall(struct loop *loop, struct loop_timer *timer);
+
+static void wait_for_client(struct snapshot *snapshot)
+{
+    snapshot->is_waiting = true;
+    snapshot->unsent = grpc_call_pending(snapshot->call);
+    snapshot->stall.run = on_stall;
+    loop_timer_set(grpc_call_loop(snapshot->call), &snapshot->stall,
+                   clock_monotonic() + STALL_ELECTIONS * snapshot->service->election_timeout);
+}
+
+static void on_stall(struct loop *loop, struct loop_timer *timer)
+{
+    struct snapshot *snapshot = CONTAINER(timer, struct snapshot, stall);
+    (void)loop;
+    if (grpc_call_pending(snapshot->call) < snapshot->unsent) {
+        wait_for_client(snapshot);
+        return;
+    }
+    log_warn(snapshot->service->logger, "ended a snapshot because its client does not read",
+             LOG_STRING("remote", grpc_call_peer(snapshot->call)), LOG_UINT("sent-bytes", snapshot->offset),
+             LOG_UINT("total-bytes", snapshot->size));
+    stop_reading(snapshot);
+    grpc_call_fail(snapshot->call, GRPC_ABORTED,
+                   "etcdserver: the snapshot was ended because the client read nothing for %d election "
+                   "timeouts; request it again",
+                   STALL_ELECTIONS);
+}
+
 static void portion_is_read(uv_work_t *work, int status);
 
 static void begin_portion(struct snapshot *snapshot)
@@ -188,6 +230,7 @@ static void portion_is_read(uv_work_t *work, int status)
         free_when_over(snapshot);
         return;
     }
+    if (snapshot->error != NULL || snapshot->offset == snapshot->size) stop_reading(snapshot);
     size_t waiting = send_portion(snapshot);
     if (snapshot->error != NULL) {
         log_error(snapshot->service->logger, "failed to read the backend for a snapshot",
@@ -196,7 +239,7 @@ static void portion_is_read(uv_work_t *work, int status)
     } else if (snapshot->offset == snapshot->size) {
         finish_snapshot(snapshot);
     } else if (waiting >= GRPC_SEND_HIGH) {
-        snapshot->is_waiting = true;
+        wait_for_client(snapshot);
     } else {
         begin_portion(snapshot);
     }
@@ -269,6 +312,7 @@ static void snapshot_on_writable(struct grpc_call *call)
     struct snapshot *snapshot = grpc_call_context(call);
     if (snapshot == NULL || !snapshot->is_waiting) return;
     snapshot->is_waiting = false;
+    loop_timer_clear(grpc_call_loop(call), &snapshot->stall);
     begin_portion(snapshot);
 }
 

@@ -447,6 +447,32 @@ def slow_clients(scratch):
     print(f"ten clients that do not read cost {grown:.1f} MiB", flush=True)
 
 
+def a_stalled_client_is_ended(scratch):
+    """One client reads slowly all the time, and is the first, so its time would be over first. Another one and
+    one of the gateway read nothing."""
+    server = scratch.server("stalled", flags=["--election-timeout=100", "--heartbeat-interval=10"]).start()
+    options = [("grpc.use_local_subchannel_pool", 1), ("grpc.http2.bdp_probe", 0), ("grpc.enable_http_proxy", 0)]
+    with etcd.Client(server) as client, grpc.insecure_channel(f"127.0.0.1:{server.port}", options=options) as channel:
+        for step in range(24):
+            client.put(b"big/%d" % step, os.urandom(1024 * 1024))
+        idle = open_transactions(server)
+        method = channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")
+        slow = method(b"", timeout=120)
+        next(slow)
+        stalled = method(b"", timeout=120)
+        next(stalled)
+        with urllib.request.urlopen(f"{server.endpoint}/v3/maintenance/snapshot", b"{}", timeout=120):
+            wait_for("both are ended", lambda: next(slow, True) and server.log_tail(20000).count("does not read") == 2)
+            for _ in slow:
+                pass
+            wait_for("no reader is left", lambda: client.put(b"tick", b"") and open_transactions(server) <= idle)
+        try:
+            expect(not list(stalled), "the stalled client got everything")
+        except grpc.RpcError as error:
+            expect(error.code() == grpc.StatusCode.ABORTED, f"{error}")
+    server.stop()
+
+
 def attempt_snapshot(server):
     try:
         with etcd.Client(server) as client:
@@ -549,6 +575,7 @@ def run(scratch):
     bump_revision(scratch, ours, ours, "bump")
     snapshots_under_load(scratch)
     slow_clients(scratch)
+    a_stalled_client_is_ended(scratch)
     defragment_under_load(scratch)
     kill_while_defragmenting(scratch)
     file, before = save_of_36(scratch)
