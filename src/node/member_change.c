@@ -43,10 +43,11 @@ static enum api_error parse_add(struct node *node, const Etcdserverpb__MemberAdd
     change->member.name = mem_strdup("");
     enum api_error error = check_urls(&change->member, request->peerurls, request->n_peerurls);
     if (error != API_OK) return error;
-    /* The id depends on the second. A member that is replaced within that second must not get its old id. */
+    /* The id depends on the URLs and the second, in which another member may have had these URLs. */
     int64_t seconds = (int64_t)(node->wall_ms / 1000);
     do change->member.id = cluster_added_member_id(node->config.sha1, &change->member.peer_urls, seconds++);
-    while (cluster_is_removed(node->cluster, change->member.id));
+    while (cluster_is_removed(node->cluster, change->member.id) ||
+           cluster_member(node->cluster, change->member.id) != NULL);
     return API_OK;
 }
 
