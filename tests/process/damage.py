@@ -25,13 +25,11 @@ KEYS = 150
 
 
 def contents(data):
-    """The digest of every file, without preallocated space and files that are recreated at each start."""
+    """The digest of every file."""
     found = {}
     for directory, _, names in os.walk(data):
         for name in names:
             path = os.path.join(directory, name)
-            if name.endswith(".tmp") or name == ".touch":
-                continue
             with open(path, "rb") as file:
                 found[os.path.relpath(path, data)] = hashlib.sha256(file.read()).hexdigest()
     return found
@@ -87,14 +85,16 @@ def be_like(server, template):
     server.port, server.endpoint = template.port, template.endpoint
 
 
-def refused(scratch, template, what, damage, *words):
+def refused(scratch, template, what, damage, *words, flags=()):
     """The server must not start on a damaged copy. It must say `words` and change nothing."""
     server = scratch.server(what.replace(" ", "-"))
     be_like(server, template)
     shutil.copytree(template.data, server.data)
     damage(server.data)
+    for leftover in ("wal/0.tmp", "snap/tmp123", "snap/db.tmp.4", "snap/0000000000000001.snap.db"):
+        write(os.path.join(server.data, "member", leftover), b"a start that succeeds removes this")
     before = contents(server.data)
-    server.spawn()
+    server.spawn(flags)
     try:
         code = server.process.wait(LIMIT)
     except subprocess.TimeoutExpired:
@@ -142,6 +142,24 @@ def log_damage(scratch, template):
     # The file is truncated before the state that the database already has.
     refused(scratch, template, "log, cut short", lambda data: os.truncate(os.path.join(data, path), offset + size // 2 // 8 * 8),
             "ends at index", "but the backend holds entries up to index")
+    refused(scratch, template, "log, zeros from a record to the end of its sector",
+            lambda data: wipe(os.path.join(data, path), offset, 512 - offset % 512), "more was lost than a torn write")
+
+    def repairable(data):
+        flip(os.path.join(data, path), sum(found[-1]) + 4096)
+        flip(newest(os.path.join(data, "member/snap"), ".snap"), 200)
+
+    # This is noticed only when the node has been built.
+    refused(scratch, template, "repairs wait for the last check", repairable, "--backup-dir",
+            flags=["--backup-dir=/dev/null/backups", "--force-new-cluster"])
+
+
+def refused_first_start(scratch):
+    server = scratch.server("never")
+    server.spawn(["--initial-cluster=other=http://127.0.0.1:1"])
+    expect(server.process.wait(LIMIT) == 1, server.log_tail())
+    server.process = None
+    expect(not os.path.exists(server.data), "a refused first start has left a data directory")
 
 
 def database_damage(scratch, template):
@@ -158,6 +176,7 @@ def database_damage(scratch, template):
             "member/snap/db")
     refused(scratch, template, "database, a bit of a value", lambda data: flip_value(os.path.join(data, path), b"key/077"),
             "member/snap/db: the checksum of its rows is wrong", "remove this member from the cluster")
+    refused(scratch, template, "database is empty", lambda data: os.truncate(os.path.join(data, path), 0), "member/snap/db")
     refused(scratch, template, "database is gone", lambda data: os.remove(os.path.join(data, path)), "member/snap/db")
     damaged = scratch.path("damaged.db")
     for what, change in (("metas", lambda: (flip(damaged, 16), flip(damaged, 4096 + 16))),
@@ -224,6 +243,7 @@ def run(scratch):
             # A server that falls behind would make fewer snapshots.
             wait_for("a snapshot", lambda: len(snapshots(server)) >= number // 60)
     server.stop()
+    refused_first_start(scratch)
     log_damage(scratch, server)
     database_damage(scratch, server)
     snapshot_damage(scratch, server)

@@ -5,7 +5,7 @@ Only their locks protect these segments, and the locks end when the log is close
 (fcntl(2)) on the oldest segment, which makes the removal wait there. It also holds up the stop, so that the
 member is published after its listeners were closed.
 
-The snapshot that a restart needs must stay as well.
+The snapshot that a restart needs must stay as well. And few large entries must not make the log grow.
 """
 import sys
 
@@ -23,11 +23,11 @@ from clusters import wait_for
 from etcd import expect
 
 VALUE = b"v" * 1400000  # 46 of them fill a segment
-PUTS, SNAPSHOT_COUNT = 112, 60
+PUTS = 112
 
 
 def write_log(server):
-    """The only snapshot is neither in the first segment nor in the last."""
+    """The last snapshot is not in the first segment."""
     server.start(["--max-wals=0"])
     with etcd.Client(server) as client:
         for _ in range(PUTS):
@@ -63,7 +63,7 @@ def is_unlocked(path):
 
 def stop_during_removal(scratch):
     signal.signal(signal.SIGIO, signal.SIG_IGN)  # it announces that somebody waits for the lease
-    server = scratch.server(flags=[f"--snapshot-count={SNAPSHOT_COUNT}", "--unsafe-no-fsync"])
+    server = scratch.server(flags=["--unsafe-no-fsync"])
     write_log(server)
     oldest, *_, newest = segments_of(server)
     with open(oldest, "rb") as held:
@@ -99,7 +99,19 @@ def unrecorded_snapshot(scratch):
     expect(needed in snapshots_of(server), "the only usable snapshot was removed")
 
 
+def large_entries(scratch):
+    """The regular removal comes every 30 seconds, later than this waits."""
+    server = scratch.server("large", flags=["--max-wals=1", "--unsafe-no-fsync"]).start()
+    first, = segments_of(server)
+    with etcd.Client(server) as client:
+        for _ in range(PUTS):
+            client.put(b"key", VALUE)
+    wait_for("old segments are removed", lambda: first not in segments_of(server) and len(segments_of(server)) <= 2, limit=20)
+    server.stop()
+
+
 def run(scratch):
+    large_entries(scratch)
     stop_during_removal(scratch)
     unrecorded_snapshot(scratch)
 
