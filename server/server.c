@@ -438,10 +438,12 @@ static struct error *make_keeper(struct server *server)
     return NULL;
 }
 
+/* Whichever comes second, the end of the check or the member's publication, lets the clients in. */
 static void initially_checked(struct loop *loop, struct loop_task *task)
 {
-    (void)loop;
-    CONTAINER(task, struct initial_check, checked)->under_way = false;
+    struct server *server = CONTAINER(task, struct server, initial_check.checked);
+    server->initial_check.under_way = false;
+    if (server->initial_check.is_published) loop_post(loop, &server->published);
 }
 
 static void on_initially_checked(void *context, struct error *error)
@@ -462,8 +464,6 @@ static struct error *check_initially(struct server *server)
     struct error *error = server->initial_check.error;
     if (error != NULL)
         log_error(server->logger, "checkInitialHashKV failed", LOG_STRING("error", error->text));
-    else if (server->initial_check.is_published)
-        loop_post(server->control, &server->published);
     return error;
 }
 
