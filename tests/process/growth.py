@@ -1,0 +1,556 @@
+#!/usr/bin/python3
+"""A cluster grows from one member and keeps changing, as a seed decides, while clients write and renew leases.
+
+Members are added (directly, or as learners that are promoted), removed, replaced, moved, killed, stopped, restarted and emptied. They
+reach each other through relays that delay. They compare their data, and back up to one directory. Each administrative call goes
+through a member that the seed picks. After each step:
+
+- Every member refuses the changes that Model refuses, with the same words.
+- Every member gives the same members, alarms, hash and lease, and knows who is connected.
+- The cluster takes writes, no acknowledged write is lost, and no renewed lease has ended.
+- Every new backup is whole, and holds what was acknowledged before it began.
+
+Either answer is right in two windows. A change that Model accepts may be refused as unhealthy or too early for LIMIT seconds, because
+connections count only after 5 s. And a member is asked about a dead one only when its metrics show that it has noticed, for which it
+has LIMIT seconds, too.
+
+GROWTH_SEED: the first seed. GROWTH_STEPS: steps for each seed. GROWTH_SECONDS: goes on with the next seeds for this long.
+ETCD35_BIN: with some seeds, a real etcd is among the members.
+"""
+import sys
+
+sys.dont_write_bytecode = True
+
+import concurrent.futures
+import dataclasses
+import json
+import os
+import random
+import re
+import shutil
+import threading
+import time
+import urllib.request
+
+import etcd
+from clusters import LIMIT, RETRIED, Cluster, Reader, wait_for
+from etcd import expect, grpc, rpc
+from growth_load import NO_SPACE, Backups, Renewer, TimedWriter
+from relay import Relay
+
+SEED = etcd.setting("GROWTH_SEED", 2924)
+SECONDS = etcd.setting("GROWTH_SECONDS", 0)
+STEPS = etcd.setting("GROWTH_STEPS", 30 if SECONDS else 12)
+REAL = os.path.join(etcd.ETCD35, "etcd") if etcd.ETCD35 else None
+
+MEMBERS_MAX = 5
+LONG_ENOUGH = 5  # seconds until a connection counts
+ELECTION = 500   # ms
+ROUND = 5 * ELECTION / 1000  # seconds; the leader asks this often who should back up
+SLOW_RATE, SLOW_TIME = 20_000, 1.6 * ROUND  # bytes per second and seconds: a member is asked to back up before it has its data
+STEADY_LEASE = 1
+FLAGS = [f"--election-timeout={ELECTION}", "--heartbeat-interval=100", "--snapshot-count=40", "--max-snapshots=2", "--max-wals=2"]
+OUR_FLAGS = ["--snapshot-catchup-entries=20", "--backup-interval=2s", "--backup-keep=8", "--corrupt-check-time=3s",
+             "--feature-gates=InitialCorruptCheck=true"]
+
+UNHEALTHY = "etcdserver: unhealthy cluster"
+NOT_STARTED = "etcdserver: re-configuration failed due to not enough started members"
+NOT_READY = "etcdserver: can only promote a learner member which is in sync with leader"
+NOT_LEARNER = "etcdserver: can only promote a learner member"
+NOT_FOUND = "etcdserver: member not found"
+URL_EXISTS = "etcdserver: Peer URLs already exists"
+TOO_MANY_LEARNERS = "etcdserver: too many learner members in cluster"
+
+
+@dataclasses.dataclass(eq=False)
+class Member:
+    server: etcd.Server
+    relay: Relay  # its peer URL
+    is_learner: bool = False
+    id: int = 0
+    has_started: bool = False
+    up_since: float = None  # None: it is down
+
+    def __str__(self):
+        return self.server.name
+
+    @property
+    def is_up(self):
+        return self.up_since is not None
+
+    @property
+    def is_ours(self):
+        return self.server.program == etcd.OURS
+
+
+def quorum(voters):
+    return voters // 2 + 1
+
+
+class Model:
+    """The members, and the refusal that a change must get given who is really up; None: it must be accepted."""
+
+    def __init__(self):
+        self.members = []
+
+    def voters(self, without=None):
+        return [member for member in self.members if not member.is_learner and member is not without]
+
+    def live_voters(self, without=None):
+        return [member for member in self.voters(without) if member.is_up]
+
+    def can_spare(self, member):
+        return len(self.live_voters(member)) >= quorum(len(self.voters()))
+
+    def add(self, is_learner, url=None):
+        voters = self.voters()
+        needed = quorum(len(voters) + 1) if len(voters) > 1 else 1
+        if not is_learner and sum(member.has_started for member in voters) < needed:
+            return NOT_STARTED
+        if len(self.live_voters()) < needed:
+            return UNHEALTHY
+        if any(member.relay.url == url for member in self.members):
+            return URL_EXISTS
+        return TOO_MANY_LEARNERS if is_learner and len(voters) < len(self.members) else None
+
+    def is_too_early_to_add(self, asked):
+        """No connection is older than the processes at its ends."""
+        settled = [member for member in self.live_voters()
+                   if member is asked or time.monotonic() >= max(member.up_since, asked.up_since) + LONG_ENOUGH]
+        return len(self.voters()) > 1 and len(settled) < quorum(len(self.voters()) + 1)
+
+    def remove(self, member):
+        others = self.voters(member)
+        if sum(other.has_started for other in others) < quorum(len(others)):
+            return NOT_STARTED
+        return UNHEALTHY if len(self.live_voters(member)) < quorum(len(others)) else None
+
+    def promote(self, member):
+        if not member.is_learner:
+            return NOT_LEARNER
+        return NOT_READY if len(self.live_voters()) + member.is_up < quorum(len(self.voters()) + 1) else None
+
+
+def is_undecided(error):
+    """Whether the call has no verdict. A change may have been made or not."""
+    return error.details() != UNHEALTHY and (error.code() in RETRIED or "proposal dropped" in error.details())
+
+
+def fetch(url):
+    """Returns None if the member does not answer now."""
+    try:
+        with urllib.request.urlopen(url, timeout=5) as answer:
+            return answer.read().decode()
+    except OSError:
+        return None
+
+
+def ask(member, what, call):
+    """Repeats call(client) until it is answered. Returns the answer, or the text of the refusal."""
+    def look():
+        member.server.check_alive()
+        with etcd.Client(member.server, timeout=3) as client:
+            try:
+                return [call(client)]
+            except grpc.RpcError as error:
+                if is_undecided(error):
+                    raise
+                return [error.details()]
+    return wait_for(f"{member} answers: {what}", look)[0][0]
+
+
+def get(member, what, call):
+    answer = ask(member, what, call)
+    expect(not isinstance(answer, str), f"{member} refuses: {what}: {answer}")
+    return answer
+
+
+def list_members(client):
+    """A linearizable list. python3-etcd3 lacks the fields for that and for learners, but keeps unknown fields."""
+    members = rpc.MemberListResponse.FromString(client.raw("/etcdserverpb.Cluster/MemberList", b"\x08\x01")).members
+    return {member.ID: (member.name, list(member.peerURLs), member.SerializeToString().endswith(b"\x28\x01")) for member in members}
+
+
+class Story:
+    """The run of one seed. Choices depend only on the seed and on the model, so a seed always tells the same story."""
+
+    def __init__(self, scratch, seed):
+        self.scratch = scratch
+        self.random = random.Random(seed)
+        self.delay = self.random.choice((0, 0.002, 0.01, 0.01))
+        self.is_mixed = self.random.random() < 0.3 and REAL is not None
+        self.is_deaf = self.random.random() < 0.3 and not self.is_mixed
+        self.model = Model()
+        self.cluster = Cluster(scratch, {})  # for the clients: the voters that are up
+        self.relays = []
+        self.alarms = set()
+        self.begun = time.monotonic()
+        self.backups = Backups(scratch.path("backups"), time.time() + ROUND)
+        self.lines = []
+        self.workers = []
+        self.tell(f"seed {seed}: a delay of {self.delay * 1000:.0f} ms{', with etcd 3.5' * self.is_mixed}"
+                  f"{', dead members accept connections' * self.is_deaf}")
+
+    def tell(self, text):
+        self.lines.append(f"{time.monotonic() - self.begun:6.1f} s  {text}")
+
+    def askable(self, without=None):
+        """Changes go through our members only: etcd 3.5 has other rules."""
+        return [member for member in self.model.live_voters(without) if member.is_ours]
+
+    # ---- processes ----
+
+    def address_for(self, server):
+        """Often an address that another member had before."""
+        unused = [relay for relay in self.relays if all(member.relay is not relay for member in self.model.members)]
+        if not unused or self.random.random() < 0.3:
+            unused = [Relay(server.peer_port, delay=self.delay, deaf=self.is_deaf)]
+            self.relays += unused
+        relay = self.random.choice(unused)
+        relay.lead_to(server.peer_port)
+        return relay
+
+    def new_member(self, is_learner=False):
+        name = f"m{len(self.scratch.servers) + 1}"
+        is_real = self.is_mixed and self.askable() and self.random.random() < 0.4
+        flags = FLAGS if is_real else [*FLAGS, *OUR_FLAGS, f"--backup-dir={self.backups.directory}"]
+        server = self.scratch.server(f"{name}-3.5" if is_real else name, program=REAL if is_real else etcd.OURS, flags=flags,
+                                     environment=etcd.STAYS_AT_35 if self.is_mixed else None)
+        return Member(server, self.address_for(server), is_learner)
+
+    def spawn(self, member):
+        member.server.initial_cluster = ",".join(f"{other}={other.relay.url}" for other in self.model.members)
+        state = "existing" if member.id else "new"
+        member.server.spawn([f"--initial-advertise-peer-urls={member.relay.url}", f"--initial-cluster-state={state}"])
+
+    def start(self, member, is_slow=False):
+        since = time.monotonic()
+        if is_slow:
+            member.relay.rate = SLOW_RATE
+            threading.Timer(SLOW_TIME, setattr, (member.relay, "rate", None)).start()
+        self.spawn(member)
+        member.id = get(member, "its status", lambda client: client.status_()).header.member_id
+        member.up_since, member.has_started = since, True
+        self.update_clients()
+
+    def end(self, member, gently):
+        member.up_since = None
+        self.update_clients()
+        if gently and member.is_ours:
+            member.server.stop(LIMIT)
+        member.server.kill()
+
+    def update_clients(self):
+        self.cluster.servers = [member.server for member in self.model.live_voters()] or self.cluster.servers
+
+    def exit_status(self, member, why):
+        process = member.server.process
+        wait_for(f"{member} ends, because {why}", lambda: process.poll() is not None)
+        member.server.process = None
+        member.server.check_log()
+        return process.returncode
+
+    # ---- changes ----
+
+    def change(self, what, call, done_already, without=None):
+        """Makes a change that the model accepts. Returns the member that was asked."""
+        asked = self.random.choice(self.askable(without))
+        self.tell(f"{what}, through {asked}")
+        refusals = []
+
+        def look():
+            with etcd.Client(asked.server, timeout=3) as client:
+                try:
+                    return call(client)
+                except grpc.RpcError as error:
+                    if error.details() == done_already and any(map(is_undecided, refusals)):
+                        return True
+                    expect(is_undecided(error) or error.details() in (UNHEALTHY, NOT_READY), f"{asked} refuses: {error.details()}")
+                    refusals.append(error)
+                    time.sleep(0.1)
+                    raise
+        wait_for(f"{asked} accepts to {what}", look)
+        return asked
+
+    def all_know(self):
+        """Waits until all that are up, learners too, tell new members the model's list."""
+        wanted = {member.id: ([member.relay.url], member.is_learner) for member in self.model.members}
+        for member in self.model.members:
+            def knows(url=member.server.peer_url + "/members"):
+                return {row["id"]: (row["peerURLs"], row.get("isLearner", False)) for row in json.loads(fetch(url) or "[]")} == wanted
+            if member.is_up:
+                wait_for(f"{member} knows the members", knows)
+
+    def add(self, is_learner):
+        member = self.new_member(is_learner)
+        url = member.relay.url
+        asked = self.change(f"add {member}{' as a learner' * is_learner}", lambda client: client.member_add(url, is_learner), URL_EXISTS)
+        expect(not self.model.is_too_early_to_add(asked), f"{asked} has counted connections that are younger than {LONG_ENOUGH} s")
+
+        def find_id():
+            return next((row["id"] for row in json.loads(fetch(asked.server.peer_url + "/members") or "[]") if url in row["peerURLs"]), 0)
+        member.id, _ = wait_for(f"{asked} lists {member}", find_id)
+        self.model.members.append(member)
+        self.all_know()
+        return member
+
+    def join(self, is_learner):
+        member = self.add(is_learner)
+        is_slow = is_learner and member.is_ours and self.random.random() < 0.5
+        self.tell(f"start {member}{', whose data arrive slowly' * is_slow}")
+        self.start(member, is_slow)
+        return member
+
+    def promote(self, member):
+        self.change(f"promote {member}", lambda client: client.member_promote(member.id), NOT_LEARNER)
+        member.is_learner = False
+        self.all_know()
+        self.update_clients()
+
+    def remove(self, member):
+        # A member that removes itself may end before it has answered.
+        self.change(f"remove {member}", lambda client: client.member_remove(ID=member.id), NOT_FOUND, without=member)
+        self.model.members.remove(member)
+        self.update_clients()
+        if member.is_up and member.is_ours:
+            expect(self.exit_status(member, "it was removed") == 0, f"{member} was removed and failed:\n{member.server.log_tail()}")
+        member.server.kill()
+        member.server.process = None
+        shutil.rmtree(member.server.data, ignore_errors=True)
+        self.all_know()
+
+    def replace(self, member):
+        if member.is_up:
+            self.kill(member)
+            self.check()
+        self.remove(member)
+        if self.model.add(False) is None:
+            self.join(False)
+
+    def move(self, member):
+        old, relay = member.relay, self.address_for(member.server)
+        self.change(f"give {member} another peer URL", lambda client: client.member_update(ID=member.id, peerURLs=[relay.url]), None)
+        member.relay = relay
+        self.all_know()
+        old.lead_to(etcd.free_ports(1)[0])
+        if member.is_up:
+            self.restart(member)
+
+    # ---- other steps ----
+
+    def kill(self, member):
+        gently = self.random.random() < 0.4
+        self.tell(f"{'stop' if gently else 'kill'} {member}")
+        self.end(member, gently)
+
+    def revive(self, member):
+        self.tell(f"start {member}")
+        self.start(member)
+
+    def restart(self, member):
+        self.kill(member)
+        self.revive(member)
+
+    def empty(self, member):
+        self.kill(member)
+        self.tell(f"start {member} on an empty directory")
+        shutil.rmtree(member.server.data)
+        self.spawn(member)
+        expect(self.exit_status(member, "its data are gone") == 1, f"{member} did not refuse to start:\n{member.server.log_tail()}")
+        self.remove(member)
+
+    def lead(self, member):
+        self.tell(f"move the leadership to {member}")
+        self.cluster.move_leader(member.server)
+
+    def compact(self):
+        asked, revision = self.random.choice(self.model.live_voters()), self.writer.newest[1]
+        self.tell(f"compact and defragment, through {asked}")
+        answer = ask(asked, "compact", lambda client: client.compact(revision))
+        expect(not isinstance(answer, str) or "has been compacted" in answer, f"{asked} refuses to compact: {answer}")
+        get(asked, "defragment", lambda client: client.raw("/etcdserverpb.Maintenance/Defragment", b"", timeout=LIMIT))
+
+    def raise_alarm(self, member):
+        for action, alarms in (rpc.AlarmRequest.ACTIVATE, {(member.id, rpc.NOSPACE)}), (rpc.AlarmRequest.DEACTIVATE, set()):
+            asked = self.random.choice(self.model.live_voters())
+            self.tell(f"{'raise' if alarms else 'disarm'} an alarm of {member}, through {asked}")
+            get(asked, "alarm", lambda client, action=action: client.alarm(action=action, memberID=member.id, alarm=rpc.NOSPACE))
+            self.alarms = alarms
+            self.on_each(self.model.live_voters(), self.check_alarms)
+
+    def possible_steps(self):
+        """Rows of weight, function and the arguments to choose from. No step takes the quorum or our last voter for good."""
+        model, members = self.model, self.model.members
+        up = [member for member in members if member.is_up]
+        spare = [member for member in up if model.can_spare(member) and self.askable(member)]
+        removable = [member for member in members if model.remove(member) is None and self.askable(member)]
+        down = [member for member in members if not member.is_up]
+        kinds = [is_learner for is_learner in (False, True) if model.add(is_learner) is None and len(members) < MEMBERS_MAX]
+        is_small = len(model.voters()) < 3
+        return [
+            (30 if is_small else 5, self.join, kinds),
+            (1, self.add, [is_learner for is_learner in kinds if is_learner or len(model.voters()) > 1]),
+            (30 if is_small else 8, self.promote, [member for member in up if member.is_learner]),
+            (2, self.remove, removable),
+            (2, self.replace, [member for member in removable if member in spare + down]),
+            (2, self.move, members),
+            (5, self.kill, spare),
+            (4, self.revive, down),
+            (3, self.restart, up),
+            (1, self.empty, [member for member in spare if member.is_ours and member in removable]),
+            (2, self.lead, model.live_voters()),
+            (1, self.raise_alarm, members),
+            (1, lambda _: self.compact(), [None]),
+        ]
+
+    def step(self):
+        rows = [row for row in self.possible_steps() if row[2]]
+        _, function, arguments = self.random.choices(rows, [row[0] for row in rows])[0]
+        function(self.random.choice(arguments))
+
+    # ---- checks ----
+
+    @staticmethod
+    def on_each(members, function):
+        with concurrent.futures.ThreadPoolExecutor(len(members)) as pool:
+            return dict(zip(map(str, members), pool.map(function, members), strict=True))
+
+    def check_connections(self, member):
+        wanted = {f"{other.id:x}" for other in self.model.members if other.is_up and other is not member}
+
+        def knows():
+            metrics = fetch(member.server.endpoint + "/metrics")
+            return metrics and set(re.findall(r'^etcd_network_active_peers\{.*Remote="(\w+)".*\} 1$', metrics, re.M)) == wanted
+        wait_for(f"{member} is connected to exactly those that are up", knows)
+
+    def refused_changes(self):
+        """Rows of description, call and refusal."""
+        model, nobody, nowhere = self.model, 12345, "http://127.0.0.1:9"
+        one, other = model.members[0], model.members[-1]
+        rows = [
+            ("add a voter", lambda client: client.member_add(nowhere), model.add(False)),
+            ("add a learner", lambda client: client.member_add(nowhere, True), model.add(True)),
+            (f"add the URL of {other}", lambda client: client.member_add(other.relay.url), model.add(False, other.relay.url)),
+            ("remove a stranger", lambda client: client.member_remove(ID=nobody), NOT_FOUND),
+            ("promote a stranger", lambda client: client.member_promote(nobody), NOT_FOUND),
+            (f"give {one} the URL of {other}", lambda client: client.member_update(ID=one.id, peerURLs=[other.relay.url]),
+             URL_EXISTS if one is not other else None),
+        ]
+        for member in model.members:
+            rows.append((f"remove {member}", lambda client, id=member.id: client.member_remove(ID=id), model.remove(member)))
+            # etcd 3.5 as leader would promote a dead learner.
+            if member.is_learner and all(voter.is_ours for voter in model.voters()):
+                rows.append((f"promote {member}", lambda client, id=member.id: client.member_promote(id), model.promote(member)))
+        return [row for row in rows if row[2] is not None]
+
+    def check_refusals(self, member):
+        for what, call, refusal in self.refused_changes():
+            answer = ask(member, what, call)
+            is_early = what.startswith("add") and answer == UNHEALTHY
+            expect(answer == refusal or is_early,
+                   f"asked to {what}, {member} must answer {refusal!r}, but {repr(answer) if isinstance(answer, str) else 'accepts'}")
+
+    def check_alarms(self, member):
+        answer = get(member, "the alarms", lambda client: client.alarm(action=rpc.AlarmRequest.GET))
+        alarms = {(alarm.memberID, alarm.alarm) for alarm in answer.alarms}
+        expect(alarms == self.alarms, f"{member} has the alarms {alarms}, not {self.alarms}")
+
+    def check_voter(self, member, revision):
+        """Returns its hash."""
+        wanted = {other.id: (str(other) * other.has_started, [other.relay.url], other.is_learner) for other in self.model.members}
+        members = get(member, "the members", list_members)
+        expect(members == wanted, f"{member} lists {members}, not {wanted}")
+        self.check_alarms(member)
+        lease = get(member, "a lease", lambda client: client.time_to_live(ID=STEADY_LEASE, keys=True))
+        expect(lease.grantedTTL == 3600 and 0 < lease.TTL <= 3601 and lease.keys == [b"leased"], f"{member} describes a lease as {lease}")
+        expect(STEADY_LEASE in get(member, "the leases", lambda client: client.leases()), f"{member} does not list a lease")
+        if member.is_ours:
+            self.check_refusals(member)
+        answer = get(member, "a hash", lambda client: client.hash_kv(revision))
+        return answer.hash, answer.compact_revision
+
+    def hash_at(self, revision):
+        answer = ask(self.askable()[0], "a hash", lambda client: client.revision() and client.hash_kv(revision))
+        expect(not isinstance(answer, str) or "has been compacted" in answer, f"the cluster has no revision {revision}: {answer}")
+        return None if isinstance(answer, str) else answer
+
+    def check_clients(self):
+        errors = [error for worker in self.workers for error in worker.errors if NO_SPACE not in error]
+        expect(not errors, f"{len(errors)} findings of clients, such as {errors[:3]}")
+
+    def check(self):
+        up = [member for member in self.model.members if member.is_up]
+        for member in up:
+            member.server.check_alive()
+        self.writer.goes_on(2)
+        self.on_each([member for member in up if member.is_ours], self.check_connections)
+        revision = self.writer.newest[1]
+        hashes = self.on_each(self.model.live_voters(), lambda member: self.check_voter(member, revision))
+        expect(len(set(hashes.values())) == 1, f"HashKV at {revision} differs: {hashes}")
+        written = dict(self.writer.acknowledged)
+        kvs = get(self.askable()[-1], "the keys", lambda client: client.range(key=b"written/", range_end=b"written0")).kvs
+        lost = written.items() - {(kv.key, kv.mod_revision) for kv in kvs}
+        expect(not lost, f"{len(lost)} acknowledged writes are lost, such as {sorted(lost)[:3]}")
+        self.backups.check_new(self.writer, self.hash_at)
+        self.check_clients()
+
+    # ---- the whole ----
+
+    def begin(self):
+        first = self.new_member()
+        self.model.members.append(first)
+        self.revive(first)
+        with etcd.Client(first.server) as client:
+            client.grant(3600, STEADY_LEASE)
+            client.put(b"leased", b"", lease=STEADY_LEASE)
+            for number in range(150):  # enough entries that new members need a snapshot
+                client.put(b"ballast/%d" % number, b"x" * 1000)
+        self.writer = TimedWriter(self.cluster, pause=0.05)
+        self.renewer = Renewer(lambda: [member.server for member in self.askable()])
+        self.workers = [self.writer, Reader(self.cluster, self.writer, pause=0.1), self.renewer]
+
+    def run(self):
+        try:
+            self.begin()
+            for _ in range(STEPS):
+                self.step()
+                self.check()
+            if not self.is_mixed:  # no backups are made while etcd 3.5 leads
+                wait_for("a backup", lambda: self.backups.check_new(self.writer, self.hash_at) or self.backups.checked, 3 * LIMIT)
+            expect(self.renewer.renewed > 0, "no lease was renewed")
+        finally:
+            for worker in self.workers:
+                worker.finish()
+        self.check_clients()
+        for member in self.model.members:
+            if member.is_up:
+                self.end(member, gently=True)
+        for relay in self.relays:
+            relay.close()
+        self.tell(f"{len(self.writer.acknowledged)} writes, {self.renewer.renewed} renewals, {self.renewer.canaries - 1} canaries lost, "
+                  f"{len(self.backups.checked)} backups")
+
+
+def run_seed(scratch, seed):
+    story = Story(scratch, seed)
+    try:
+        story.run()
+    except BaseException:
+        print("\n".join(story.lines))
+        print(f"repeat it with GROWTH_SEED={seed} GROWTH_STEPS={STEPS}; KEEP=1 keeps the members' logs", flush=True)
+        scratch.report()
+        raise
+    print("\n".join((story.lines[0], story.lines[-1]) if SECONDS else story.lines), flush=True)
+
+
+def run(_):
+    etcd.raise_descriptor_limit()
+    end, seed = time.monotonic() + SECONDS, SEED
+    while seed == SEED or time.monotonic() < end:
+        with etcd.Scratch() as scratch:
+            run_seed(scratch, seed)
+        seed += 1
+
+
+if __name__ == "__main__":
+    etcd.main(run)

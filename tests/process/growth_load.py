@@ -1,0 +1,175 @@
+"""The clients of growth.py, and the check of the backups that the members make meanwhile."""
+import bisect
+import calendar
+import collections
+import contextlib
+import hashlib
+import json
+import os
+import queue
+import subprocess
+import threading
+import time
+
+import etcd
+from clusters import Writer, later
+from etcd import expect, grpc, rpc
+
+ETCDUTL = os.path.join(os.path.dirname(etcd.OURS), "etcdutl")
+NO_SPACE = "database space exceeded"
+
+
+class TimedWriter(Writer):
+    """Also remembers when each write was acknowledged."""
+
+    def __init__(self, cluster, **options):
+        self.history = []  # (time of the day, revision)
+        super().__init__(cluster, **options)
+
+    def act(self, client):
+        super().act(client)
+        self.history.append((time.time(), self.newest[1]))
+
+    def revision_before(self, moment):
+        count = bisect.bisect(self.history, (moment,))
+        return self.history[count - 1][1] if count else 0
+
+
+class Renewer(threading.Thread):
+    """Keeps a crowd of leases alive on one stream, as a client library does. If the stream breaks or falls silent, it takes the next
+    of `servers()`. `errors` collects the findings.
+
+    A busy machine or a lost quorum may end any lease. So one more lease, the canary, has a stream of its own and a much shorter
+    life. While the canary lives, no lease of the crowd may end."""
+
+    CROWD, TTL, PERIOD = 500, 8, 2
+    CANARY_TTL, PAUSE, SILENCE = 2, 0.25, 2
+
+    def __init__(self, servers):
+        super().__init__(daemon=True)
+        self.servers = servers
+        self.crowd = range(1000, 1000 + self.CROWD)
+        self.missing = set(self.crowd)  # to be granted
+        self.ended = queue.SimpleQueue()
+        self.seen_beside = {}  # by lease: the canary that lived when it was last renewed
+        self.canary = None
+        self.canary_lives_until = 0
+        self.canaries = self.renewed = 0
+        self.heard_at = 0
+        self.errors = []
+        self.finished = threading.Event()
+        self.start()
+
+    def run(self):
+        turn = 0
+        while not self.finished.wait(0.05):
+            servers = self.servers()
+            turn += 1
+            if servers:
+                with etcd.Client(servers[turn % len(servers)], timeout=1) as client, contextlib.suppress(grpc.RpcError, StopIteration):
+                    self.use_one_stream(client)
+
+    def use_one_stream(self, client):
+        requests, pending, sent_at = queue.SimpleQueue(), collections.deque(), {}
+        method = client.channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive", rpc.LeaseKeepAliveRequest.SerializeToString,
+                                              rpc.LeaseKeepAliveResponse.FromString)
+        stream = method(iter(requests.get, None))
+        listener = threading.Thread(target=self.listen, args=(stream, pending), daemon=True)
+        listener.start()
+        try:
+            while listener.is_alive() and not self.finished.is_set():
+                self.tend_canary(client)
+                now = time.monotonic()
+                if not pending:
+                    self.heard_at = now
+                if now > self.heard_at + self.SILENCE:
+                    return
+                for lease in self.crowd:
+                    if lease not in self.missing and now >= sent_at.get(lease, 0) + self.PERIOD:
+                        sent_at[lease] = now
+                        pending.append((lease, self.canary))
+                        requests.put(rpc.LeaseKeepAliveRequest(ID=lease))
+                self.grant_some(client)
+                self.finished.wait(self.PAUSE)
+        finally:
+            requests.put(None)
+            stream.cancel()
+            listener.join()
+
+    def listen(self, stream, pending):
+        with contextlib.suppress(grpc.RpcError):
+            for answer in stream:
+                lease, canary = pending.popleft()
+                self.heard_at = time.monotonic()
+                if answer.ID != lease:
+                    self.errors.append(f"the renewal of lease {lease} was answered for lease {answer.ID}")
+                elif answer.TTL > 0:
+                    self.renewed += 1
+                    self.seen_beside[lease] = canary
+                else:
+                    self.ended.put((lease, self.seen_beside.pop(lease, None)))
+
+    def tend_canary(self, client):
+        """Judges the leases that had ended before the canary was asked."""
+        ended = [self.ended.get() for _ in range(self.ended.qsize())]
+        self.missing.update(lease for lease, _ in ended)
+        asked_at = time.monotonic()
+        if self.canary is not None and client.keep_alive(self.canary).TTL > 0:
+            self.errors += [f"lease {lease} has ended although it was renewed every {self.PERIOD} s and lives for {self.TTL} s"
+                            for lease, canary in ended if canary == self.canary]
+        else:
+            if time.monotonic() < self.canary_lives_until:
+                self.errors.append("a lease has ended earlier than its last renewal had promised")
+            self.canary, self.canary_lives_until = None, 0
+            self.canary = client.grant(self.CANARY_TTL).ID
+            self.canaries += 1
+        self.canary_lives_until = asked_at + self.CANARY_TTL
+
+    def grant_some(self, client):
+        """A part at a time, which also spreads the renewals over the period."""
+        some = sorted(self.missing)[:int(self.CROWD * self.PAUSE / self.PERIOD)]
+        for lease, grant in [(lease, later(client, "grant_", timeout=1, ID=lease, TTL=self.TTL)) for lease in some]:
+            if grant.exception() is None or "already exists" in grant.exception().details():
+                self.missing.discard(lease)
+
+    def finish(self):
+        self.finished.set()
+        self.join()
+
+
+class Backups:
+    """The directory that all members back up to."""
+
+    def __init__(self, directory, earliest):
+        self.directory = directory
+        self.earliest = earliest  # no backup that is still unchecked began before this time of the day
+        self.checked = set()
+
+    def check_new(self, writer, hash_at):
+        """hash_at(revision) returns the cluster's HashKV answer, or None if it is compacted."""
+        names = os.listdir(self.directory) if os.path.isdir(self.directory) else []
+        for name in sorted(name for name in set(names) - self.checked if name.endswith(".db")):
+            copy = self.directory + ".checked"
+            with contextlib.suppress(FileNotFoundError):  # newer ones have replaced it
+                os.link(os.path.join(self.directory, name), copy)
+                self.check(name, copy, writer, hash_at)
+                os.unlink(copy)
+                self.checked.add(name)
+
+    def check(self, name, path, writer, hash_at):
+        def etcdutl(*words):
+            done = subprocess.run([ETCDUTL, "-w", "json", *words, path], capture_output=True, text=True, check=False)
+            expect(done.returncode == 0, f"the backup {name} is not whole: etcdutl {' '.join(words)}: {done.stderr}")
+            return done.stdout
+
+        with open(path, "rb") as file:
+            content = file.read()
+        expect(hashlib.sha256(content[:-32]).digest() == content[-32:], f"the backup {name} does not end with its hash")
+        etcdutl("snapshot", "verify")
+        revision, wanted = json.loads(etcdutl("snapshot", "status"))["revision"], writer.revision_before(self.earliest)
+        expect(revision >= wanted, f"the backup {name} has revision {revision}, but {wanted} was acknowledged before it began")
+        # One backup is made at a time, so the next one began after this one had got its name.
+        self.earliest = max(self.earliest, calendar.timegm(time.strptime(name, "etcd-%Y%m%dT%H%M%SZ.db")))
+        own, clusters = json.loads(etcdutl("hashkv")), hash_at(revision)
+        if clusters is not None and own["compactRevision"] == clusters.compact_revision:
+            expect(own["hash"] == clusters.hash, f"the backup {name} has other data than the cluster had at revision {revision}")
