@@ -26,7 +26,8 @@ enum { OUTPUTS_MAX = 16, SAMPLES = 512, SAMPLE_FIRST = 100, SAMPLE_THEREAFTER = 
 struct outputs {
     int files[OUTPUTS_MAX];
     size_t count;
-    bool is_journal;               /* files[0] is a datagram socket to the journal */
+    bool is_journal; /* files[0] is a datagram socket to the journal */
+    struct sockaddr_un journal;
     struct log_rotation *rotation; /* another output; may be NULL */
 };
 
@@ -187,9 +188,20 @@ static bool send_as_file(int journal, struct bytes message)
     return ok;
 }
 
+static bool connect_journal(int journal, const struct sockaddr_un *address)
+{
+    return connect(journal, (const struct sockaddr *)address, sizeof(*address)) == 0;
+}
+
+static bool send_to_journal(int journal, struct bytes message)
+{
+    if (send(journal, message.data, message.size, MSG_NOSIGNAL) >= 0) return true;
+    return (errno == EMSGSIZE || errno == ENOBUFS) && send_as_file(journal, message);
+}
+
 /* The journal expects fields as NAME=value lines. Only values that contain newlines need its binary format; a
  * log line has none except at its end. */
-static bool write_journal(int journal, struct bytes line, const struct log_record *record)
+static bool write_journal(const struct outputs *outputs, struct bytes line, const struct log_record *record)
 {
     static const char *const priorities[] = {"7", "6", "4", "3", "2"};
     const char *caller = log_record_file(record);
@@ -198,8 +210,11 @@ static bool write_journal(int journal, struct bytes line, const struct log_recor
                priorities[record->level > LOG_FATAL ? LOG_FATAL : record->level], (int)strcspn(caller, "/"),
                caller, program_invocation_short_name);
     buf_append_bytes(&message, line);
-    bool sent = send(journal, message.data, message.size, MSG_NOSIGNAL) >= 0;
-    if (!sent && (errno == EMSGSIZE || errno == ENOBUFS)) sent = send_as_file(journal, buf_bytes(&message));
+    int journal = outputs->files[0];
+    /* A journal that was restarted may have a new socket under the same name. */
+    bool sent =
+        send_to_journal(journal, buf_bytes(&message)) ||
+        (connect_journal(journal, &outputs->journal) && send_to_journal(journal, buf_bytes(&message)));
     buf_deinit(&message);
     return sent;
 }
@@ -208,7 +223,7 @@ static void write_outputs(struct bytes line, const struct log_record *record, in
 {
     const struct outputs *outputs = &state.outputs;
     if (outputs->is_journal) {
-        if (!write_journal(outputs->files[0], line, record)) write_line(STDERR_FILENO, line);
+        if (!write_journal(outputs, line, record)) write_line(STDERR_FILENO, line);
         return;
     }
     for (size_t i = 0; i < outputs->count; i++) write_line(outputs->files[i], line);
@@ -238,13 +253,14 @@ static struct error *open_journal(const char *path, struct outputs *outputs)
         return error_new(ERROR_INVALID, "can't find journal (%s): the path is too long", path);
     memcpy(address.sun_path, path, strlen(path));
     int journal = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (journal < 0 || connect(journal, (struct sockaddr *)&address, sizeof(address)) != 0) {
+    if (journal < 0 || !connect_journal(journal, &address)) {
         struct error *error = error_system(errno, "can't find journal (%s)", path);
         if (journal >= 0) close(journal);
         return error;
     }
     outputs->files[outputs->count++] = journal;
     outputs->is_journal = true;
+    outputs->journal = address;
     return NULL;
 }
 

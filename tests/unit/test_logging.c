@@ -442,6 +442,14 @@ static void lines_reach_the_journal(void **state)
     log_info(logger, "much", LOG_STRING("value", value));
     assert_true(receive(journal, text, 2 * LONG) > LONG);
     assert_non_null(strstr(text, "PRIORITY=6\n"));
+    /* The journal is restarted. */
+    close(journal);
+    assert_int_equal(unlink(address.sun_path), 0);
+    journal = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    assert_int_equal(bind(journal, (struct sockaddr *)&address, sizeof(address)), 0);
+    log_warn(logger, "again");
+    receive(journal, text, 2 * LONG);
+    assert_non_null(strstr(text, ",\"msg\":\"again\"}\n"));
     free(text);
     free(value);
     logging_close();
