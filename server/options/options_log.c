@@ -131,14 +131,13 @@ static void show_as(struct shown *shown, const char *name, struct log_field fiel
 
 static void show_program(struct shown *shown, bool member_initialized, const struct utsname *system)
 {
-    int64_t processors = (int64_t)parallel_processors();
     show(shown, LOG_STRING("etcd-version", ETCD_VERSION));
     show(shown, LOG_STRING("git-sha", PACKAGE_NAME "-" PACKAGE_VERSION));
     show(shown, LOG_STRING("go-version", "none"));
     show(shown, LOG_STRING("go-os", "linux"));
     show(shown, LOG_STRING("go-arch", strcmp(system->machine, "x86_64") == 0 ? "amd64" : system->machine));
-    show(shown, LOG_INT("max-cpu-set", processors));
-    show(shown, LOG_INT("max-cpu-available", processors));
+    show(shown, LOG_INT("max-cpu-set", (int64_t)parallel_processors()));
+    show(shown, LOG_INT("max-cpu-available", (int64_t)parallel_processors_allowed()));
     show(shown, LOG_BOOL("member-initialized", member_initialized));
 }
 

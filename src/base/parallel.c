@@ -1,25 +1,47 @@
 #include "base/parallel.h"
 
+#include "base/cgroup.h"
+#include "base/text.h"
+
 #include <assert.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 static atomic_bool leaves_half;
+static uint64_t quota; /* read once */
 
 void parallel_leave_half(void)
 {
     atomic_store(&leaves_half, true);
 }
 
-size_t parallel_processors(void)
+size_t parallel_processors_allowed(void)
 {
     cpu_set_t allowed; /* too small for a machine with more than 1024 */
     long count = sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? CPU_COUNT(&allowed)
                                                                       : sysconf(_SC_NPROCESSORS_ONLN);
     return count < 1 ? 1 : (size_t)count;
+}
+
+static void read_quota(void)
+{
+    quota = cgroup_processors("");
+}
+
+size_t parallel_processors(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    const char *text = getenv("GOMAXPROCS");
+    int64_t wanted = 0;
+    if (text != NULL && text_parse_int64(text, 10, &wanted, NULL) && wanted > 0)
+        return wanted < CPU_SETSIZE ? (size_t)wanted : CPU_SETSIZE;
+    pthread_once(&once, read_quota);
+    size_t allowed = parallel_processors_allowed();
+    return quota < allowed ? (size_t)quota : allowed;
 }
 
 size_t parallel_threads(uint64_t work, uint64_t least)

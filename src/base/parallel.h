@@ -8,7 +8,10 @@
 enum { PARALLEL_MAX = 8 };
 
 /* The processors that the calling thread may run on: in a cpuset or under taskset, fewer than the machine
- * has. A quota of processor time does not reduce them. At least 1. */
+ * has. At least 1. */
+size_t parallel_processors_allowed(void);
+/* The processors that threads are planned for: as many as the variable GOMAXPROCS says, or else the allowed
+ * ones, as far as the cgroup's quota of processor time can keep them busy. At least 1. */
 size_t parallel_processors(void);
 /* The number of threads for `work` if a thread is worth its cost for `least` of it: from 1 to PARALLEL_MAX,
  * and not more than there are processors. */

@@ -697,6 +697,7 @@ static void parallel_counts_only_the_processors_that_may_be_used(void **state)
 {
     (void)state;
     cpu_set_t before, one;
+    unsetenv("GOMAXPROCS");
     assert_int_equal(sched_getaffinity(0, sizeof(before), &before), 0);
     CPU_ZERO(&one);
     CPU_SET((size_t)sched_getcpu(), &one);
@@ -705,7 +706,13 @@ static void parallel_counts_only_the_processors_that_may_be_used(void **state)
     assert_int_equal(sched_setaffinity(0, sizeof(before), &before), 0);
     assert_int_equal(processors, 1);
     assert_int_equal(threads, 1);
-    assert_int_equal(parallel_processors(), CPU_COUNT(&before));
+    assert_int_equal(parallel_processors_allowed(), CPU_COUNT(&before));
+    processors = parallel_processors();
+    setenv("GOMAXPROCS", "37", 1);
+    assert_int_equal(parallel_processors(), 37);
+    setenv("GOMAXPROCS", "0", 1);
+    assert_int_equal(parallel_processors(), processors);
+    unsetenv("GOMAXPROCS");
 }
 
 /* --- rng --- */

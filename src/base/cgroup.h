@@ -1,0 +1,15 @@
+/* cgroup: the quota of processor time that Linux's control groups, version 1 or 2, give this process.
+ *
+ * libuv reads it only since 1.49, and not from the groups above the process's own.
+ */
+#ifndef BASE_CGROUP_H
+#define BASE_CGROUP_H
+
+#include <stdint.h>
+
+/* The number of processors that the smallest quota of the process's group and its visible ancestors can keep
+ * busy, rounded up. UINT64_MAX: there is no quota, or it cannot be read. `root` is put before every path: ""
+ * except in tests. */
+uint64_t cgroup_processors(const char *root);
+
+#endif
