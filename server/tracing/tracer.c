@@ -11,13 +11,15 @@
 #include "net/grpc_client.h"
 #include "net/grpc_server.h"
 #include "net/loop.h"
+#include "net/tls.h"
+#include "server/tracing/otel_environment.h"
 
 #include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
-static const int64_t batch_time = 5 * SECOND, export_timeout = 10 * SECOND, last_export_time = 1 * SECOND;
+static const int64_t last_export_time = 1 * SECOND;
 
 /* An encoded span in the queue. */
 struct span {
@@ -29,6 +31,9 @@ struct tracer {
     struct loop *loop;
     const struct logger *logger;
     uint64_t rate;
+    struct arena *arena; /* holds the settings */
+    struct otel_environment settings;
+    struct tls *tls;     /* NULL: plain text */
     struct buf resource; /* the encoded description of this member */
     struct grpc_channel *collector;
     struct mailbox fresh; /* the I/O loops put finished spans here */
@@ -208,7 +213,7 @@ void tracer_record(struct tracer *tracer, struct grpc_call *call, enum grpc_code
     struct trace_context context;
     bool has_parent;
     if (!decide(tracer, call, &context, &has_parent)) return;
-    if (atomic_fetch_add(&tracer->count, 1) >= TRACER_QUEUE_MAX) {
+    if (atomic_fetch_add(&tracer->count, 1) >= tracer->settings.queue_max) {
         atomic_fetch_sub(&tracer->count, 1);
         return;
     }
@@ -234,7 +239,7 @@ static void encode_batch(struct tracer *tracer, struct buf *out)
     size_t resource = wire_message_begin(out, 1);
     buf_append_bytes(out, buf_bytes(&tracer->resource));
     size_t scope = wire_message_begin(out, 2);
-    for (; tracer->gathered > 0 && tracer->sending < TRACER_BATCH; tracer->sending++) {
+    for (; tracer->gathered > 0 && tracer->sending < tracer->settings.batch_max; tracer->sending++) {
         struct span *span = take_first(tracer);
         wire_bytes_field(out, 2, buf_bytes(&span->bytes));
         buf_deinit(&span->bytes);
@@ -271,7 +276,9 @@ static void send_batch(struct tracer *tracer)
         .path = "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
         .handler = &handler,
         .context = tracer,
-        .deadline = clock_monotonic() + export_timeout,
+        .metadata = tracer->settings.headers.items,
+        .metadata_count = tracer->settings.headers.count,
+        .deadline = clock_monotonic() + tracer->settings.export_timeout,
         .wait_for_ready = true,
         .unary = true,
     };
@@ -283,10 +290,10 @@ static void send_batch(struct tracer *tracer)
 static void send_when_due(struct tracer *tracer)
 {
     if (tracer->sending > 0 || tracer->gathered == 0) return;
-    if (tracer->gathered >= TRACER_BATCH)
+    if (tracer->gathered >= tracer->settings.batch_max)
         send_batch(tracer);
     else if (!loop_timer_is_set(&tracer->timer))
-        loop_timer_set(tracer->loop, &tracer->timer, clock_monotonic() + batch_time);
+        loop_timer_set(tracer->loop, &tracer->timer, clock_monotonic() + tracer->settings.batch_time);
 }
 
 static void on_timer(struct loop *loop, struct loop_timer *timer)
@@ -316,16 +323,30 @@ static void gather(struct loop *loop, struct loop_task *task)
 
 /* ---- life ---- */
 
-static void encode_resource(struct buf *out, const struct tracer_config *config)
+static void encode_resource(struct tracer *tracer)
 {
     enum { ATTRIBUTE_OF_RESOURCE = 1 };
-    size_t resource = wire_message_begin(out, 1);
-    if (*config->instance != '\0')
-        text_attribute(out, ATTRIBUTE_OF_RESOURCE, "service.instance.id",
-                       bytes_from_string(config->instance));
-    if (*config->service != '\0')
-        text_attribute(out, ATTRIBUTE_OF_RESOURCE, "service.name", bytes_from_string(config->service));
-    wire_message_end(out, resource);
+    const struct otel_pairs *pairs = &tracer->settings.resource;
+    size_t resource = wire_message_begin(&tracer->resource, 1);
+    for (size_t i = 0; i < pairs->count; i++)
+        text_attribute(&tracer->resource, ATTRIBUTE_OF_RESOURCE,
+                       arena_string(tracer->arena, pairs->items[i].key), pairs->items[i].value);
+    wire_message_end(&tracer->resource, resource);
+}
+
+static struct error *make_tls(struct tracer *tracer)
+{
+    const struct tls_config config = {
+        .role = TLS_CLIENT,
+        .authorities_file = tracer->settings.authorities_file,
+        .certificate_file = tracer->settings.certificate_file,
+        .key_file = tracer->settings.key_file,
+        .alpn = TLS_ALPN_H2,
+        .kind = "client",
+        .logger = tracer->logger,
+    };
+    if (config.authorities_file == NULL && config.certificate_file == NULL) return NULL;
+    return tls_new(&config, &tracer->tls);
 }
 
 struct tracer *tracer_new(const struct tracer_config *config)
@@ -334,13 +355,28 @@ struct tracer *tracer_new(const struct tracer_config *config)
     tracer->loop = config->loop;
     tracer->logger = config->logger;
     tracer->rate = config->rate;
+    tracer->arena = arena_new();
+    tracer->settings =
+        otel_environment_read(tracer->arena, config->service, config->instance, config->logger);
+    struct error *error = make_tls(tracer);
+    if (error != NULL) {
+        log_warn(config->logger, "no traces are sent: a certificate in OTEL_EXPORTER_OTLP_* cannot be used",
+                 LOG_STRING("error", error->text));
+        error_free(error);
+        arena_free(tracer->arena);
+        free(tracer);
+        return NULL;
+    }
     tracer->wake.run = gather;
     tracer->timer.run = on_timer;
     mailbox_init(&tracer->fresh);
-    encode_resource(&tracer->resource, config);
-    tracer->collector =
-        grpc_channel_new(config->loop, &(const struct grpc_channel_config){.address = config->address,
-                                                                           .logger = config->logger});
+    encode_resource(tracer);
+    const struct grpc_channel_config channel = {
+        .address = config->address,
+        .security = tracer->tls == NULL ? NULL : tls_security(tracer->tls),
+        .logger = config->logger,
+    };
+    tracer->collector = grpc_channel_new(config->loop, &channel);
     return tracer;
 }
 
@@ -361,5 +397,7 @@ void tracer_free(struct tracer *tracer)
     grpc_channel_free(tracer->collector);
     loop_timer_clear(tracer->loop, &tracer->timer);
     buf_deinit(&tracer->resource);
+    tls_free(tracer->tls);
+    arena_free(tracer->arena);
     free(tracer);
 }

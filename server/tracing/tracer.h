@@ -5,9 +5,9 @@
  * `traceparent` of W3C's "Trace Context") decides itself whether its call is traced. Calls without one are
  * sampled at random.
  *
- * A span is recorded at the end of its call. Spans are sent in batches of TRACER_BATCH, or after five
- * seconds. While the collector cannot be reached at most TRACER_QUEUE_MAX spans are kept, and further ones
- * are dropped.
+ * A span is recorded at the end of its call. Spans are sent in batches of 512, or after five seconds. While
+ * the collector cannot be reached at most 2048 spans are kept, and further ones are dropped. Variables change
+ * these numbers and add headers, attributes and TLS (otel_environment.h).
  */
 #ifndef SERVER_TRACING_TRACER_H
 #define SERVER_TRACING_TRACER_H
@@ -22,19 +22,20 @@ struct grpc_call;
 struct loop;
 struct tracer;
 
-enum { TRACER_QUEUE_MAX = 2048, TRACER_BATCH = 512, TRACER_RATE_MAX = 1000000 };
+enum { TRACER_RATE_MAX = 1000000 };
 
 /* The strings are copied. */
 struct tracer_config {
     struct loop *loop;              /* the loop of the connection to the collector */
-    const char *address;            /* "host:port"; the connection is plain text, as etcd's */
-    const char *service, *instance; /* "" leaves the attribute out */
+    const char *address;            /* "host:port" */
+    const char *service, *instance; /* "" leaves the attribute to the variables */
     uint64_t rate;                  /* how many of a million calls without a trace context are traced */
     const struct logger *logger;
 };
 
-struct tracer *tracer_new(const struct tracer_config *config)
-    __attribute__((returns_nonnull, warn_unused_result));
+/* Warns and returns NULL if the variables ask for TLS with files that cannot be used: the headers must not be
+ * sent in plain text instead. */
+struct tracer *tracer_new(const struct tracer_config *config) __attribute__((warn_unused_result));
 /* Sends the remaining spans, for at most a second, and frees the tracer. All calls must have ended, and its
  * loop must not be running. NULL is allowed. */
 void tracer_free(struct tracer *tracer);

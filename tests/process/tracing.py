@@ -10,6 +10,7 @@ import os
 import subprocess
 from concurrent import futures
 
+import certificates
 import clusters
 import etcd
 import wire
@@ -22,17 +23,19 @@ TRACE, PARENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 class Collector(grpc.GenericRpcHandler):
     """Keeps the spans, as (resource attributes, span fields)."""
 
-    def __init__(self):
-        self.spans = []
+    def __init__(self, credentials=None):
+        self.spans, self.headers = [], {}
         self.server = grpc.server(futures.ThreadPoolExecutor(2))
         self.server.add_generic_rpc_handlers((self,))
-        self.port = self.server.add_insecure_port("127.0.0.1:0")
+        address = "127.0.0.1:0"
+        self.port = self.server.add_secure_port(address, credentials) if credentials else self.server.add_insecure_port(address)
         self.server.start()
 
     def service(self, call):
         return grpc.unary_unary_rpc_method_handler(self.take) if call.method == EXPORT else None
 
-    def take(self, request, _):
+    def take(self, request, context):
+        self.headers = {key: value for key, value in context.invocation_metadata() if key.startswith("x-")}
         for sent in wire.fields_of(request)[1]:
             sent = wire.fields_of(sent)
             resource = attributes(wire.fields_of(sent[1][0]), 1)
@@ -94,6 +97,40 @@ def trace(scratch, name, program, rate, prefix=""):
     return [told(span) for span in spans[first:]]
 
 
+def exported(scratch, name, program, environment, credentials=None, prefix=""):
+    """The headers and the resource attributes that a member sends with these variables."""
+    collector = Collector(credentials)
+    flags = [f"--{prefix}enable-distributed-tracing=true", f"--{prefix}distributed-tracing-address=127.0.0.1:{collector.port}",
+             f"--{prefix}distributed-tracing-sampling-rate=1000000"]
+    # Only the size of a batch can cause an export in time.
+    batches = {"OTEL_BSP_SCHEDULE_DELAY": "3600000", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE": "1"}
+    server = scratch.server(name, program=program, flags=flags, environment=environment | batches).start()
+    clusters.wait_for("a span", lambda: collector.spans)
+    server.stop()
+    collector.server.stop(None)
+    return collector.headers, collector.spans[0][0]
+
+
+def check_variables(scratch, name, program, prefix=""):
+    variables = {"OTEL_EXPORTER_OTLP_HEADERS": "X-Key = a%20b=c ,x-twice=1,x-twice=2,x-alone,x-escape=%zz",
+                 "OTEL_RESOURCE_ATTRIBUTES": "zone = a%2Cb,alone,service.name=lost,service.instance.id=7,odd=%zz",
+                 "OTEL_SERVICE_NAME": "lost to the option's default"}
+    resource = {"zone": "a,b", "service.name": "etcd", "service.instance.id": "7", "odd": "%zz"}
+    found = exported(scratch, name, program, variables, prefix=prefix)
+    expect(found == ({"x-key": "a b=c", "x-twice": "2"}, resource), f"{name}: {found}")
+    if not certificates.OPENSSL:
+        print("TLS is not checked: no openssl")
+        return
+    authority = certificates.Authority(scratch.path(name + "-certificates"), "ca")
+    pair = authority.issue("collector", names="IP:127.0.0.1")
+    certificate, key = pair.read()
+    variables |= {"OTEL_EXPORTER_OTLP_TRACES_HEADERS": "x-traces=1", "OTEL_EXPORTER_OTLP_CERTIFICATE": authority.certificate,
+                  "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE": pair.certificate, "OTEL_EXPORTER_OTLP_CLIENT_KEY": pair.key}
+    credentials = grpc.ssl_server_credentials([(key, certificate)], authority.read()[0], require_client_auth=True)
+    found = exported(scratch, name + "-tls", program, variables, credentials, prefix)
+    expect(found == ({"x-traces": "1"}, resource), f"{name} with TLS: {found}")
+
+
 def check_rate(scratch):
     ended = subprocess.run([etcd.OURS, f"--data-dir={scratch.path('refused')}", "--enable-distributed-tracing",
                             "--distributed-tracing-sampling-rate=1000001"], capture_output=True, text=True, timeout=20, check=False)
@@ -102,6 +139,7 @@ def check_rate(scratch):
 
 def run(scratch):
     check_rate(scratch)
+    check_variables(scratch, "variables", etcd.OURS)
     few, everything = trace(scratch, "few", etcd.OURS, 0), trace(scratch, "all", etcd.OURS, 1000000)
     names = ["KV/Put", "KV/Put", "KV/Compact", "Lease/LeaseRevoke", "Maintenance/Status"]
     expect([span[0] for span in everything] == ["etcdserverpb." + name for name in names], f"{everything}")

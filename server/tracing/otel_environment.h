@@ -1,0 +1,38 @@
+/* otel_environment: the OTEL_* variables that etcd's exporter of traces honours.
+ *
+ *     OTEL_EXPORTER_OTLP_ HEADERS, TIMEOUT, CERTIFICATE, CLIENT_CERTIFICATE, CLIENT_KEY
+ *                         each also after OTEL_EXPORTER_OTLP_TRACES_, which then replaces it
+ *     OTEL_BSP_           SCHEDULE_DELAY, EXPORT_TIMEOUT, MAX_QUEUE_SIZE, MAX_EXPORT_BATCH_SIZE
+ *     OTEL_               RESOURCE_ATTRIBUTES, SERVICE_NAME
+ *
+ * As in etcd, the options decide about address and sampling, and a malformed value or item is skipped. It
+ * causes a warning, which never shows the value: headers hold secrets.
+ */
+#ifndef SERVER_TRACING_OTEL_ENVIRONMENT_H
+#define SERVER_TRACING_OTEL_ENVIRONMENT_H
+
+#include "base/arena.h"
+#include "base/log.h"
+#include "net/grpc.h"
+
+/* Each key appears once. */
+struct otel_pairs {
+    struct grpc_metadata *items;
+    size_t count;
+};
+
+struct otel_environment {
+    struct otel_pairs headers;  /* sent with each batch */
+    struct otel_pairs resource; /* describes this member */
+    /* NULL: not set. With authorities or a certificate, the connection uses TLS. */
+    const char *authorities_file, *certificate_file, *key_file;
+    int64_t batch_time, export_timeout; /* nanoseconds */
+    size_t queue_max, batch_max;        /* spans */
+};
+
+/* The result lives in `arena`. `service` and `instance` replace the attributes service.name and
+ * service.instance.id, unless they are "". */
+struct otel_environment otel_environment_read(struct arena *arena, const char *service, const char *instance,
+                                              const struct logger *logger);
+
+#endif
