@@ -240,6 +240,7 @@ static void trace_calls(struct server *server)
         .rate = (uint64_t)options->tracing_rate,
         .logger = server->logger,
     });
+    if (server->tracer == NULL) return;
     log_info(server->logger, "distributed tracing enabled", LOG_STRING("address", options->tracing_address),
              LOG_STRING("service-name", options->tracing_service),
              LOG_STRING("instance-id", options->tracing_instance),
@@ -353,6 +354,7 @@ static struct error *open_member(struct server *server)
         .purge_context = server,
     };
     TRY(wait_for_member(server, &member));
+    TRY(startup_check_locked_memory());
     return startup_choose_version(options, server->member.backend, server->bootstrap.cluster_version,
                                   &server->version);
 }

@@ -4,22 +4,33 @@
 #include "cluster/cluster.h"
 #include "cluster/url.h"
 #include "config.h"
+#include "fs/fs.h"
 #include "server/process/allocator.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 
-/* Locks pages only when they are first used, because the mapping of the database reserves space for
- * growth. */
+/* A limit counts address space, not pages in use. So under a limit only the database is locked, as by etcd. */
 struct error *startup_lock_memory(const struct options *options)
 {
+    struct rlimit limit;
     if (!options->memory_mlock) return NULL;
+    fs_real_lock_maps();
+    if (getrlimit(RLIMIT_MEMLOCK, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY) return NULL;
     if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0)
-        return error_system(errno,
-                            "--memory-mlock: the system refuses to lock memory (is `ulimit -l` too low?)");
+        return error_system(errno, "--memory-mlock: the system refuses to lock memory");
     allocator_memory_is_locked();
     return NULL;
+}
+
+struct error *startup_check_locked_memory(void)
+{
+    int failure = fs_real_take_lock_failure();
+    if (failure == 0) return NULL;
+    return error_system(failure, "--memory-mlock: the system refuses to lock memory (`ulimit -l` must be "
+                                 "more than the size of the database)");
 }
 
 struct error *startup_defragment(const struct options *options, struct backend *backend,

@@ -10,8 +10,11 @@
 
 struct backend;
 
-/* --memory-mlock: locks all present and future memory of the process. Call it before opening the database. */
+/* --memory-mlock: locks the database as it grows and, if the system sets no limit, all other memory of the
+ * process as it is used. Call it before opening the database. */
 struct error *startup_lock_memory(const struct options *options) __attribute__((warn_unused_result));
+/* Fails if a part of the database could not be locked since the last call. Any thread. */
+struct error *startup_check_locked_memory(void) __attribute__((warn_unused_result));
 
 /* --bootstrap-defrag-threshold-megabytes: defragments the database if it has that much free space. Nothing
  * else may use the backend yet. */

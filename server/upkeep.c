@@ -1,10 +1,11 @@
 /* upkeep: regularly removes old files, releases the memory of pages that were read, and watches what the
- * member could run out of: disk space and file descriptors. */
+ * member could run out of: disk space, file descriptors and locked memory. */
 #include "server/server_internal.h"
 
 #include "base/container.h"
 #include "base/duration.h"
 #include "server/process/descriptors.h"
+#include "server/startup.h"
 
 #define UPKEEP_INTERVAL (30 * SECOND)
 #define SPACE_LOW       (4 * WAL_SEGMENT_SIZE)
@@ -41,6 +42,11 @@ static void upkeep_run(uv_work_t *work)
     backend_forget_pages(server->member.backend); /* what large ranges have read */
     watch_disks(server);
     descriptors_check(server->logger);
+    error = startup_check_locked_memory();
+    if (error != NULL)
+        log_warn(server->logger, "a part of the database is not locked in memory",
+                 LOG_STRING("error", error->text));
+    error_free(error);
 }
 
 static void upkeep_done(uv_work_t *work, int status)

@@ -135,7 +135,8 @@ const struct option option_table[] = {
     FLAG_ONLY("raft-write-timeout", OPTION_DURATION, raft_write_timeout, "5s",
               "Close a connection to a peer after this time without progress; at least 5s."),
     LIVE("memory-mlock", OPTION_BOOL, memory_mlock, "false",
-         "Lock the process's memory, including the database, into RAM so that it is never swapped out."),
+         "Lock the database into RAM so that it is never swapped out, and all other memory too if the "
+         "system sets no limit (ulimit -l)."),
     LIVE("feature-gates", OPTION_GATES, feature_gates, "",
          "Feature gates to set, as Name=true,Name=false. The gates are AllAlpha, AllBeta, CompactHashCheck, "
          "FastLeaseKeepAlive, InitialCorruptCheck, LeaseCheckpoint, LeaseCheckpointPersist, PriorityRequest, "

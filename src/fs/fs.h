@@ -113,6 +113,11 @@ struct fs {
 
 /* The files of the operating system. There is one object per process, which is never freed. */
 struct fs *fs_real(void);
+/* From now on, files that are open for writing stay in RAM while they are mapped (mlock): as much of them as
+ * exists or is written later, however long the map is. */
+void fs_real_lock_maps(void);
+/* If the system has refused such a lock since the last call, its errno; otherwise 0. The file works anyway. */
+int fs_real_take_lock_failure(void);
 
 /* Call these functions instead of using the tables. On error *file, *names and *data are NULL and
  * counts are 0. */

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,7 +37,36 @@ struct real_file {
     struct fs_file base;
     int descriptor;
     char *path;
+    bool is_writable;
+    /* The newest map, if it is to be locked, and how many of its bytes are. */
+    _Atomic(const uint8_t *) map;
+    uint64_t map_length, locked;
 };
+
+static atomic_bool locks_maps;
+static atomic_int lock_failure;
+
+void fs_real_lock_maps(void)
+{
+    atomic_store(&locks_maps, true);
+}
+
+int fs_real_take_lock_failure(void)
+{
+    return atomic_exchange(&lock_failure, 0);
+}
+
+/* `end` must be within the file. */
+static void lock_map_up_to(struct real_file *real, uint64_t end)
+{
+    const uint8_t *map = atomic_load(&real->map);
+    if (end > real->map_length) end = real->map_length;
+    if (map == NULL || end <= real->locked) return;
+    if (mlock(map + real->locked, (size_t)(end - real->locked)) == 0)
+        real->locked = end;
+    else
+        atomic_store(&lock_failure, errno);
+}
 
 static struct real_file *real_of(struct fs_file *file)
 {
@@ -87,6 +117,7 @@ static struct error *real_pwrite(struct fs_file *file, const void *data, size_t 
         if (put == 0) return error_system(EIO, "write %s", real->path);
         written += (size_t)put;
     }
+    lock_map_up_to(real, offset + size);
     return NULL;
 }
 
@@ -191,6 +222,19 @@ static struct error *real_lock(struct fs_file *file, enum fs_lock kind)
     return error_system(errno == EACCES ? EWOULDBLOCK : errno, "lock %s", real->path);
 }
 
+static void lock_new_map(struct real_file *real, const uint8_t *map, uint64_t length)
+{
+    uint64_t size = 0;
+    (void)munlock(map, (size_t)length); /* mlockall may have locked all of it */
+    if (!real->is_writable) return;
+    const uint8_t *former = atomic_exchange(&real->map, map);
+    if (former != NULL) (void)munlock(former, (size_t)real->locked); /* the same pages would count twice */
+    real->map_length = length;
+    real->locked = 0;
+    error_free(real_size(&real->base, &size));
+    lock_map_up_to(real, size);
+}
+
 static struct error *real_map(struct fs_file *file, uint64_t length, const uint8_t **data)
 {
     struct real_file *real = real_of(file);
@@ -201,12 +245,14 @@ static struct error *real_map(struct fs_file *file, uint64_t length, const uint8
     (void)fcntl(real->descriptor, F_SETFL, O_NOATIME);
     (void)posix_fadvise(real->descriptor, 0, 0, POSIX_FADV_RANDOM);
     *data = mapped;
+    if (atomic_load(&locks_maps)) lock_new_map(real, mapped, length);
     return NULL;
 }
 
 static void real_unmap(struct fs_file *file, const uint8_t *data, uint64_t length)
 {
-    (void)file;
+    const uint8_t *newest = data;
+    (void)atomic_compare_exchange_strong(&real_of(file)->map, &newest, NULL);
     int result = munmap((void *)(uintptr_t)data, (size_t)length);
     assert(result == 0);
     (void)result;
@@ -274,7 +320,8 @@ static struct error *real_open(struct fs *fs, const char *path, unsigned flags, 
     struct real_file *real = mem_alloc(sizeof(*real));
     *real = (struct real_file){.base = {.vtable = &real_file_vtable},
                                .descriptor = descriptor,
-                               .path = mem_strdup(path)};
+                               .path = mem_strdup(path),
+                               .is_writable = (flags & FS_WRITE) != 0};
     *file = &real->base;
     return NULL;
 }

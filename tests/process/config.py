@@ -664,7 +664,7 @@ def check_memory_lock(scratch):
         return
     with open(f"/proc/{server.process.pid}/status", encoding="utf-8") as status:
         locked = int(re.search(r"VmLck:\s+(\d+)", status.read()).group(1))
-    expect(locked > 1000, f"{locked} kB are locked")
+    expect(locked > 0, "nothing is locked")
     server.stop()
 
 

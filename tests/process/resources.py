@@ -18,7 +18,6 @@ from proxies import Proxy, metric_of
 RELEASE = os.path.abspath(os.path.join(os.environ.get("RELEASE_DIR") or ".", "etcd"))
 CONNECTIONS = 100
 MEGABYTE = 1 << 20
-CAP_IPC_LOCK = 14
 
 
 def status_of(process, name):
@@ -54,18 +53,30 @@ def check_memory(server):
         clusters.wait_for("the memory is returned", lambda: status_of(server.process, "RssAnon") * 1024 - resident < 40 * MEGABYTE)
 
 
+def check_locked_database(scratch):
+    """The limit is Linux's default. It must be enough for a small database, and no more than that is locked."""
+    limit = 8 * MEGABYTE
+    if resource.getrlimit(resource.RLIMIT_MEMLOCK)[1] in range(limit):
+        print("--memory-mlock is not checked: `ulimit -l` is too low")
+        return
+    resource.setrlimit(resource.RLIMIT_MEMLOCK, (limit, resource.getrlimit(resource.RLIMIT_MEMLOCK)[1]))
+    server = scratch.server("database", program=RELEASE, flags=["--memory-mlock"]).start()
+    with etcd.Client(server) as client:
+        for number in range(2):
+            client.put(b"key%d" % number, bytes(MEGABYTE))
+    clusters.wait_for("it is locked", lambda: 2 * MEGABYTE < status_of(server.process, "VmLck") * 1024 < limit)
+
+
 def check_locked_memory(scratch):
-    """Only a privileged process can lock this much."""
-    with open("/proc/self/status") as status:
-        capabilities = int(re.search(r"CapEff:\s+(\w+)", status.read()).group(1), 16)
-    with open("/proc/self/uid_map") as users:
-        is_privileged = capabilities >> CAP_IPC_LOCK & 1 and "4294967295" in users.read()
-    if not is_privileged:
-        print("--memory-mlock is not checked: CAP_IPC_LOCK is missing")
+    try:
+        resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
+    except ValueError:
+        print("--memory-mlock is not checked without a limit: `ulimit -l` cannot be raised")
         return
     server = scratch.server("locked", program=RELEASE, flags=["--memory-mlock"]).start()
     check_memory(server)
-    clusters.wait_for("all is locked again", lambda: status_of(server.process, "VmSize") - status_of(server.process, "VmLck") < 1024)
+    clusters.wait_for("the heap is locked again, and not the space that is reserved for the database",
+                      lambda: status_of(server.process, "RssAnon") < status_of(server.process, "VmLck") < 2 << 20)
 
 
 def run(scratch):
@@ -79,6 +90,7 @@ def run(scratch):
     check_memory(server)
     check_limits("the proxy", Proxy(scratch, "proxy", [server.endpoint], program=RELEASE).process, hard)
     check_limits("the server", server.process, hard)
+    check_locked_database(scratch)
     check_locked_memory(scratch)
 
 
