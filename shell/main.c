@@ -107,7 +107,6 @@ int main(int argument_count, char **arguments)
         catch_signals(&shell, &words);
         status = shell_run(&shell, &words);
     }
-    status = shell_exit_status(&shell, status);
     shell_deinit(&shell);
     arena_free(arena);
     return status;

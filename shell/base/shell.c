@@ -147,26 +147,20 @@ static void write_sink(const struct shell_sink *sink, struct bytes bytes)
     if (bytes.size > 0) sink->write(sink->context, bytes);
 }
 
-/* In a session, the owner of the output sees its failures. Nothing follows a failure, so there is no hole. */
+/* etcd's commands succeed whatever becomes of their output, and scripts rely on their exit status. So a loss
+ * is only told. In a session, the owner of the output sees its failures. */
 static void write_output(struct shell *shell, struct bytes bytes)
 {
     const struct shell_streams *streams = &shell->streams;
     if (streams->manner != SHELL_ONE_SHOT || streams->write_checked == NULL) {
         write_sink(&streams->out, bytes);
-    } else if (shell->output_failure == 0) {
-        int failure = streams->write_checked(streams->out.context, bytes);
-        if (failure == 0 || failure == EPIPE || failure == EBADF) return; /* nobody wants it */
-        shell->output_failure = failure;
-        shell_interrupt(shell); /* otherwise a watch would continue for nobody */
+        return;
     }
-}
-
-int shell_exit_status(struct shell *shell, int status)
-{
-    if (shell->output_failure == 0) return status;
-    shell_print_error(shell, "Error: the output was not written whole: %s\n",
-                      strerror(shell->output_failure));
-    return status == SHELL_OK ? SHELL_FAILED : status;
+    int failure = streams->write_checked(streams->out.context, bytes);
+    bool is_unwanted = failure == EPIPE || failure == EBADF;
+    if (failure == 0 || is_unwanted || shell->has_lost_output) return;
+    shell->has_lost_output = true;
+    shell_print_error(shell, "Warning: the output was not written whole: %s\n", strerror(failure));
 }
 
 static void vprint(const struct shell_sink *sink, const char *format, va_list arguments)

@@ -91,7 +91,7 @@ struct shell {
     struct arena *arena; /* for the current command */
     struct buf input;    /* read from streams.in, but not yet used */
     bool input_ended;
-    int output_failure; /* one-shot commands: errno of the write to streams.out that failed; 0: none */
+    bool has_lost_output; /* and has said so */
 
     bool is_prepared;               /* options and style are set for the current command */
     struct client_options options;  /* memory in the arena */
@@ -112,9 +112,6 @@ struct shell {
 
 void shell_init(struct shell *shell, struct shell_streams streams, char **environment);
 void shell_deinit(struct shell *shell);
-/* For the end of a program: turns the status of its command into a failure, with a message, if a part of the
- * output could not be written, as on a full disk. */
-int shell_exit_status(struct shell *shell, int status);
 
 /* Runs one command line. The words do not include the program's name. */
 int shell_run(struct shell *shell, const struct words *words);

@@ -229,7 +229,6 @@ int main(int argument_count, char **arguments)
     struct words words = words_from(shell.arena, argument_count - 1, arguments + 1);
     bool wants_manual = words.count == 1 && strcmp(word_string(&words, 0), "--help-man") == 0;
     int status = wants_manual ? print_man_page(&shell) : run(&shell, &words);
-    status = shell_exit_status(&shell, status);
     shell_deinit(&shell);
     return status;
 }
