@@ -1,5 +1,6 @@
 #include "mistakes.h"
 
+#include "backend/backend.h"
 #include "base/duration.h"
 #include "world.h"
 
@@ -368,6 +369,19 @@ static bool is_sound(const struct world *world, size_t member)
            !sim_member_is_installing(member_of(world, member));
 }
 
+static void note_who_knows(struct world *world)
+{
+    size_t places = sim_cluster_members(world->cluster);
+    uint64_t newest = sim_member_id(member_of(world, places - 1));
+    for (size_t i = 0; i < places; i++) {
+        if (world->mistakes.knows[i] == places || !is_sound(world, i)) continue;
+        struct backend *backend = sim_member_backend(member_of(world, i));
+        if (cluster_member(seen_by(member_of(world, i)), newest) != NULL &&
+            backend_pending_operations(backend) == 0 && !backend_in_flight(backend))
+            world->mistakes.knows[i] = places;
+    }
+}
+
 /* All others must be able to go on without one member, and there must be a place for its successor. */
 static bool can_spare_one(const struct world *world)
 {
@@ -376,7 +390,7 @@ static bool can_spare_one(const struct world *world)
         return false;
     for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
         if (operator_has_removed(world, i)) continue;
-        if (sim_member_id(member_of(world, i)) == 0) return false;
+        if (world->mistakes.knows[i] != sim_cluster_members(world->cluster)) return false;
         voters++;
     }
     return voters >= VOTERS_MIN;
@@ -454,6 +468,7 @@ void mistakes_run(struct world *world)
     int64_t now = now_of(world);
     bool have_ended = world->faults.next == INT64_MAX;
     if (!mistakes->are_made) return;
+    note_who_knows(world);
     if (mistakes->stray != NULL && sim_member_next(mistakes->stray) <= now) run_stray(world);
     if (mistakes->stage == MISTAKES_NONE) {
         if (mistakes->next <= now && !have_ended) choose(world);
