@@ -174,6 +174,80 @@ static void a_commit_index_beyond_the_log_means_lost_entries(void **state)
     member_deinit(&m);
 }
 
+/* A member in term 3 after a restart, whose last entry was never committed. */
+static void restarted_init(struct member *m)
+{
+    member_init(m, &(struct member_setup){.config = {.checks_history = true},
+                                          .voters = NUMBERS(1, 2, 3),
+                                          .log_terms = NUMBERS(1, 2, 2),
+                                          .hard_state = {.term = 3, .commit = 2}});
+}
+
+static struct raft_message heartbeat(uint64_t term, uint64_t commit)
+{
+    return (struct raft_message){.type = RAFT_HEARTBEAT, .from = 2, .to = 1, .term = term, .commit = commit};
+}
+
+static void an_acknowledgement_in_a_term_never_seen_was_forgotten(void **state)
+{
+    (void)state;
+    struct member m;
+    restarted_init(&m);
+    assert_int_equal(from_peer(&m, heartbeat(4, 1)), RAFT_LOG_LOST);
+    assert_int_equal(m.raft->term, 3);
+    assert_int_equal(from_peer(&m, heartbeat(2, 4)), RAFT_LOG_LOST); /* a deposed leader knows, too */
+    assert_int_equal(from_peer(&m, heartbeat(4, 0)), RAFT_OK);
+    assert_int_equal(from_peer(&m, heartbeat(4, 1)), RAFT_LOG_LOST);
+    struct raft_message message = append(3, 2, NUMBERS(4));
+    message.term = 4;
+    assert_int_equal(from_peer(&m, message), RAFT_OK);
+    assert_int_equal(from_peer(&m, heartbeat(4, 4)), RAFT_OK);
+    assert_int_equal(m.raft->log.committed, 4);
+    member_deinit(&m);
+}
+
+static void an_old_copy_of_the_log_commits_no_entry_that_was_replaced(void **state)
+{
+    (void)state;
+    struct member m;
+    restarted_init(&m);
+    assert_int_equal(from_peer(&m, heartbeat(3, 3)), RAFT_OK);
+    assert_int_equal(m.raft->log.committed, 2);
+    assert_int_equal(from_peer(&m, append(3, 3, NUMBERS(3))), RAFT_LOG_LOST);
+    member_deinit(&m);
+}
+
+static void other_committed_entries_mean_another_history(void **state)
+{
+    (void)state;
+    struct member m;
+    restarted_init(&m);
+    assert_int_equal(from_peer(&m, append(1, 1, NUMBERS(3))), RAFT_INVALID_MESSAGE);
+    struct raft_message message = append(1, 1, NUMBERS(3));
+    message.commit = 2;
+    assert_int_equal(from_peer(&m, message), RAFT_LOG_DIVERGED);
+    message = append(1, 1, NUMBERS(2));
+    message.commit = 2;
+    message.entries.items[0].data = blob_from(BYTES_LITERAL("the same term, counted by another cluster"));
+    assert_int_equal(from_peer(&m, message), RAFT_LOG_DIVERGED);
+    member_flush(&m);
+    assert_int_equal(member_count_sent(&m, RAFT_APP_RESP), 0);
+    member_deinit(&m);
+}
+
+static void a_second_leader_of_a_term_is_not_followed(void **state)
+{
+    (void)state;
+    struct member m;
+    restarted_init(&m);
+    struct raft_message message = heartbeat(3, 0);
+    assert_int_equal(from_peer(&m, message), RAFT_OK);
+    message.from = 3;
+    assert_int_equal(from_peer(&m, message), RAFT_INVALID_MESSAGE);
+    assert_int_equal(m.raft->lead, 2);
+    member_deinit(&m);
+}
+
 static void unknown_read_positions_are_refused(void **state)
 {
     (void)state;
@@ -255,6 +329,10 @@ int main(void)
         cmocka_unit_test(appended_entries_must_continue_the_log),
         cmocka_unit_test(committed_entries_are_never_replaced),
         cmocka_unit_test(a_commit_index_beyond_the_log_means_lost_entries),
+        cmocka_unit_test(an_acknowledgement_in_a_term_never_seen_was_forgotten),
+        cmocka_unit_test(an_old_copy_of_the_log_commits_no_entry_that_was_replaced),
+        cmocka_unit_test(other_committed_entries_mean_another_history),
+        cmocka_unit_test(a_second_leader_of_a_term_is_not_followed),
         cmocka_unit_test(unknown_read_positions_are_refused),
         cmocka_unit_test(acknowledgements_of_missing_entries_are_refused),
         cmocka_unit_test(a_snapshot_with_an_invalid_configuration_is_refused),

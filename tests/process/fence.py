@@ -1,0 +1,181 @@
+#!/usr/bin/python3
+"""A member whose past is gone takes no part: it says why, stays down, and its advice mends the cluster.
+
+The simulator makes these mistakes at all moments (tests/sim/mistakes.h). Here they meet what it lacks: the questions to
+real peers, the exit of the process, and the commands.
+"""
+import os
+import shutil
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+
+import etcd
+from clusters import LIMIT, Cluster, wait_for
+from etcd import expect
+
+FLAGS = ["--strict-reconfig-check=false"]  # or each change would wait five seconds
+PUBLISHED = "has already been bootstrapped"
+
+
+def tool(name, *words):
+    done = subprocess.run([os.path.join(os.path.dirname(etcd.OURS), name), *words], capture_output=True, text=True, timeout=LIMIT)
+    expect(done.returncode == 0, f"{name} {words}: {done.stderr}")
+
+
+def started(scratch, prefix, programs=(etcd.OURS,) * 3):
+    cluster = Cluster(scratch, {f"{prefix}{number}": program for number, program in enumerate(programs)}, flags=FLAGS)
+    cluster.start()
+    return cluster
+
+
+def put(cluster, key):
+    cluster.change(lambda client: client.put(key, b"v"))
+    cluster.catch_up()
+
+
+def is_refused(server, why, flags=()):
+    before = os.path.getsize(server.log_path) if os.path.exists(server.log_path) else 0
+    server.spawn(flags)
+    ends_refused(server, why, before)
+
+
+def ends_refused(server, why, since=0):
+    wait_for(f"{server.name} stops", lambda: server.process.poll() is not None)
+    with open(server.log_path, encoding="utf-8") as log:
+        log.seek(since)
+        last = log.read().splitlines()[-1]
+    expect(server.process.returncode == 1 and why in last and "etcdctl member remove" in last,
+           f"{server.name} ended with {server.process.returncode} and not with '{why}': {last}")
+    server.check_log()
+    server.process = None
+
+
+def follow_advice(cluster, server, member):
+    cluster.change(lambda client: client.member_remove(ID=member))
+    cluster.add(server.peer_url)
+    os.rename(server.data, f"{server.data}.{member:x}")
+    server.initial_cluster = ",".join(f"{each.name}={each.peer_url}" for each in cluster.servers)
+    server.start(["--initial-cluster-state=existing"], timeout=LIMIT)
+    put(cluster, b"mended")
+
+
+def snapshot(scratch, server, name):
+    tool("etcdctl", "--endpoints", server.endpoint, "snapshot", "save", scratch.path(name))
+    return scratch.path(name)
+
+
+def restore(server, file):
+    shutil.rmtree(server.data, ignore_errors=True)
+    tool("etcdutl", "snapshot", "restore", file, f"--data-dir={server.data}", f"--name={server.name}",
+         f"--initial-cluster={server.initial_cluster}", f"--initial-advertise-peer-urls={server.peer_url}")
+
+
+def end(cluster):
+    for server in cluster.servers:
+        server.kill()
+
+
+def emptied(scratch):
+    cluster = started(scratch, "emptied")
+    put(cluster, b"k")
+    victim, others = cluster.servers[2], cluster.servers[:2]
+    member = cluster.id_of(victim)
+    victim.kill()
+    for state in ("new", "existing"):
+        shutil.rmtree(victim.data)
+        is_refused(victim, PUBLISHED, [f"--initial-cluster-state={state}"])
+    for server in others:
+        server.kill()
+    is_refused(victim, PUBLISHED)  # from its own note: nobody can be asked
+    shutil.rmtree(victim.data)
+    victim.spawn()
+    wait_for("it runs without having asked anybody", lambda: "serving peer traffic" in victim.log_tail(1500))
+    others[0].spawn()  # this one would need its vote
+    ends_refused(victim, PUBLISHED)
+    others[1].start(timeout=LIMIT)
+    follow_advice(cluster, victim, member)
+    end(cluster)
+
+
+def rolled_back(scratch):
+    cluster = started(scratch, "rolled")
+    leader, victim = cluster.servers[0], cluster.servers[2]
+    member = cluster.id_of(victim)
+    victim.stop()
+    shutil.copytree(victim.data, victim.data + ".old")
+    victim.start(timeout=LIMIT)
+    cluster.move_leader(leader)
+    put(cluster, b"k")
+    victim.kill()
+    os.rename(victim.data, victim.data + ".own")
+    os.rename(victim.data + ".old", victim.data)
+    is_refused(victim, "it has lost entries")
+    is_refused(victim, "it has lost entries")
+    shutil.rmtree(victim.data)
+    os.rename(victim.data + ".own", victim.data)
+    victim.start(timeout=LIMIT)
+    expect(cluster.id_of(victim) == member, "with its own directory it is another member")
+    put(cluster, b"again")
+    end(cluster)
+
+
+def restored_alone(scratch, programs):
+    cluster = started(scratch, f"restored{len(set(programs))}-", programs)
+    put(cluster, b"k")
+    victim = cluster.servers[2]
+    file = snapshot(scratch, victim, "alone.db")
+    victim.kill()
+    cluster.move_leader(cluster.servers[0])
+    cluster.move_leader(cluster.servers[1])  # a new leader does not know what it had
+    restore(victim, file)
+    is_refused(victim, PUBLISHED)
+    victim.start(["--force-new-cluster"], timeout=LIMIT)  # the operator's word that these data count
+    with etcd.Client(victim) as client:
+        expect(client.get(b"k").count == 1, "the forced member lacks its data")
+    end(cluster)
+
+
+def founder_emptied(scratch):
+    """As with kubeadm, the first member's flags name only itself."""
+    cluster = started(scratch, "founder", [etcd.OURS])
+    founder = cluster.servers[0]
+    member = cluster.id_of(founder)
+    cluster.join("second")
+    cluster.join("third")
+    put(cluster, b"k")
+    founder.kill()
+    shutil.rmtree(founder.data)
+    is_refused(founder, "must take no part")
+    follow_advice(cluster, founder, member)
+    end(cluster)
+
+
+def not_all_restored(scratch):
+    source = scratch.server("source").start()
+    with etcd.Client(source) as client:
+        client.put(b"k", b"v")
+    file = snapshot(scratch, source, "some.db")
+    source.kill()
+    cluster = Cluster(scratch, {f"some{number}": etcd.OURS for number in range(3)})
+    for server in cluster.servers[:2]:
+        restore(server, file)
+        server.spawn()
+    is_refused(cluster.servers[2], "not all restored from the same snapshot")
+    restore(cluster.servers[2], file)
+    cluster.servers[2].start(timeout=LIMIT)
+    put(cluster, b"mended")
+    end(cluster)
+
+
+def run(scratch):
+    emptied(scratch)
+    rolled_back(scratch)
+    restored_alone(scratch, [etcd.OURS] * 3)
+    restored_alone(scratch, [os.path.join(etcd.ETCD34, "etcd")] * 2 + [etcd.OURS])
+    founder_emptied(scratch)
+    not_all_restored(scratch)
+
+
+etcd.main(run)
