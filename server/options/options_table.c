@@ -69,7 +69,8 @@ const struct option option_table[] = {
     LIVE("wal-dir", OPTION_STRING, wal_dir, "",
          "Separate directory for the write-ahead log; empty: inside the data directory."),
     LIVE("snapshot-count", OPTION_UINT, snapshot_count, "10000",
-         "Number of applied entries after which a snapshot is written to disk."),
+         "Number of applied entries after which a snapshot is written to disk. One is also written after 32 "
+         "MiB of entries."),
     LIVE("snapshot-catchup-entries", OPTION_UINT, snapshot_catchup_entries, "5000",
          "Number of log entries kept in memory after a snapshot, so that slow followers can catch up."),
     LIVE("heartbeat-interval", OPTION_UINT, heartbeat_interval, "100",
@@ -94,7 +95,8 @@ const struct option option_table[] = {
      .initial = "5",
      .help = "Maximum number of snapshot files to keep; 0: all.",
      .notice = "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8."},
-    LIVE("max-wals", OPTION_UINT, max_wals, "5", "Maximum number of WAL files to keep; 0: all."),
+    LIVE("max-wals", OPTION_UINT, max_wals, "5",
+         "Maximum number of WAL files to keep; 0: all. Those since the last snapshot always stay."),
     LIVE("quota-backend-bytes", OPTION_INT, quota_backend_bytes, "0",
          "Database size in bytes at which the NOSPACE alarm is raised and the cluster rejects writes; 0: 2 "
          "GiB, negative: no limit."),

@@ -56,8 +56,8 @@ def write(client, generator, label):
     client.revoke(leases.pop())
     if generator.random() < 0.6:
         client.compact(client.revision() - generator.randrange(5))
-    for key in keys[:10]:
-        client.put(key, b"after " + label)
+    for number, key in enumerate(keys[:10]):  # our log notes sectors of zeros in a field that etcd must skip
+        client.put(key, b"after " + label + bytes(200 * number))
 
 
 def lease_state(client, lease):
