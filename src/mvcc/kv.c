@@ -330,6 +330,11 @@ static enum api_error check_range(const struct txn *txn, const Etcdserverpb__Ran
 static enum api_error check_txn_put(const struct txn *txn, const Etcdserverpb__PutRequest *request)
 {
     enum api_error error = check_put(txn->kv, request, txn->begin);
+    /* Only in a transaction, etcd looks for the key before the lease. */
+    struct mvcc_entry entry;
+    if (error != API_OK && wants_previous(request) &&
+        !mvcc_find(txn->kv->store, kv_bytes(request->key), txn->begin, &entry))
+        return API_ERROR_KEY_NOT_FOUND;
     if (error != API_OK || !wants_previous(request) || !txn->deletes_open) return error;
     return bytes_compare(kv_bytes(request->key), txn->deleted_from) >= 0 ? API_ERROR_KEY_NOT_FOUND : API_OK;
 }

@@ -713,6 +713,8 @@ static void a_refusal_anywhere_on_the_path_leaves_nothing_behind(void **state)
                "etcdserver: requested lease not found");
     assert_txn(fixture, TXN(THEN(OP_PUT("z", "1"), OP_PUT("y", "", .ignore_value = true))),
                "etcdserver: key not found");
+    assert_txn(fixture, TXN(THEN(OP_PUT("y", "", .ignore_value = true, .lease = 8))),
+               "etcdserver: key not found");
     /* A put with ignore_lease needs a key that existed before the transaction; a put in the same transaction
      * does not count. */
     assert_txn(fixture,
