@@ -46,6 +46,9 @@ bool jwt_verify(const struct jwt *jwt, struct bytes token, int64_t now, struct a
 bool jwt_can_sign(const struct jwt *jwt);
 /* The error if only a public key is configured. */
 #define JWT_VERIFY_ONLY "auth: token signing attempted with verify-only key"
+/* The error for a name that JSON cannot hold. etcd signs a token for another name, with U+FFFD in it. */
+#define JWT_NAME_IS_NO_TEXT                                                                                  \
+    "auth: a signed token cannot hold a user name that is not UTF-8; use another name, or simple tokens"
 /* Appends a new token. Returns false on failure. */
 bool jwt_sign(const struct jwt *jwt, const struct jwt_claims *claims, int64_t now, struct buf *token)
     __attribute__((warn_unused_result));

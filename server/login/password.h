@@ -13,6 +13,8 @@ enum { PASSWORD_COST_MIN = 4, PASSWORD_COST_MAX = 31, PASSWORD_COST_DEFAULT = 10
 /* bcrypt would truncate longer passwords. Like Go, we refuse them. */
 enum { PASSWORD_SIZE_MAX = 72 };
 #define PASSWORD_TOO_LONG "bcrypt: password length exceeds 72 bytes"
+/* crypt(3) takes C strings. Unlike Go, we can neither hash nor match a password with a zero byte. */
+#define PASSWORD_HAS_ZERO "bcrypt: password contains a zero byte; choose one without"
 
 /* Appends the hash, with a new random salt. Returns false if the password is too long or contains a zero
  * byte. */

@@ -76,7 +76,7 @@ ProtobufCMessage *proxy_decode(struct grpc_call *call, enum api_method_id id, st
 {
     const struct api_method *method = api_method(id);
     struct error *error = NULL;
-    ProtobufCMessage *request = message_unpack_request(method->request, message, arena, &error);
+    ProtobufCMessage *request = message_unpack_request(method->request, &message, arena, &error);
     if (request != NULL) return request;
     grpc_call_fail(call, GRPC_INTERNAL, "grpc: %s: %s",
                    method->kind == GRPC_UNARY ? "error unmarshalling request"

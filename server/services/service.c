@@ -97,8 +97,8 @@ void service_observe(struct grpc_call *call, enum grpc_code code, struct bytes t
     if (context->tracer != NULL) tracer_record(context->tracer, call, code, text);
 }
 
-void *service_decode_into(struct grpc_call *call, struct arena *arena, const void *descriptor,
-                          struct bytes message)
+static void *decode(struct grpc_call *call, struct arena *arena, const void *descriptor,
+                    struct bytes *message)
 {
     struct error *error = NULL;
     void *decoded = message_unpack_request(descriptor, message, arena, &error);
@@ -112,9 +112,23 @@ void *service_decode_into(struct grpc_call *call, struct arena *arena, const voi
     return decoded;
 }
 
+void *service_decode_into(struct grpc_call *call, struct arena *arena, const void *descriptor,
+                          struct bytes message)
+{
+    return decode(call, arena, descriptor, &message);
+}
+
 void *service_decode(struct grpc_call *call, const void *descriptor, struct bytes message)
 {
-    return service_decode_into(call, grpc_call_arena(call), descriptor, message);
+    return decode(call, grpc_call_arena(call), descriptor, &message);
+}
+
+void *service_decode_canonical(struct grpc_call *call, const void *descriptor, struct bytes *message)
+{
+    const uint8_t *received = message->data;
+    void *decoded = decode(call, grpc_call_arena(call), descriptor, message);
+    if (decoded != NULL && message->data == received) *message = arena_copy(grpc_call_arena(call), *message);
+    return decoded;
 }
 
 /* ---- unary methods that the node answers ---- */
@@ -185,8 +199,7 @@ void service_unary_message(struct grpc_call *call, struct bytes message)
     const struct service_method *method = service_method_of(call);
     const struct service_context *context = grpc_call_server_context(call);
     struct arena *arena = grpc_call_arena(call);
-    struct bytes raw = arena_copy(arena, message);
-    void *decoded = service_decode(call, api_method(method->id)->request, raw);
+    void *decoded = service_decode_canonical(call, api_method(method->id)->request, &message);
     if (decoded == NULL) return;
     if (is_learner(context) && !learner_answers(method, decoded)) {
         finish(call, API_ERROR_NOT_SUPPORTED_FOR_LEARNER);
@@ -195,7 +208,7 @@ void service_unary_message(struct grpc_call *call, struct bytes message)
     struct rpc *rpc = arena_zalloc(arena, sizeof(*rpc));
     rpc->request.operation = method->operation;
     rpc->request.message = decoded;
-    rpc->request.raw = raw;
+    rpc->request.raw = message;
     service_identify(call, arena, &rpc->request.identity);
     enum api_error refused = service_admit(call, &rpc->request.identity);
     if (refused != API_OK) {

@@ -95,6 +95,8 @@ void service_identify(struct grpc_call *call, struct arena *arena, struct node_i
 /* Decodes a request into the call's arena. On failure, finishes the call with grpc-go's text and returns
  * NULL. */
 void *service_decode(struct grpc_call *call, const void *descriptor, struct bytes message);
+/* Like service_decode, and replaces *message by its canonical encoding in the call's arena. */
+void *service_decode_canonical(struct grpc_call *call, const void *descriptor, struct bytes *message);
 /* Like service_decode, but uses another arena. A stream may live for years, and its call's arena never
  * shrinks. */
 struct arena;

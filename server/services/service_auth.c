@@ -9,10 +9,13 @@
  *                      └──── users or roles changed in between ──────┘
  *
  * The password never leaves this member: it is neither proposed nor logged, and its memory is erased.
+ *
+ * Names and passwords are any bytes, so they are read from the encoded request and not from C strings.
  */
 #include "base/duration.h"
 #include "server/services/service.h"
 
+#include "api/canonical.h"
 #include "api/message.h"
 #include "base/container.h"
 #include "base/text.h"
@@ -30,7 +33,7 @@
 #include "raft_internal.pb-c.h"
 #include "rpc.pb-c.h"
 
-enum { RESPONSE_TOKEN = 2 };
+enum { REQUEST_NAME = 1, REQUEST_PASSWORD = 2, RESPONSE_TOKEN = 2 };
 
 /* State of one of these three calls; lives in the call's arena. */
 struct auth_call {
@@ -40,15 +43,16 @@ struct auth_call {
     bool asking; /* the node is processing `rpc` */
     struct helper_job job;
     atomic_bool is_canceled; /* a job that has not begun is skipped */
-    char *password;          /* erased as soon as possible */
-    struct buf hash;         /* the new hash, or the one to compare with */
-    bool is_good;            /* result of the helper */
-    bool is_decoy;           /* the user does not exist; the time of the response must not reveal that */
-    uint64_t revision;       /* revision of users and roles when the hash was read */
+    struct bytes name;
+    struct bytes password; /* erased as soon as possible */
+    struct buf hash;       /* the new hash, or the one to compare with */
+    bool is_good;          /* result of the helper */
+    bool is_decoy;         /* the user does not exist; the time of the response must not reveal that */
+    uint64_t revision;     /* revision of users and roles when the hash was read */
     struct blob *response;
     struct buf token; /* the signed token */
-    union {
-        Etcdserverpb__AuthenticateRequest *login; /* without the password */
+    union {           /* the request, without name and password */
+        Etcdserverpb__AuthenticateRequest *login;
         Etcdserverpb__AuthUserAddRequest *user_add;
         Etcdserverpb__AuthUserChangePasswordRequest *change;
     };
@@ -59,17 +63,21 @@ struct auth_call {
     void (*helped)(struct auth_call *auth);
 };
 
-static void wipe_text(char *text)
+static void wipe(struct bytes secret)
 {
-    if (text != NULL && text != protobuf_c_empty_string) OPENSSL_cleanse(text, strlen(text));
+    if (secret.size > 0) OPENSSL_cleanse((void *)(uintptr_t)secret.data, secret.size);
 }
 
-static struct auth_call *begin(struct grpc_call *call, char *password)
+/* Moves name and password out of a decoded request. `message` is its encoding, in the call's arena. */
+static struct auth_call *begin(struct grpc_call *call, struct bytes message, char **name, char **password)
 {
     struct auth_call *auth = arena_zalloc(grpc_call_arena(call), sizeof(*auth));
     auth->service = grpc_call_server_context(call);
     auth->call = grpc_call_ref(call);
-    auth->password = password;
+    auth->name = canonical_field(message, REQUEST_NAME);
+    auth->password = canonical_field(message, REQUEST_PASSWORD);
+    wipe(bytes_from_string(*password));
+    *name = *password = (char *)(uintptr_t)protobuf_c_empty_string;
     grpc_call_set_context(call, auth);
     return auth;
 }
@@ -77,8 +85,8 @@ static struct auth_call *begin(struct grpc_call *call, char *password)
 /* Frees everything. No step may be in progress. */
 static void end(struct auth_call *auth)
 {
-    wipe_text(auth->password);
-    if (auth->hash.data != NULL) OPENSSL_cleanse(auth->hash.data, auth->hash.size);
+    wipe(auth->password);
+    wipe(buf_bytes(&auth->hash));
     buf_deinit(&auth->hash);
     buf_deinit(&auth->token);
     blob_unref(auth->response);
@@ -112,12 +120,13 @@ static void on_answer(struct rpc *rpc)
     auth->answered(auth);
 }
 
-/* Submits a request to the node and continues with `answered`. */
+/* Submits a request with the user's name to the node and continues with `answered`. */
 static void ask(struct auth_call *auth, enum node_operation operation, const ProtobufCMessage *message,
                 void (*answered)(struct auth_call *auth))
 {
     struct arena *arena = grpc_call_arena(auth->call);
     struct buf raw = {0};
+    wire_bytes_field_nonempty(&raw, REQUEST_NAME, auth->name);
     message_pack(&raw, message);
     auth->rpc = (struct rpc){.loop = grpc_call_loop(auth->call), .done = on_answer};
     auth->rpc.request.operation = operation;
@@ -177,21 +186,20 @@ static void reply(struct auth_call *auth)
 
 static void hash_password(struct auth_call *auth)
 {
-    auth->is_good = password_hash(bytes_from_string(auth->password), auth->service->bcrypt_cost, &auth->hash);
+    auth->is_good = password_hash(auth->password, auth->service->bcrypt_cost, &auth->hash);
 }
 
-/* Replaces the password in the request with its hash. */
-static bool take_hash(struct auth_call *auth, char **password, char **hashed)
+/* Puts the password's hash into the request. */
+static bool take_hash(struct auth_call *auth, char **hashed)
 {
     struct buf text = {0};
     if (!auth->is_good) {
-        grpc_call_finish(auth->call, GRPC_UNKNOWN, BYTES_LITERAL(PASSWORD_TOO_LONG));
+        grpc_call_fail(auth->call, GRPC_UNKNOWN, "%s",
+                       auth->password.size > PASSWORD_SIZE_MAX ? PASSWORD_TOO_LONG : PASSWORD_HAS_ZERO);
         end(auth);
         return false;
     }
-    wipe_text(auth->password);
-    auth->password = NULL;
-    *password = (char *)(uintptr_t)protobuf_c_empty_string;
+    wipe(auth->password);
     text_base64(&text, buf_bytes(&auth->hash));
     *hashed = arena_string(grpc_call_arena(auth->call), buf_bytes(&text));
     buf_deinit(&text);
@@ -201,16 +209,15 @@ static bool take_hash(struct auth_call *auth, char **password, char **hashed)
 static void user_add_hashed(struct auth_call *auth)
 {
     Etcdserverpb__AuthUserAddRequest *request = auth->user_add;
-    if (take_hash(auth, &request->password, &request->hashedpassword))
-        ask(auth, NODE_USER_ADD, &request->base, reply);
+    if (take_hash(auth, &request->hashedpassword)) ask(auth, NODE_USER_ADD, &request->base, reply);
 }
 
 static void user_add_message(struct grpc_call *call, struct bytes message)
 {
     Etcdserverpb__AuthUserAddRequest *request =
-        service_decode(call, &etcdserverpb__auth_user_add_request__descriptor, message);
+        service_decode_canonical(call, &etcdserverpb__auth_user_add_request__descriptor, &message);
     if (request == NULL) return;
-    struct auth_call *auth = begin(call, request->password);
+    struct auth_call *auth = begin(call, message, &request->name, &request->password);
     auth->user_add = request;
     if (request->options != NULL && request->options->no_password)
         ask(auth, NODE_USER_ADD, &request->base, reply);
@@ -221,18 +228,19 @@ static void user_add_message(struct grpc_call *call, struct bytes message)
 static void password_hashed(struct auth_call *auth)
 {
     Etcdserverpb__AuthUserChangePasswordRequest *request = auth->change;
-    if (take_hash(auth, &request->password, &request->hashedpassword))
+    if (take_hash(auth, &request->hashedpassword))
         ask(auth, NODE_USER_CHANGE_PASSWORD, &request->base, reply);
 }
 
 static void change_password_message(struct grpc_call *call, struct bytes message)
 {
     Etcdserverpb__AuthUserChangePasswordRequest *request =
-        service_decode(call, &etcdserverpb__auth_user_change_password_request__descriptor, message);
+        service_decode_canonical(call, &etcdserverpb__auth_user_change_password_request__descriptor,
+                                 &message);
     if (request == NULL) return;
-    struct auth_call *auth = begin(call, request->password);
+    struct auth_call *auth = begin(call, message, &request->name, &request->password);
     auth->change = request;
-    if (*request->password == '\0')
+    if (auth->password.size == 0)
         ask(auth, NODE_USER_CHANGE_PASSWORD, &request->base, reply); /* disables the password */
     else
         help(auth, hash_password, password_hashed);
@@ -246,7 +254,8 @@ static void reply_with_token(struct auth_call *auth)
 {
     struct buf response = {0};
     if (!auth->is_good) {
-        grpc_call_finish(auth->call, GRPC_UNKNOWN, BYTES_LITERAL(JWT_VERIFY_ONLY));
+        grpc_call_fail(auth->call, GRPC_UNKNOWN, "%s",
+                       text_is_utf8(auth->name) ? JWT_VERIFY_ONLY : JWT_NAME_IS_NO_TEXT);
         end(auth);
         return;
     }
@@ -259,8 +268,7 @@ static void reply_with_token(struct auth_call *auth)
 
 static void sign_token(struct auth_call *auth)
 {
-    const struct jwt_claims claims = {.user = bytes_from_string(auth->login->name),
-                                      .revision = auth->revision};
+    const struct jwt_claims claims = {.user = auth->name, .revision = auth->revision};
     auth->is_good = jwt_sign(auth->service->tokens->jwt, &claims, clock_wall() / SECOND, &auth->token);
 }
 
@@ -290,14 +298,13 @@ static void logged_in(struct auth_call *auth)
 static void compare_password(struct auth_call *auth)
 {
     if (auth->is_decoy) password_waste_time(auth->service->bcrypt_cost);
-    auth->is_good =
-        !auth->is_decoy && password_matches(bytes_from_string(auth->password), buf_bytes(&auth->hash));
+    auth->is_good = !auth->is_decoy && password_matches(auth->password, buf_bytes(&auth->hash));
 }
 
 static void warn_of_login(const struct auth_call *auth, enum api_error error)
 {
-    log_warn(auth->service->logger, "invalid authentication was requested",
-             LOG_STRING("user", auth->login->name), LOG_STRING("error", api_error_text(error)));
+    log_warn(auth->service->logger, "invalid authentication was requested", LOG_BYTES("user", auth->name),
+             LOG_STRING("error", api_error_text(error)));
 }
 
 static void password_compared(struct auth_call *auth)
@@ -310,7 +317,6 @@ static void password_compared(struct auth_call *auth)
     }
     if (auth->service->tokens->kind == TOKEN_SIMPLE) password_token_prefix(&prefix);
     etcdserverpb__internal_authenticate_request__init(&auth->confirmed);
-    auth->confirmed.name = auth->login->name;
     auth->confirmed.simple_token = arena_string(grpc_call_arena(auth->call), buf_bytes(&prefix));
     buf_deinit(&prefix);
     ask(auth, NODE_AUTHENTICATE, &auth->confirmed.base, logged_in);
@@ -340,12 +346,10 @@ static void look_up(struct auth_call *auth)
 static void authenticate_message(struct grpc_call *call, struct bytes message)
 {
     Etcdserverpb__AuthenticateRequest *request =
-        service_decode(call, &etcdserverpb__authenticate_request__descriptor, message);
+        service_decode_canonical(call, &etcdserverpb__authenticate_request__descriptor, &message);
     if (request == NULL) return;
-    struct auth_call *auth = begin(call, request->password);
+    struct auth_call *auth = begin(call, message, &request->name, &request->password);
     auth->login = request;
-    /* The node never gets the password. */
-    request->password = (char *)(uintptr_t)protobuf_c_empty_string;
     look_up(auth);
 }
 

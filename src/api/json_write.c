@@ -99,6 +99,19 @@ static void write_bytes(struct buf *out, struct bytes bytes, enum json_dialect d
     buf_append_byte(out, '"');
 }
 
+static void write_string(struct buf *out, const char *string, enum json_dialect dialect)
+{
+    struct buf text = {0};
+    for (const char *zero; (zero = strstr(string, MESSAGE_ZERO)) != NULL;
+         string = zero + strlen(MESSAGE_ZERO)) {
+        buf_append(&text, string, (size_t)(zero - string));
+        buf_append_byte(&text, 0);
+    }
+    buf_append_string(&text, string);
+    text_json_quote(out, buf_bytes(&text), dialect == JSON_GO);
+    buf_deinit(&text);
+}
+
 static void write_value(struct buf *out, const ProtobufCFieldDescriptor *field, const void *at,
                         enum json_dialect dialect)
 {
@@ -135,7 +148,7 @@ static void write_value(struct buf *out, const ProtobufCFieldDescriptor *field, 
         break;
     case PROTOBUF_C_TYPE_STRING: {
         const char *string = LOAD(const char *, at);
-        text_json_quote(out, bytes_from_string(string == NULL ? "" : string), dialect == JSON_GO);
+        write_string(out, string == NULL ? "" : string, dialect);
         break;
     }
     case PROTOBUF_C_TYPE_BYTES:

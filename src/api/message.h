@@ -1,10 +1,11 @@
 /* message: converts protobuf messages between bytes and structs.
  *
  * protobuf-c decodes nested messages recursively without a limit: a TxnRequest of 34 kB with nested
- * transactions overflows the stack. It also stores strings as C strings and so drops everything after a zero
- * byte: "root\0x" would become "root". So all external data must be decoded with message_unpack, which first
- * checks the bytes against the message's descriptor and rejects what protobuf-c cannot handle. As in Go,
- * unknown fields are kept.
+ * transactions overflows the stack. It reads some odd encodings differently from etcd. And it stores strings
+ * as C strings, so that "root\0x" would become "root". So all external data must be decoded with the
+ * functions here. They check the bytes and give protobuf-c only their canonical encoding (canonical.h).
+ *
+ * Strings need not be UTF-8.
  *
  * Thread-safe, but an arena may be used by only one thread at a time.
  */
@@ -17,8 +18,12 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-/* Maximum depth of nested messages. etcd's limit of 128 operations restricts transactions similarly; Go's
- * limit is 10000. */
+/* Stands for a zero byte in a decoded string, as in Modified UTF-8. This is for showing the string:
+ * message_pack does not turn it back, and what needs the exact bytes reads the encoded message. */
+#define MESSAGE_ZERO "\xc0\x80"
+
+/* Maximum depth of nested messages in a client's request. A member of an earlier release stops at an entry
+ * that is deeper. etcd's limit of 128 operations restricts transactions similarly. */
 enum { MESSAGE_DEPTH_MAX = 100 };
 
 /* Maximum number of fields in a client's request, in all its messages together. Two bytes are enough for a
@@ -33,16 +38,17 @@ enum { MESSAGE_REQUEST_FIELDS_MAX = 1 << 17 };
 ProtobufCMessage *message_unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes,
                                  struct arena *arena, struct error **error)
     __attribute__((warn_unused_result));
-/* The same for requests of untrusted clients, with a limit of MESSAGE_REQUEST_FIELDS_MAX. */
-ProtobufCMessage *message_unpack_request(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes,
+/* The same for requests of untrusted clients, with the limits above. If *bytes is not the canonical encoding,
+ * it is replaced by that, in `arena`. Strings with a zero byte are refused, except in requests of the Auth
+ * service, whose names and passwords the server reads from *bytes. */
+ProtobufCMessage *message_unpack_request(const ProtobufCMessageDescriptor *descriptor, struct bytes *bytes,
                                          struct arena *arena, struct error **error)
     __attribute__((warn_unused_result));
-/* Only makes the check, without that limit. Returns NULL if protobuf-c can decode the bytes. */
+/* Only makes the check of message_unpack. */
 struct error *message_check(const ProtobufCMessageDescriptor *descriptor, struct bytes bytes)
     __attribute__((warn_unused_result));
 
-/* Appends the encoded message. The result is deterministic: fields are in order of their numbers, and zeros
- * are omitted. */
+/* Appends the encoded message. The encoding is the canonical one. */
 void message_pack(struct buf *out, const ProtobufCMessage *message);
 
 /* Creates a message in `arena` with all fields at their defaults. */

@@ -1,5 +1,6 @@
 #include "auth/store.h"
 
+#include "api/canonical.h"
 #include "auth/store_internal.h"
 #include "backend/backend.h"
 #include "base/memory.h"
@@ -210,7 +211,7 @@ static bool parse_options(struct auth_user *user, struct bytes options)
     struct wire_reader reader = wire_reader_of(options);
     struct wire_field field;
     user->has_options = true;
-    while (wire_next(&reader, &field))
+    while (canonical_next(&reader, &field))
         if (field.number == OPTIONS_NO_PASSWORD && field.type == WIRE_VARINT)
             user->no_password = field.value != 0;
     return !reader.failed;
@@ -221,7 +222,7 @@ static bool parse_user(struct auth_user *user, struct bytes row, struct bytes *n
     struct wire_reader reader = wire_reader_of(row);
     struct wire_field field;
     bool good = true;
-    while (good && wire_next(&reader, &field)) {
+    while (good && canonical_next(&reader, &field)) {
         if (field.number > USER_OPTIONS) continue;
         good = field.type == WIRE_LENGTH;
         if (!good) break;
@@ -238,7 +239,7 @@ static bool parse_permission(struct bytes row, struct auth_permission *permissio
     struct wire_reader reader = wire_reader_of(row);
     struct wire_field field;
     *permission = (struct auth_permission){0};
-    while (wire_next(&reader, &field)) {
+    while (canonical_next(&reader, &field)) {
         if (field.number > PERMISSION_END) continue;
         if ((field.number == PERMISSION_TYPE) != (field.type == WIRE_VARINT)) return false;
         if (field.number != PERMISSION_TYPE && field.type != WIRE_LENGTH) return false;
@@ -255,7 +256,7 @@ static bool parse_role(struct auth_role *role, struct bytes row, struct bytes *n
     struct wire_field field;
     struct auth_permission permission;
     bool good = true;
-    while (good && wire_next(&reader, &field)) {
+    while (good && canonical_next(&reader, &field)) {
         if (field.number > ROLE_PERMISSIONS) continue;
         good = field.type == WIRE_LENGTH;
         if (good && field.number == ROLE_NAME) *name = field.bytes;

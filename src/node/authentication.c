@@ -2,9 +2,15 @@
  *
  * Messages are read field by field, and names are byte strings. etcd accepts names that contain zero bytes,
  * and every member must apply an entry that another member has applied.
+ *
+ * Entries are canonical, apart from the unknown fields that etcd keeps. But earlier releases of this server
+ * logged a client's bytes as they came. Such an entry must keep the meaning with which it was answered, and
+ * with which the members that still run that release apply it: the last value of a field counts, a permission
+ * is not merged, and its type has 64 bits.
  */
 #include "node/node_internal.h"
 
+#include "api/canonical.h"
 #include "base/text.h"
 #include "base/wire.h"
 
@@ -40,7 +46,7 @@ static bool read_fields(struct bytes message, struct fields *fields)
     struct wire_reader reader = wire_reader_of(message);
     struct wire_field field;
     *fields = (struct fields){0};
-    while (wire_next(&reader, &field))
+    while (canonical_next(&reader, &field))
         if (field.number < FIELDS && field.type == WIRE_LENGTH) fields->at[field.number] = field.bytes;
     return !reader.failed;
 }
@@ -50,7 +56,7 @@ static uint64_t read_number(struct bytes message, uint32_t number)
     struct wire_reader reader = wire_reader_of(message);
     struct wire_field field;
     uint64_t value = 0;
-    while (wire_next(&reader, &field))
+    while (canonical_next(&reader, &field))
         if (field.number == number && field.type == WIRE_VARINT) value = field.value;
     return value;
 }
@@ -106,9 +112,8 @@ static enum api_error check_login(const struct node *node, struct bytes name, co
 
 void node_serve_password(struct node *node, struct node_request *request)
 {
-    const Etcdserverpb__AuthenticateRequest *asked = request->message;
     const struct auth_user *user = NULL;
-    enum api_error error = check_login(node, bytes_from_string(asked->name), &user);
+    enum api_error error = check_login(node, canonical_field(request->raw, NAME), &user);
     buf_clear(&node->scratch);
     if (error == API_OK) buf_append_bytes(&node->scratch, user->password);
     node_reply(node, request, error);

@@ -1,4 +1,4 @@
-/* Writes on their way into the log. The entry contains the request's bytes as they were received:
+/* Writes on their way into the log. The entry contains the request's canonical encoding (api/canonical.h):
  *
  *     InternalRaftRequest { <field of its kind>: request bytes, 100 header: {1 ID, 2 user, 3 auth revision} }
  *
@@ -43,8 +43,7 @@ static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
     return at + bytes.size;
 }
 
-/* `suffix` is appended to the message. Its field overrides the same field in `message`, because in protobuf
- * the last one wins. */
+/* `suffix` is appended to the message: a last field that it lacks. */
 static struct blob *encode(uint32_t field, struct bytes message, struct bytes suffix, uint64_t id,
                            const struct auth_identity *identity)
 {
@@ -185,6 +184,15 @@ static enum api_error check_shape(const struct node *node, const struct node_req
     }
 }
 
+/* etcd 3.5 panics when it applies such an entry, and again at each restart. */
+static bool raises_unknown_alarm(const struct node_request *request)
+{
+    const Etcdserverpb__AlarmRequest *alarm = request->message;
+    return request->operation == NODE_ALARM &&
+           alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
+           (unsigned)alarm->alarm > ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+}
+
 /* Chooses an id for a lease without one. Like request ids, it is unique; it is also positive. */
 static struct bytes choose_lease(struct node *node, struct node_request *request,
                                  uint8_t suffix[2 * WIRE_VARINT_MAX])
@@ -210,6 +218,10 @@ void node_propose(struct node *node, struct node_request *request)
 {
     if (!node_has_room(node, quota_cost(request))) {
         refuse_for_space(node, request);
+        return;
+    }
+    if (raises_unknown_alarm(request)) {
+        node_reply_text(node, request, "etcdserver: unknown alarm type; use NOSPACE or CORRUPT");
         return;
     }
     enum api_error error = check_shape(node, request);

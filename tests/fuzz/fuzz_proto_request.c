@@ -1,10 +1,13 @@
 /* Arbitrary bytes as the request or response of any RPC, in protobuf and in the gateway's JSON. Nothing may
- * crash, and an accepted message must have the same meaning after it is written and read again. The first
- * byte selects the message and the format. */
+ * crash, and an accepted message must have the same meaning after it is written and read again, and one canonical
+ * encoding. The first byte selects the message and the format. */
+#include "api/canonical.h"
 #include "api/json.h"
 #include "api/message.h"
 #include "client/method.h"
 #include "tests/fuzz/fuzz.h"
+
+#include <limits.h>
 
 #include "raft_internal.pb-c.h"
 #include "rpc.pb-c.h"
@@ -19,38 +22,21 @@ static const ProtobufCMessageDescriptor *descriptor_of(unsigned choice)
     return &etcdserverpb__internal_raft_request__descriptor;
 }
 
-/* Messages with unknown fields are not compared: protobuf-c moves these fields, and JSON does not contain
- * them. */
-static bool has_unknown_fields(const ProtobufCMessage *message);
-
-static bool members_have_unknown_fields(const ProtobufCMessage *message,
-                                        const ProtobufCFieldDescriptor *field)
+/* The bytes are odd exactly if they differ from their canonical encoding, which is what protobuf-c writes. */
+static void check_canonical(const ProtobufCMessage *message, struct bytes input)
 {
-    const uint8_t *base = (const uint8_t *)message;
-    size_t count = 1;
-    ProtobufCMessage *const *members = (ProtobufCMessage *const *)(const void *)(base + field->offset);
-    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-        memcpy(&count, base + field->quantifier_offset, sizeof(count));
-        memcpy(&members, base + field->offset, sizeof(members));
-    } else if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
-        uint32_t set;
-        memcpy(&set, base + field->quantifier_offset, sizeof(set));
-        if (set != field->id) return false;
-    }
-    for (size_t i = 0; i < count; i++)
-        if (members[i] != NULL && has_unknown_fields(members[i])) return true;
-    return false;
-}
-
-static bool has_unknown_fields(const ProtobufCMessage *message)
-{
-    if (message->n_unknown_fields > 0) return true;
-    for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
-        const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
-        if (field->type == PROTOBUF_C_TYPE_MESSAGE && members_have_unknown_fields(message, field))
-            return true;
-    }
-    return false;
+    const struct canonical_limits limits = {.depth = UINT_MAX, .fields = UINT64_MAX};
+    struct canonical_verdict verdict;
+    struct buf canonical = {0}, packed = {0};
+    fuzz_must(canonical_check(message->descriptor, input, &limits, &verdict));
+    canonical_write(&canonical, message->descriptor, input, NULL);
+    FUZZ_CHECK(verdict.is_odd != bytes_equal(input, buf_bytes(&canonical)));
+    fuzz_must(canonical_check(message->descriptor, buf_bytes(&canonical), &limits, &verdict));
+    FUZZ_CHECK(!verdict.is_odd);
+    message_pack(&packed, message);
+    FUZZ_CHECK(verdict.has_zero_byte != bytes_equal(buf_bytes(&packed), buf_bytes(&canonical)));
+    buf_deinit(&canonical);
+    buf_deinit(&packed);
 }
 
 /* The text must be exactly one JSON value, whether it is scanned at once or byte by byte. */
@@ -78,11 +64,14 @@ static void check(const ProtobufCMessage *message, struct arena *arena)
     check_is_value(buf_bytes(&go));
     json_write(&json, message, JSON_GATEWAY);
     check_is_value(buf_bytes(&json));
-    copy = json_parse(message->descriptor, buf_bytes(&json), JSON_GATEWAY, arena, NULL, NULL);
-    FUZZ_CHECK(copy != NULL);
-    buf_clear(&again);
-    message_pack(&again, copy);
-    FUZZ_CHECK(has_unknown_fields(message) || bytes_equal(buf_bytes(&packed), buf_bytes(&again)));
+    /* JSON does not bring back strings that are not UTF-8 or have a zero byte. */
+    if (strstr(buf_string(&json), "\\ufffd") == NULL && strstr(buf_string(&json), "\\u0000") == NULL) {
+        copy = json_parse(message->descriptor, buf_bytes(&json), JSON_GATEWAY, arena, NULL, NULL);
+        FUZZ_CHECK(copy != NULL);
+        buf_clear(&again);
+        message_pack(&again, copy);
+        FUZZ_CHECK(bytes_equal(buf_bytes(&packed), buf_bytes(&again)));
+    }
     buf_deinit(&packed);
     buf_deinit(&again);
     buf_deinit(&json);
@@ -103,6 +92,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                           : message_unpack(descriptor, input, arena, &error);
     FUZZ_CHECK((message == NULL) == (error != NULL));
     FUZZ_CHECK(used <= input.size);
+    if (message != NULL && !is_json) check_canonical(message, input);
     if (message != NULL) check(message, arena);
     error_free(error);
     arena_free(arena);

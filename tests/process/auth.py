@@ -432,9 +432,11 @@ def passwords_have_etcds_limits(server, root):
         expect(nobody.login("long", "x" * 71).status == AUTH_FAILED, "71 of 72 bytes open")
         root.must("Auth/UserAdd", {1: "void", 3: {}})  # an empty password is still a password, as in etcd
         expect(isinstance(nobody.login("void", ""), str), "an empty password does not open")
+        expect(nobody.login("void", b"\0x").status == AUTH_FAILED, "a password is cut at a zero byte")
         root.must("Auth/UserChangePassword", {1: "void"})  # while this removes the password
         expect(nobody.login("void", "").status == AUTH_FAILED, "no password opens")
-        expect(root.call("Auth/UserAdd", {1: b"a\0b", 2: "x"}).status[0] == 13, "a name with a zero byte was taken")
+        expect("zero byte" in root.call("Auth/UserAdd", {1: "zero", 2: b"a\0b"}).status[1], "a password with a zero byte was taken")
+        expect(nobody.login(b"long\0x", "x" * 72).status == AUTH_FAILED, "a name is cut at a zero byte")
 
 
 def timing_reveals_no_names(server):

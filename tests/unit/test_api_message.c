@@ -1,3 +1,4 @@
+#include "api/json.h"
 #include "api/message.h"
 #include "base/wire.h"
 
@@ -92,20 +93,47 @@ static void nesting_is_bounded_before_protobuf_c_recurses(void **state)
     error_free(error);
     buf_clear(&deep);
     nest(&deep, MESSAGE_DEPTH_MAX / 2);
-    assert_non_null(message_unpack(&etcdserverpb__txn_request__descriptor, buf_bytes(&deep), arena, NULL));
+    struct bytes bytes = buf_bytes(&deep);
+    assert_non_null(message_unpack_request(&etcdserverpb__txn_request__descriptor, &bytes, arena, NULL));
+    buf_clear(&deep);
+    nest(&deep, 128); /* what an etcd logs by default */
+    bytes = buf_bytes(&deep);
+    assert_null(message_unpack_request(&etcdserverpb__txn_request__descriptor, &bytes, arena, NULL));
+    assert_non_null(message_unpack(&etcdserverpb__txn_request__descriptor, bytes, arena, NULL));
     buf_deinit(&deep);
     arena_free(arena);
 }
 
-static void strings_that_protobuf_c_would_cut_are_refused(void **state)
+static void a_zero_byte_never_ends_a_string(void **state)
 {
     (void)state;
-    refuse(CHECK(etcdserverpb__authenticate_request__descriptor, "\x0a\x06root\0x"),
-           "proto: field etcdserverpb.AuthenticateRequest.name contains a zero byte");
-    refuse(CHECK(etcdserverpb__authenticate_request__descriptor, "\x0a\x02\xc3\x28"),
-           "proto: field etcdserverpb.AuthenticateRequest.name contains invalid UTF-8");
-    assert_null(CHECK(etcdserverpb__authenticate_request__descriptor, "\x0a\x02\xc3\xa9"));
-    assert_null(CHECK(etcdserverpb__put_request__descriptor, "\x0a\x03k\0\xff"));
+    struct arena *arena = arena_new();
+    struct error *error = NULL;
+    const struct bytes sent = BYTES_LITERAL("\x0a\x06root\0x");
+    struct bytes bytes = sent;
+    assert_null(message_unpack_request(&etcdserverpb__member_add_request__descriptor, &bytes, arena, &error));
+    refuse(error, "proto: field etcdserverpb.MemberAddRequest.peerURLs contains a zero byte");
+    const Etcdserverpb__AuthenticateRequest *login =
+        (const void *)message_unpack_request(&etcdserverpb__authenticate_request__descriptor, &bytes, arena,
+                                             NULL);
+    assert_string_equal(login->name, "root" MESSAGE_ZERO "x");
+    assert_ptr_equal(bytes.data, sent.data);
+    arena_free(arena);
+}
+
+static void strings_need_not_be_utf8(void **state)
+{
+    (void)state;
+    struct arena *arena = arena_new();
+    const Etcdserverpb__AuthUserListResponse *list =
+        (const void *)message_unpack(&etcdserverpb__auth_user_list_response__descriptor,
+                                     BYTES_LITERAL("\x12\x02\xc3\x28\x12\x01\0"), arena, NULL);
+    assert_string_equal(list->users[0], "\xc3\x28");
+    struct buf json = {0};
+    json_write(&json, &list->base, JSON_GATEWAY);
+    assert_string_equal(buf_string(&json), "{\"users\":[\"\\ufffd(\",\"\\u0000\"]}");
+    buf_deinit(&json);
+    arena_free(arena);
 }
 
 /* The expected texts are what etcd 3.5 answers to these bytes. */
@@ -200,10 +228,12 @@ static void a_request_cannot_grow_without_bound(void **state)
         struct error *error = NULL;
         struct buf bytes = {0};
         for (unsigned j = 0; j < MESSAGE_REQUEST_FIELDS_MAX; j++) buf_append(&bytes, fillers[i].field, 2);
-        assert_non_null(message_unpack_request(fillers[i].descriptor, buf_bytes(&bytes), arena, &error));
+        struct bytes sent = buf_bytes(&bytes);
+        assert_non_null(message_unpack_request(fillers[i].descriptor, &sent, arena, &error));
         assert_true(arena_footprint(arena) < 40 << 20);
         buf_append(&bytes, fillers[i].field, 2);
-        assert_null(message_unpack_request(fillers[i].descriptor, buf_bytes(&bytes), arena, &error));
+        sent = buf_bytes(&bytes);
+        assert_null(message_unpack_request(fillers[i].descriptor, &sent, arena, &error));
         refuse(error, "proto: more than 131072 fields in one request");
         assert_non_null(message_unpack(fillers[i].descriptor, buf_bytes(&bytes), arena, NULL));
         buf_deinit(&bytes);
@@ -217,7 +247,8 @@ int main(void)
         cmocka_unit_test(a_packed_message_unpacks_unchanged),
         cmocka_unit_test(zero_bytes_are_an_empty_message),
         cmocka_unit_test(nesting_is_bounded_before_protobuf_c_recurses),
-        cmocka_unit_test(strings_that_protobuf_c_would_cut_are_refused),
+        cmocka_unit_test(a_zero_byte_never_ends_a_string),
+        cmocka_unit_test(strings_need_not_be_utf8),
         cmocka_unit_test(malformed_bytes_are_refused_with_gos_texts),
         cmocka_unit_test(repeated_numbers_may_be_packed_or_not),
         cmocka_unit_test(unknown_fields_are_allowed),
