@@ -467,6 +467,7 @@ static int run_role_revoke(struct shell *shell, const struct invocation *line)
     request.role = text_of(line, 0);
     request.key = message_binary(detail.key);
     request.range_end = message_binary(detail.range_end);
+    detail.key = line->words.items[1]; /* as it was typed: an empty key is sent as a zero byte */
     return shell_call_and_show(shell, line, CLIENT_ROLE_REVOKE_PERMISSION, &request.base, SHELL_PATIENT,
                                &present_role_revoke_permission, &detail);
 }

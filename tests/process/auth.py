@@ -22,6 +22,7 @@ import etcd
 from auth_client import (AUTH_FAILED, BAD_TOKEN, DENIED, OK, READ, READWRITE, USER_EMPTY, USER_NOT_FOUND, WRITE, User,
                          as_user, enable, everything, fields_of)
 from etcd import expect, rpc
+from proxies import ETCDCTL
 
 SECRET = b"top-secret-value"
 SECRET_LEASE, OWN_LEASE, NO_LEASE = 77, 78, 999
@@ -384,6 +385,20 @@ def revoked_rights_apply_to_new_requests(server, root):
 
 # ---- the JSON gateway ----
 
+def etcdctl_repeats_the_revoked_key_as_typed(server):
+    """An empty key is sent as a zero byte."""
+    def role(*words):
+        return subprocess.run([ETCDCTL, f"--endpoints={server.endpoint}", "role", *words], capture_output=True, text=True,
+                              timeout=60, check=True).stdout
+
+    role("add", "all")
+    for flags, what in ((["--from-key"], "range [, <open ended>"), (["--prefix"], "range [, <open ended>"), ([], "key ")):
+        role("grant-permission", "all", "read", "", *flags)
+        said = role("revoke-permission", "all", "", *flags)
+        expect(said == f"Permission of {what} is revoked from role all\n", repr(said))
+    role("delete", "all")
+
+
 def post(server, path, body, headers=()):
     request = urllib.request.Request(server.endpoint + path, json.dumps(body).encode(), dict(headers), method="POST")
     try:
@@ -556,6 +571,7 @@ def run(scratch):
     server.stop()
     secrets_are_not_logged(server)
     tokens_expire(scratch)
+    etcdctl_repeats_the_revoked_key_as_typed(scratch.server("without-users").start())
 
 
 etcd.main(run)
