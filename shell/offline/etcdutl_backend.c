@@ -250,23 +250,37 @@ static const struct flag migrate_flags[] = {
     {0},
 };
 
+/* Sets `reason` to why "X.Y" is not a version, in Go's words where a part is not a number. */
+static void explain_target(struct shell *shell, const char *text, struct buf *reason)
+{
+    size_t dot = strcspn(text, ".");
+    int64_t number;
+    if (text_parse_int64(arena_string(shell->arena, bytes_of(text, dot)), 10, &number, reason) &&
+        text_parse_int64(text + dot + 1, 10, &number, reason)) {
+        text_go_quote(reason, bytes_from_string(text));
+        buf_append_string(reason, " is no version");
+    }
+}
+
 static int parse_target(struct shell *shell, const char *text, struct version *target)
 {
-    struct buf quoted = {0};
+    struct buf quoted = {0}, reason = {0};
     int status = SHELL_OK;
     size_t dots = 0;
     for (const char *at = text; *at != 0; at++) dots += *at == '.';
+    if (dots == 1) explain_target(shell, text, &reason);
     text_go_quote(&quoted, bytes_from_string(text));
     if (dots != 1)
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS,
                             "wrong target version format, expected \"X.Y\", got %s", buf_string(&quoted));
     else if (!version_parse_target(bytes_from_string(text), target))
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "failed to parse target version: %s is no version",
-                            buf_string(&quoted));
+        status =
+            shell_fail(shell, SHELL_BAD_ARGUMENTS, "failed to parse target version: %s", buf_string(&reason));
     else if (version_compare_minor(*target, version_of(3, 5)) < 0)
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "target version %s not supported. Minimal \"3.5\"",
                             buf_string(&quoted));
     buf_deinit(&quoted);
+    buf_deinit(&reason);
     return status;
 }
 

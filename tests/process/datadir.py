@@ -311,6 +311,9 @@ def migrate_there_and_back(scratch, server, bolt_tool):
     shutil.copytree(server.data, copy)
     said = utl(ours, "migrate", f"--data-dir={copy}", "--target-version=3.5", code=1)
     expect("cannot downgrade storage, WAL contains newer entries" in said, said)
+    for target, reason in (("3.a", 'strconv.ParseInt: parsing "a": invalid syntax'), ("3.-1", '"3.-1" is no version')):
+        said = utl(ours, "migrate", f"--data-dir={copy}", f"--target-version={target}", code=128)
+        expect(said == f"Error: failed to parse target version: {reason}\n", said)
     for target, rows in (("3.5", []), ("3.6", [b"3.6.0".hex()])):
         utl(ours, "migrate", f"--data-dir={copy}", f"--target-version={target}", "--force")
         dump = subprocess.run([bolt_tool, "dump", os.path.join(copy, "member/snap/db"), "meta"], capture_output=True,
