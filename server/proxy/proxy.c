@@ -144,7 +144,19 @@ struct endpoint_sync {
     struct proxy *proxy;
     int64_t interval;
     struct loop_timer timer;
+    struct buf logged; /* the endpoints that the log has named last, each followed by a comma */
 };
+
+static void log_endpoints(struct endpoint_sync *sync, const char *const *endpoints, size_t count)
+{
+    struct buf list = {0};
+    for (size_t i = 0; i < count; i++) buf_printf(&list, "%s,", endpoints[i]);
+    if (count > 0 && !bytes_equal(buf_bytes(&list), buf_bytes(&sync->logged)))
+        log_info(sync->proxy->logger, "set etcd endpoints by autoSync",
+                 LOG_STRINGS("endpoints", endpoints, count));
+    buf_deinit(&sync->logged);
+    sync->logged = list;
+}
 
 static void on_members(void *context, struct client_reply *reply)
 {
@@ -166,6 +178,7 @@ static void on_members(void *context, struct client_reply *reply)
             endpoints[count++] = member->clienturls[k];
     }
     client_set_endpoints(sync->proxy->client, endpoints, count);
+    log_endpoints(sync, endpoints, count);
 }
 
 static void ask_for_members(struct loop *loop, struct loop_timer *timer)
@@ -264,6 +277,7 @@ struct error *proxy_run(const struct proxy_config *config)
     proxy.registry =
         registry_new(&proxy, config->advertise_address, config->resolver_prefix, config->resolver_ttl);
     if (config->sync_interval > 0) follow_members(&proxy, config->sync_interval);
+    log_info(proxy.logger, "started gRPC proxy", LOG_STRING("address", config->listen_address));
     error_free(notify_ready(getenv("NOTIFY_SOCKET")));
     loop_run(proxy.loop); /* until a signal ends the process */
     return NULL;

@@ -160,6 +160,9 @@ static struct error *set_members(struct command *command)
         .max_receive_bytes = (size_t)flag_int(set, "max-recv-bytes"),
         .logger = command->config.logger,
     };
+    if (command->config.members.tls.insecure_skip_verify)
+        log_warn(command->config.logger,
+                 "--insecure-skip-tls-verify was given: the certificates of members are not verified");
     if (is_given(command, "discovery-srv")) return discover(command, text(command, "discovery-srv"));
     command->config.members.endpoints = endpoints->list;
     command->config.members.endpoint_count = endpoints->list_size;

@@ -591,6 +591,8 @@ def check_endpoints_follow(scratch):
     with etcd.Client(proxy) as client:
         reached = lambda: {client.get(b"x").header.member_id for _ in range(9)}  # noqa: E731
         clusters.wait_for("all three are asked", lambda: len(reached()) == 3)
+        clusters.wait_for("the log names them", lambda: all(f'"{server.endpoint}"' in proxy.log() for server in cluster.servers))
+        expect('"started gRPC proxy"' in proxy.log(), proxy.log())
         cluster.remove(first, on=second)
         clusters.wait_for("those that are left are asked", lambda: len(reached()) == 2)
     for server in cluster.servers:
