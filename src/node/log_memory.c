@@ -124,7 +124,8 @@ void node_compact_log(struct node *node)
 {
     const struct node_limits *limits = &node->config.limits;
     bool is_due = node->applied >= node->log_compacted_at + limits->log_compact_step ||
-                  node->log_has_surplus || node->log->payload > limits->log_memory_bytes;
+                  node->snapshot_index > node->log_compacted_at || node->log_has_surplus ||
+                  node->log->payload > limits->log_memory_bytes;
     if (node_is_installing(node) || !is_due) return;
     uint64_t slowest = slowest_member_has(node);
     node->log_compacted_at = node->applied;

@@ -125,6 +125,20 @@ static void move_leader(struct absence *absence)
     assert_int_equal(story_leader(absence->story), absence->away);
 }
 
+/* Far fewer entries than lie between two regular compactions of the log in memory. */
+static void every_snapshot_cuts_the_log_in_memory(void **state)
+{
+    (void)state;
+    struct absence absence = {.story = story_new(1, 3, 10, 10)};
+    absence.leader = story_leader(absence.story);
+    absence.away = (absence.leader + 1) % 3;
+    go_away(&absence);
+    story_fill(absence.story, absence.leader, 0, 30);
+    story_run(absence.story, SECOND);
+    come_back(&absence);
+    end(&absence);
+}
+
 static void it_can_lead_afterwards(void **state)
 {
     (void)state;
@@ -902,6 +916,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_returning_member_has_the_clusters_state),
+        cmocka_unit_test(every_snapshot_cuts_the_log_in_memory),
         cmocka_unit_test(it_can_lead_afterwards),
         cmocka_unit_test(it_restarts_from_the_received_snapshot),
         cmocka_unit_test(watchers_miss_no_event_and_get_none_twice),
