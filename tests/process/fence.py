@@ -91,7 +91,7 @@ def emptied(scratch):
     is_refused(victim, PUBLISHED)  # from its own note: nobody can be asked
     shutil.rmtree(victim.data)
     victim.spawn()
-    wait_for("it runs without having asked anybody", lambda: "serving peer traffic" in victim.log_tail(1500))
+    wait_for("it runs without having asked anybody", lambda: os.path.exists(f"{victim.data}/member/origin"))
     others[0].spawn()  # this one would need its vote
     ends_refused(victim, PUBLISHED)
     others[1].start(timeout=LIMIT)
@@ -173,9 +173,11 @@ def run(scratch):
     emptied(scratch)
     rolled_back(scratch)
     restored_alone(scratch, [etcd.OURS] * 3)
-    restored_alone(scratch, [os.path.join(etcd.ETCD34, "etcd")] * 2 + [etcd.OURS])
     founder_emptied(scratch)
     not_all_restored(scratch)
+    if not etcd.ETCD35:
+        etcd.skip("the rest passed, but there is no etcd 3.5 to ask (ETCD35_BIN)")
+    restored_alone(scratch, [os.path.join(etcd.ETCD35, "etcd")] * 2 + [etcd.OURS])
 
 
 etcd.main(run)
