@@ -241,6 +241,18 @@ def a_hanging_directory_stops_nothing_else(scratch):
     other.stop()
 
 
+def a_member_starts_while_its_directory_hangs(scratch):
+    directory = scratch.path("late.backup")
+    os.mkdir(directory)
+    server = scratch.server("late", flags=[*FAST, f"--backup-dir={directory}"])
+    with open(f"{directory}/etcd-20200101T000000Z.db", "wb") as held:
+        fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        server.start()
+        expect(lines(server, "failed to make a backup"), "the log does not tell")
+    wait_for_backups(server, 1)
+    server.stop()
+
+
 def a_corrupt_member_makes_no_backups(scratch):
     cluster = Cluster(scratch, {name: etcd.OURS for name in ("c1", "c2")}, flags=[*FAST, "--backup-interval=1s", "--backup-keep=1"])
     for server in cluster.servers:
@@ -263,6 +275,7 @@ def run(scratch):
                        ("quota", lambda: a_full_member_recovers(scratch)),
                        ("clock", lambda: a_wrong_clock_costs_no_backup(scratch)),
                        ("hanging directory", lambda: a_hanging_directory_stops_nothing_else(scratch)),
+                       ("hanging at the start", lambda: a_member_starts_while_its_directory_hangs(scratch)),
                        ("corrupt member", lambda: a_corrupt_member_makes_no_backups(scratch)),
                        ("interrupted backup", lambda: an_interrupted_backup_leaves_its_space(scratch))])
 
