@@ -169,7 +169,7 @@ static struct error *step_hash(void *job, size_t max_rows, bool *done)
     return backend_hash_step(job, max_rows, done);
 }
 
-/* It gets whole turns, because no page of the file can be reused until it ends. */
+/* It gets whole turns, because the pages that it sees cannot be reused until it ends. */
 static struct kv_progress hash_progress(const void *job)
 {
     return (struct kv_progress){.work = backend_hash_work(job)};
