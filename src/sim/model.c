@@ -212,11 +212,14 @@ static void revoke(struct sim_model *model, int64_t id, struct sim_entry *entry)
 
 /* ---- requests ---- */
 
-static enum api_error check_put(struct sim_model *model, const Etcdserverpb__PutRequest *request)
+/* If both are missing, a transaction names the key and a single put the lease. */
+static enum api_error check_put(struct sim_model *model, const Etcdserverpb__PutRequest *request, bool in_txn)
 {
-    if (request->lease != 0 && find_lease(model, request->lease) == NULL) return API_ERROR_LEASE_NOT_FOUND;
-    bool missing = last_of(model, find_key(model, message_bytes(request->key))) == NULL;
-    return missing && (request->ignore_value || request->ignore_lease) ? API_ERROR_KEY_NOT_FOUND : API_OK;
+    bool lacks_lease = request->lease != 0 && find_lease(model, request->lease) == NULL;
+    bool lacks_key = (request->ignore_value || request->ignore_lease) &&
+                     last_of(model, find_key(model, message_bytes(request->key))) == NULL;
+    if (lacks_key && (in_txn || !lacks_lease)) return API_ERROR_KEY_NOT_FOUND;
+    return lacks_lease ? API_ERROR_LEASE_NOT_FOUND : API_OK;
 }
 
 static int compare_numbers(int64_t a, int64_t b)
@@ -313,7 +316,7 @@ static enum api_error txn_check(struct txn *txn, const Etcdserverpb__TxnRequest 
     for (size_t i = 0; error == API_OK && i < branch.count; i++) {
         const Etcdserverpb__RequestOp *operation = branch.operations[i];
         if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
-            error = check_put(txn->model, operation->request_put);
+            error = check_put(txn->model, operation->request_put, true);
         else if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
             error = txn_check(txn, operation->request_txn);
         else if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
@@ -370,7 +373,7 @@ static void take_request(struct sim_model *model, const Etcdserverpb__InternalRa
 {
     size_t before = model->change_count;
     if (request->put != NULL) {
-        entry->status = check_put(model, request->put);
+        entry->status = check_put(model, request->put, false);
         if (entry->status == API_OK) put(model, request->put, 0);
     } else if (request->delete_range != NULL) {
         delete_range(model, request->delete_range, false, false);
