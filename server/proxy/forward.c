@@ -39,6 +39,12 @@ static bool concerns_keys(const struct forward *forward)
            is_of(forward, "v3lockpb.Lock") || is_of(forward, "v3electionpb.Election");
 }
 
+/* Messages of the Auth service are never encoded anew, which would change names with a zero byte. */
+static bool has_prefix(const struct forward *forward)
+{
+    return proxy_of(forward->call)->prefix.size > 0 && !is_of(forward, "etcdserverpb.Auth");
+}
+
 static bool is_read(const struct forward *forward)
 {
     return forward->id == API_METHOD_RANGE;
@@ -54,7 +60,7 @@ static const Etcdserverpb__RangeRequest *range_of(const struct forward *forward)
 static struct blob *response_for_client(const struct forward *forward, struct bytes message)
 {
     struct proxy *proxy = proxy_of(forward->call);
-    if (proxy->prefix.size == 0) return blob_from(message);
+    if (!has_prefix(forward)) return blob_from(message);
     struct arena *arena = arena_new();
     struct buf packed = {0};
     ProtobufCMessage *response = message_unpack(forward->method->response, message, arena, NULL);
@@ -211,7 +217,9 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
         if (is_read(forward) && (answer_as_owner(forward) || answer_from_cache(forward))) return;
         read_cache_on_write(proxy->cache, forward->request);
     }
-    if (proxy->prefix.size > 0)
+    /* A read whose answer may be cached goes on in the canonical encoding: etcd answers one with an empty
+     * range_end with all later keys. */
+    if (has_prefix(forward) || (is_read(forward) && forward->is_cached))
         start_under_prefix(forward, proxy->prefix, message);
     else
         start(forward, message);
