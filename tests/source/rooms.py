@@ -37,7 +37,7 @@ server/upkeep    base api fs bolt backend cluster node member net server/options
 server/http      base api wal backend node net server/process server/options server/engine server/services server/peer server/upkeep
 server/forwarder base net server/log
 server/proxy     base api net client server/process server/log server/http
-server           base api backend cluster member net server/log server/options server/engine server/login server/services server/peer
+server           base api fs backend cluster member net server/log server/options server/engine server/login server/services server/peer
                  server/upkeep server/http server/forwarder server/proxy server/tracing server/process
 shell/present    base api
 shell/base       base api fs net client shell/present
