@@ -70,6 +70,7 @@ class Member:
     id: int = 0
     has_started: bool = False
     up_since: float = None  # None: it is down
+    client: etcd.Client = None
 
     def __str__(self):
         return self.server.name
@@ -81,6 +82,18 @@ class Member:
     @property
     def is_ours(self):
         return self.server.program == etcd.OURS
+
+    def call(self, function):
+        """Returns function(client). After a failure it connects again, because gRPC would pause for longer and longer."""
+        self.server.check_alive()
+        self.client = self.client or etcd.Client(self.server, timeout=3)
+        try:
+            return function(self.client)
+        except grpc.RpcError as error:
+            if is_undecided(error):
+                self.client.close()
+                self.client = None
+            raise
 
 
 def quorum(voters):
@@ -148,14 +161,12 @@ def fetch(url):
 def ask(member, what, call):
     """Repeats call(client) until it is answered. Returns the answer, or the text of the refusal."""
     def look():
-        member.server.check_alive()
-        with etcd.Client(member.server, timeout=3) as client:
-            try:
-                return [call(client)]
-            except grpc.RpcError as error:
-                if is_undecided(error):
-                    raise
-                return [error.details()]
+        try:
+            return [member.call(call)]
+        except grpc.RpcError as error:
+            if is_undecided(error):
+                raise
+            return [error.details()]
     return wait_for(f"{member} answers: {what}", look)[0][0]
 
 
@@ -234,7 +245,7 @@ class Story:
         self.update_clients()
 
     def end(self, member, gently):
-        member.up_since = None
+        member.up_since = member.client = None
         self.update_clients()
         if gently and member.is_ours:
             member.server.stop(LIMIT)
@@ -259,16 +270,15 @@ class Story:
         refusals = []
 
         def look():
-            with etcd.Client(asked.server, timeout=3) as client:
-                try:
-                    return call(client)
-                except grpc.RpcError as error:
-                    if error.details() == done_already and any(map(is_undecided, refusals)):
-                        return True
-                    expect(is_undecided(error) or error.details() in (UNHEALTHY, NOT_READY), f"{asked} refuses: {error.details()}")
-                    refusals.append(error)
-                    time.sleep(0.1)
-                    raise
+            try:
+                return asked.call(call)
+            except grpc.RpcError as error:
+                if error.details() == done_already and any(map(is_undecided, refusals)):
+                    return True
+                expect(is_undecided(error) or error.details() in (UNHEALTHY, NOT_READY), f"{asked} refuses: {error.details()}")
+                refusals.append(error)
+                time.sleep(0.1)
+                raise
         wait_for(f"{asked} accepts to {what}", look)
         return asked
 

@@ -5,8 +5,11 @@ import collections
 import contextlib
 import hashlib
 import json
+import math
 import os
 import queue
+import socket
+import struct
 import subprocess
 import threading
 import time
@@ -14,6 +17,7 @@ import time
 import etcd
 from clusters import Writer, later
 from etcd import expect, grpc, rpc
+from raw_http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, RST_STREAM, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
 
 ETCDUTL = os.path.join(os.path.dirname(etcd.OURS), "etcdutl")
 NO_SPACE = "database space exceeded"
@@ -33,6 +37,37 @@ class TimedWriter(Writer):
     def revision_before(self, moment):
         count = bisect.bisect(self.history, (moment,))
         return self.history[count - 1][1] if count else 0
+
+
+class RenewalStream:
+    """A LeaseKeepAlive stream that sends many renewals in one write. On a busy machine, Python's gRPC sends too few a second."""
+
+    WINDOW = 1 << 30
+
+    def __init__(self, server):
+        self.raw = Raw(server, settings=struct.pack(">HI", 4, self.WINDOW))  # the initial window of streams
+        self.raw.send(frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", self.WINDOW)) +
+                      frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.Lease/LeaseKeepAlive")))
+
+    def renew(self, leases):
+        if leases:
+            self.raw.send(frame(DATA, 0, 1, b"".join(grpc_message(rpc.LeaseKeepAliveRequest(ID=lease).SerializeToString())
+                                                     for lease in leases)))
+
+    def answers(self):
+        data = b""
+        with contextlib.suppress(OSError):
+            for kind, flags, _, payload in self.raw.frames(math.inf):
+                if kind in (GOAWAY, RST_STREAM) or kind == HEADERS and flags & END_STREAM:
+                    return
+                data += payload if kind == DATA else b""
+                while len(data) >= (end := 5 + int.from_bytes(data[1:5], "big")):
+                    yield rpc.LeaseKeepAliveResponse.FromString(data[5:end])
+                    data = data[end:]
+
+    def close(self):
+        """The thread that reads the answers ends, and with it the socket."""
+        self.raw.socket.shutdown(socket.SHUT_RDWR)
 
 
 class Renewer(threading.Thread):
@@ -65,49 +100,42 @@ class Renewer(threading.Thread):
         while not self.finished.wait(0.05):
             servers = self.servers()
             turn += 1
-            if servers:
-                with etcd.Client(servers[turn % len(servers)], timeout=1) as client, contextlib.suppress(grpc.RpcError, StopIteration):
-                    self.use_one_stream(client)
+            if not servers:
+                continue
+            server = servers[turn % len(servers)]
+            with contextlib.suppress(grpc.RpcError, StopIteration, OSError), etcd.Client(server, timeout=1) as client, \
+                    contextlib.closing(RenewalStream(server)) as stream:
+                self.use(client, stream)
 
-    def use_one_stream(self, client):
-        requests, pending, sent_at = queue.SimpleQueue(), collections.deque(), {}
-        method = client.channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive", rpc.LeaseKeepAliveRequest.SerializeToString,
-                                              rpc.LeaseKeepAliveResponse.FromString)
-        stream = method(iter(requests.get, None))
+    def use(self, client, stream):
+        pending, sent_at = collections.deque(), {}
         listener = threading.Thread(target=self.listen, args=(stream, pending), daemon=True)
         listener.start()
-        try:
-            while listener.is_alive() and not self.finished.is_set():
-                self.tend_canary(client)
-                now = time.monotonic()
-                if not pending:
-                    self.heard_at = now
-                if now > self.heard_at + self.SILENCE:
-                    return
-                for lease in self.crowd:
-                    if lease not in self.missing and now >= sent_at.get(lease, 0) + self.PERIOD:
-                        sent_at[lease] = now
-                        pending.append((lease, self.canary))
-                        requests.put(rpc.LeaseKeepAliveRequest(ID=lease))
-                self.grant_some(client)
-                self.finished.wait(self.PAUSE)
-        finally:
-            requests.put(None)
-            stream.cancel()
-            listener.join()
+        while listener.is_alive() and not self.finished.is_set():
+            self.tend_canary(client)
+            now = time.monotonic()
+            if not pending:
+                self.heard_at = now
+            if now > self.heard_at + self.SILENCE:
+                return
+            due = [lease for lease in self.crowd if lease not in self.missing and now >= sent_at.get(lease, 0) + self.PERIOD]
+            sent_at.update(dict.fromkeys(due, now))
+            pending.extend((lease, self.canary) for lease in due)
+            stream.renew(due)
+            self.grant_some(client)
+            self.finished.wait(self.PAUSE)
 
     def listen(self, stream, pending):
-        with contextlib.suppress(grpc.RpcError):
-            for answer in stream:
-                lease, canary = pending.popleft()
-                self.heard_at = time.monotonic()
-                if answer.ID != lease:
-                    self.errors.append(f"the renewal of lease {lease} was answered for lease {answer.ID}")
-                elif answer.TTL > 0:
-                    self.renewed += 1
-                    self.seen_beside[lease] = canary
-                else:
-                    self.ended.put((lease, self.seen_beside.pop(lease, None)))
+        for answer in stream.answers():
+            lease, canary = pending.popleft()
+            self.heard_at = time.monotonic()
+            if answer.ID != lease:
+                self.errors.append(f"the renewal of lease {lease} was answered for lease {answer.ID}")
+            elif answer.TTL > 0:
+                self.renewed += 1
+                self.seen_beside[lease] = canary
+            else:
+                self.ended.put((lease, self.seen_beside.pop(lease, None)))
 
     def tend_canary(self, client):
         """Judges the leases that had ended before the canary was asked."""
