@@ -431,14 +431,18 @@ static void first_of_term(struct node *node)
     if (node->soft.role == RAFT_LEADER) lessor_promote(node->lessor, election, node->now);
 }
 
-/* Remembers version entries that are not applied again: an older etcd that replays the log may refuse
- * them. */
+/* Of the entries that are not applied again, remembers those that another etcd may refuse when it replays
+ * the log. */
 static void skip_entry(struct node *node, const struct raft_entry *entry)
 {
     struct node_entry_view view;
     struct version version;
-    if (entry->type != RAFT_ENTRY_NORMAL || entry->data == NULL) return;
-    if (!view_entry(blob_bytes(entry->data), &view) || view.field != NODE_FIELD_CLUSTER_VERSION_SET) return;
+    if (entry->type != RAFT_ENTRY_NORMAL || entry->data == NULL || entry->data->size == 0) return;
+    if (!view_entry(blob_bytes(entry->data), &view) || view.field == 0) {
+        node_note_v2_entry(node, entry);
+        return;
+    }
+    if (view.field != NODE_FIELD_CLUSTER_VERSION_SET) return;
     arena_reset(node->arena);
     const Membershippb__ClusterVersionSetRequest *request =
         (const void *)message_unpack(&membershippb__cluster_version_set_request__descriptor, view.message,

@@ -90,10 +90,13 @@ struct error *node_apply_auth_disable(struct node *node, struct node_application
     return NULL;
 }
 
+/* From etcd 3.7 on, anyone may ask. The entry changes nothing, so members need not agree on that. */
 struct error *node_apply_auth_status(struct node *node, struct node_application *application)
 {
+    if (!node_is_release(node, version_of(3, 7)))
+        application->status = auth_check_admin(node->auth, &application->view.identity);
     respond(node, application);
-    if (application->response == NULL) return NULL;
+    if (application->status != API_OK || application->response == NULL) return NULL;
     wire_uint_field_nonzero(application->response, STATUS_ENABLED, auth_is_enabled(node->auth));
     wire_uint_field_nonzero(application->response, STATUS_REVISION, auth_revision(node->auth));
     return NULL;

@@ -51,8 +51,8 @@ static uint64_t slowest_member_has(const struct node *node)
 
 static struct retention usual_retention(const struct node *node)
 {
-    uint64_t count = node->config.catch_up_entries;
-    return (struct retention){node->applied > count ? node->applied - count : 0,
+    uint64_t count = node->config.catch_up_entries, after = node->applied > count ? node->applied - count : 0;
+    return (struct retention){after > node->unreadable_index ? after : node->unreadable_index,
                               node->config.limits.log_memory_bytes};
 }
 

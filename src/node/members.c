@@ -104,6 +104,7 @@ struct error *node_apply_v2_request(struct node *node, const struct raft_entry *
     if (!cluster_find_v2_request(blob_bytes(entry->data), &data))
         return error_new(ERROR_CORRUPT, "entry %llu has no request that this server knows",
                          (unsigned long long)entry->index);
+    node_note_v2_entry(node, entry);
     struct cluster_v2_request request = {0};
     struct error *error = cluster_v2_request_parse(data, &request);
     if (error != NULL) return error_wrap(error, "entry %llu", (unsigned long long)entry->index);

@@ -7,6 +7,9 @@
  *
  *     the lower version is applied ─▶ a snapshot covers all entries up to it ─▶ the schema version is
  *     lowered, which shows that an older etcd may take over the directory
+ *
+ * In the other direction, etcd 3.7 stops at a request of the v2 API in a log. So once a cluster has a version
+ * at which it can meet that release, a snapshot covers these entries, and they are sent to nobody.
  */
 #include "node/node_internal.h"
 
@@ -70,6 +73,24 @@ static bool store_version(struct node *node, struct version version)
     return true;
 }
 
+void node_note_v2_entry(struct node *node, const struct raft_entry *entry)
+{
+    node->v2_index = entry->index;
+    if (cluster_is_v2_request(blob_bytes(entry->data))) node->bare_v2_index = entry->index;
+}
+
+/* etcd 3.7 may join a cluster at 3.6, or take over a directory of it. It cannot apply any v2 entry, and cannot
+ * even skip a bare one. */
+static void leave_v2_entries_behind(struct node *node, struct version cluster)
+{
+    int order = version_compare_minor(cluster, version_of(3, 6));
+    if (order < 0) return;
+    uint64_t covered = order == 0 ? node->bare_v2_index : node->v2_index;
+    if (covered > node->newer_index) node->newer_index = covered;
+    if (node->v2_index > node->unreadable_index) node->log_has_surplus = node->more = true;
+    node->unreadable_index = node->v2_index;
+}
+
 /* Updates the schema version. It is not lowered while the log holds entries that an etcd of the cluster's
  * version would refuse. */
 void node_follow_cluster_version(struct node *node)
@@ -78,6 +99,7 @@ void node_follow_cluster_version(struct node *node)
     char text[NODE_VERSION_SIZE];
     if (!cluster_version(node->cluster, &cluster) || version_compare(cluster, versions.unsettled) == 0)
         return;
+    leave_v2_entries_behind(node, cluster);
     if (version_is_zero(node->schema) &&
         !version_parse(bytes_from_string(node_storage_version(node, text)), &node->schema))
         node->schema = versions.unnamed;
@@ -91,6 +113,13 @@ void node_follow_cluster_version(struct node *node)
 }
 
 /* ---- the cluster's version ---- */
+
+bool node_is_release(const struct node *node, struct version release)
+{
+    struct version own;
+    return version_parse(bytes_from_string(node->config.version), &own) &&
+           version_compare_minor(own, release) >= 0;
+}
 
 bool node_accepts_version(const struct node *node, struct version version)
 {

@@ -12,6 +12,7 @@ import sys
 
 sys.dont_write_bytecode = True
 
+import glob
 import json
 import os
 import subprocess
@@ -84,6 +85,51 @@ def a_later_version(scratch):
     cluster.stop()
 
 
+def auth_status_needs_no_login(scratch):
+    server = scratch.server("open", flags=["--max-cluster-version=3.7", "--bcrypt-cost=4"]).start()
+    for words in (["user", "add", "root:r"], ["user", "grant-role", "root", "root"], ["auth", "enable"]):
+        tool("etcdctl", "--endpoints", server.endpoint, *words)
+    said = tool("etcdctl", "--endpoints", server.endpoint, "auth", "status")
+    expect("Authentication Status: true" in said, said)
+    server.stop()
+
+
+def v2_entries_are_left_behind(scratch, etcd35, version):
+    """etcd 3.5 logs requests of the v2 API, which etcd 3.7 can neither replay nor take from a leader."""
+    cluster = Cluster(scratch, {f"from35to{version}": etcd35})
+    cluster.start()
+    server, = cluster.servers
+    snapshots = lambda: glob.glob(os.path.join(server.data, "member/snap/*.snap"))  # noqa: E731
+    replace([server], etcd.OURS, [])
+    all_say([server], "3.5.0", "3.5.0", False)
+    expect(not snapshots(), "a snapshot that nobody needs")
+    replace([server], etcd.OURS, [f"--max-cluster-version={version}"])
+    all_say([server], f"{version}.0", f"{version}.0", False)
+    expect(snapshots(), f"no snapshot at {version}")
+    joins_by_snapshot(cluster, f"joins{version}")
+
+
+def joins_by_snapshot(cluster, name):
+    joined = cluster.join(name)
+    expect("applied snapshot" in joined.log_tail(1 << 20), "a new member was sent the whole log")
+    cluster.stop()
+
+
+def our_v2_entries_are_left_behind(scratch):
+    """Until all members have been seen, one may be an etcd 3.4, so the others publish themselves in its format."""
+    cluster = Cluster(scratch, {name: etcd.OURS for name in "jkl"})
+    *early, late = cluster.servers
+    for server in early:
+        server.spawn()
+    for server in early:
+        server.wait_ready()
+    wait_for("the version is 3.0", lambda: '"cluster-version":"3.0"' in early[0].log_tail(1 << 20))
+    replace(early[:1], etcd.OURS, [])
+    late.start()
+    all_say(cluster.servers, "3.6.0", "3.6.0", False)
+    joins_by_snapshot(cluster, "n")
+
+
 def canceled_while_a_member_is_down(scratch):
     cluster = Cluster(scratch, {name: etcd.OURS for name in "ghi"}, flags=QUICK)
     cluster.start()
@@ -105,10 +151,14 @@ def canceled_while_a_member_is_down(scratch):
 
 def run(scratch):
     etcd.side_by_side([("a later version", lambda: a_later_version(scratch)),
+                       ("auth status", lambda: auth_status_needs_no_login(scratch)),
+                       ("our v2 entries", lambda: our_v2_entries_are_left_behind(scratch)),
                        ("canceled", lambda: canceled_while_a_member_is_down(scratch))])
     etcd35 = os.path.join(etcd.ETCD35, "etcd")
     if not etcd.ETCD35 or not os.access(etcd35, os.X_OK):
         etcd.skip("no etcd 3.5 (set ETCD35_BIN to its directory)")
+    etcd.side_by_side([("raised to 3.6", lambda: v2_entries_are_left_behind(scratch, etcd35, "3.6")),
+                       ("raised to 3.7", lambda: v2_entries_are_left_behind(scratch, etcd35, "3.7"))])
     cluster = Cluster(scratch, {name: etcd.OURS for name in "abc"}, flags=QUICK)
     cluster.start()
     servers = cluster.servers
