@@ -493,5 +493,6 @@ struct shell_streams shell_standard_streams(void)
         .err = {write_descriptor, (void *)(uintptr_t)&err},
         .in = {read_descriptor, (void *)(uintptr_t)&in, STDIN_FILENO},
         .write_checked = write_descriptor_checked,
+        .style = {.escapes_names = isatty(out)},
     };
 }

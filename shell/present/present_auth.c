@@ -91,7 +91,10 @@ static void user_get_simple(struct print_target *target, const void *message, co
 {
     const Etcdserverpb__AuthUserGetResponse *response = message;
     buf_printf(target->out, "User: %s\nRoles:", ((const struct auth_detail *)detail)->user);
-    for (size_t i = 0; i < response->n_roles; i++) buf_printf(target->out, " %s", response->roles[i]);
+    for (size_t i = 0; i < response->n_roles; i++) {
+        buf_append_byte(target->out, ' ');
+        print_name(target, response->roles[i]);
+    }
     buf_append_byte(target->out, '\n');
 }
 
@@ -99,11 +102,19 @@ const struct presentation present_user_get = {
     {user_get_simple, NULL, print_message_json, print_message_protobuf, NULL},
 };
 
+static void name_lines(struct print_target *target, char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        print_name(target, names[i]);
+        buf_append_byte(target->out, '\n');
+    }
+}
+
 static void user_list_simple(struct print_target *target, const void *message, const void *detail)
 {
     (void)detail;
     const Etcdserverpb__AuthUserListResponse *response = message;
-    for (size_t i = 0; i < response->n_users; i++) buf_printf(target->out, "%s\n", response->users[i]);
+    name_lines(target, response->users, response->n_users);
 }
 
 const struct presentation present_user_list = {
@@ -114,7 +125,7 @@ static void role_list_simple(struct print_target *target, const void *message, c
 {
     (void)detail;
     const Etcdserverpb__AuthRoleListResponse *response = message;
-    for (size_t i = 0; i < response->n_roles; i++) buf_printf(target->out, "%s\n", response->roles[i]);
+    name_lines(target, response->roles, response->n_roles);
 }
 
 static void role_list_fields(struct print_target *target, const void *message, const void *detail)
@@ -163,7 +174,9 @@ static void permission_lines(struct buf *out, const Etcdserverpb__AuthRoleGetRes
 static void role_get_simple(struct print_target *target, const void *message, const void *detail)
 {
     const char *role = ((const struct auth_detail *)detail)->role;
-    buf_printf(target->out, "Role %s\nKV Read:\n", role);
+    buf_append_string(target->out, "Role ");
+    print_name(target, role);
+    buf_append_string(target->out, "\nKV Read:\n");
     permission_lines(target->out, message, role, AUTHPB__PERMISSION__TYPE__READ);
     buf_append_string(target->out, "KV Write:\n");
     permission_lines(target->out, message, role, AUTHPB__PERMISSION__TYPE__WRITE);

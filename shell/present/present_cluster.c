@@ -45,6 +45,15 @@ static const char *joined_cell(struct rows *rows, char *const *items, size_t cou
     return cell;
 }
 
+static const char *name_cell(struct rows *rows, const struct print_target *target, const char *name)
+{
+    struct buf text = {0};
+    print_name(&(struct print_target){.out = &text, .style = target->style}, name);
+    const char *cell = arena_string(rows->arena, buf_bytes(&text));
+    buf_deinit(&text);
+    return cell;
+}
+
 static const char *bool_cell(bool value)
 {
     return value ? "true" : "false";
@@ -74,7 +83,7 @@ static void member_rows(struct print_target *target, const Etcdserverpb__MemberL
         const Etcdserverpb__Member *member = response->members[i];
         rows_add(&rows, arena_printf(rows.arena, "%llx", (unsigned long long)member->id));
         rows_add(&rows, member->name[0] != 0 ? "started" : "unstarted");
-        rows_add(&rows, member->name);
+        rows_add(&rows, name_cell(&rows, target, member->name));
         rows_add(&rows, joined_cell(&rows, member->peerurls, member->n_peerurls, ","));
         rows_add(&rows, joined_cell(&rows, member->clienturls, member->n_clienturls, ","));
         rows_add(&rows, bool_cell(member->islearner));

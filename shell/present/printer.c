@@ -85,6 +85,14 @@ void print_visible(struct buf *out, struct bytes text)
     }
 }
 
+void print_name(struct print_target *target, const char *name)
+{
+    if (target->style.escapes_names)
+        print_visible(target->out, bytes_from_string(name));
+    else
+        buf_append_string(target->out, name);
+}
+
 static void print_line_of_bytes(struct print_target *target, ProtobufCBinaryData data)
 {
     if (target->style.hex)

@@ -30,6 +30,8 @@ struct output_style {
     bool hex;        /* --hex */
     bool value_only; /* get --print-value-only */
     bool readable;   /* json: text as text, and base64 only for other bytes */
+    /* One-shot commands on a terminal: names of users, roles and members are any bytes (print_name). */
+    bool escapes_names;
     /* Never set for one-shot commands, whose output is etcd's, on a terminal as well. */
     bool for_people;  /* replaces a format that a command does not support by a similar one */
     bool on_terminal; /* prints values by kind: JSON over several lines, descriptions of binary values */
@@ -66,6 +68,8 @@ print_fn print_message_protobuf;
 /* Appends text for a terminal. Control characters, which the terminal would execute, and invalid UTF-8 are
  * written as \xNN or \uNNNN. Newlines and tabs are kept. */
 void print_visible(struct buf *out, struct bytes text);
+/* Appends a name that a server has sent: as print_visible does if the style asks for it, else unchanged. */
+void print_name(struct print_target *target, const char *name);
 
 /* "key\nvalue\n". */
 void print_kv_simple(struct print_target *target, const Mvccpb__KeyValue *kv);

@@ -3,6 +3,7 @@
 #include "api/errors.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "client/endpoint.h"
 #include "triage/model_internal.h"
 
@@ -15,6 +16,17 @@
 static void set_text(char *out, size_t size, const char *text)
 {
     snprintf(out, size, "%s", text);
+}
+
+/* A member's name is any bytes, and reports show it on terminals and in JSON. */
+static void make_harmless(char *name)
+{
+    for (size_t size; *name != 0; name += size) {
+        uint32_t code = 0;
+        size = text_utf8_decode(bytes_from_string(name), &code);
+        if (size == 0) size = 1;
+        if (code < ' ' || (code >= 0x7f && code < 0xa0)) memset(name, '?', size);
+    }
 }
 
 struct model *model_new(int64_t interval)
@@ -347,6 +359,7 @@ static void take_listed(struct model *model, const Etcdserverpb__Member *listed,
     member->listed = true;
     member->is_learner = listed->islearner;
     set_text(member->name, sizeof(member->name), listed->name);
+    make_harmless(member->name);
     if (listed->n_peerurls > 0) set_text(member->peer_url, sizeof(member->peer_url), listed->peerurls[0]);
     set_text(member->client_url, sizeof(member->client_url),
              listed->n_clienturls > 0 ? listed->clienturls[0] : "");

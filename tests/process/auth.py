@@ -12,7 +12,10 @@ import sys
 sys.dont_write_bytecode = True
 
 import base64
+import contextlib
 import json
+import os
+import pty
 import subprocess
 import time
 import urllib.error
@@ -22,7 +25,7 @@ import etcd
 from auth_client import (AUTH_FAILED, BAD_TOKEN, DENIED, OK, READ, READWRITE, USER_EMPTY, USER_NOT_FOUND, WRITE, User,
                          as_user, enable, everything, fields_of)
 from etcd import expect, rpc
-from proxies import ETCDCTL
+from proxies import ETCDCTL, Proxy
 
 SECRET = b"top-secret-value"
 SECRET_LEASE, OWN_LEASE, NO_LEASE = 77, 78, 999
@@ -553,6 +556,59 @@ def strangers_cannot_take_all_slots(server, root):
     expect(set(answers) == {BAD_TOKEN}, f"{answers}")
 
 
+# ---- names that are no text ----
+
+def on_a_terminal(*command):
+    reader, writer = pty.openpty()
+    subprocess.run(command, stdout=writer, timeout=60, check=False)
+    os.close(writer)
+    shown = b""
+    with open(reader, "rb", buffering=0) as terminal, contextlib.suppress(OSError):  # EIO is the end
+        while part := terminal.read(4096):
+            shown += part
+    return shown
+
+
+def names_and_passwords_are_any_bytes(scratch):
+    """etcd stores them without looking. After a take-over they work in the server, the gateway, the proxy and etcdctl."""
+    name, role, password, zero = b"caf\xe9", b"\x9b2J\x1b", b"\xa3\xff", b"root\0x"
+    server = scratch.server("bytes", program=f"{etcd.ETCD35}/etcd" if etcd.ETCD35 else etcd.OURS, flags=["--bcrypt-cost=4"])
+    server.name = os.fsdecode(b"m\xe9\x1b")
+    with User(server.start()) as nobody:
+        nobody.add_role(role, (READ, b"a", b""))
+        nobody.add_user(name, password, role)
+        nobody.add_user(zero, "pw")
+    enable(server, password).close()
+    server.stop()
+    server.program = etcd.OURS
+    server.start()
+
+    with as_user(server, name, password) as user:
+        expect((user.get(b"a").status, user.get(b"b").status) == (OK, DENIED), "the permissions of its role")
+    with as_user(server, zero, "pw") as user:
+        expect(user.get(b"a").status == DENIED, "a name is cut at its zero byte")
+    proxy = Proxy(scratch, "bytes-proxy", [server.endpoint], "--namespace=n/")
+    with as_user(proxy, "root", password) as root:
+        expect(root.must("Auth/UserList").fields[2] == [name, b"root", zero], "the users through a proxy")
+        listed = post(server, "/v3/auth/user/list", {}, {"Authorization": root.metadata[0][1]})[1]
+        expect(listed.get("users") == ["caf\ufffd", "root", "root\0x"], f"the users through the gateway: {listed}")
+
+        ctl = [ETCDCTL, f"--endpoints={server.endpoint}", b"--user=root:" + password]
+        for words, wanted in ((["user", "list"], b"caf\\xe9"), (["role", "list"], b"\\x9b2J\\x1b"), (["member", "list"], b"m\\xe9\\x1b"),
+                              (["user", "list", "-w", "json"], b"caf\\ufffd")):
+            shown = on_a_terminal(*ctl, *words)
+            expect(wanted in shown and shown.isascii() and b"\x1b" not in shown, f"{words} on a terminal: {shown}")
+        for words, wanted in ((["user", "get", name], role), (["role", "get", role], b"\ta\n"), (["user", "list"], name + b"\n"),
+                              (["user", "grant-role", "root", role], b"granted"), (["role", "delete", role], b"deleted"),
+                              (["user", "delete", name], b"deleted")):
+            done = subprocess.run([*ctl, *words], capture_output=True, timeout=60, check=False)
+            expect(wanted in done.stdout, f"{words}: {done}")
+        root.must("Auth/UserDelete", {1: zero})
+        expect(root.must("Auth/UserList").fields[2] == [b"root"], "other users than those named were deleted")
+    proxy.kill()
+    server.stop()
+
+
 def run(scratch):
     server = scratch.server("ours", flags=["--bcrypt-cost=8", "--log-level=debug"]).start()
     root = populate(server)
@@ -571,6 +627,7 @@ def run(scratch):
     server.stop()
     secrets_are_not_logged(server)
     tokens_expire(scratch)
+    names_and_passwords_are_any_bytes(scratch)
     etcdctl_repeats_the_revoked_key_as_typed(scratch.server("without-users").start())
 
 
