@@ -1,0 +1,366 @@
+#!/usr/bin/python3
+"""Sends random requests, many of them oddly encoded, to our server and to a reference.
+
+    apart      both get each request. Answers, error codes and texts must be equal, and so must be the resulting state.
+    together   both are members of one cluster, and one of them gets each request. Their states must stay equal.
+
+The references are the folders in ETCD35_BIN, ETCD36_BIN and LAST_RELEASE_BIN (an earlier release of this server). Every
+difference is a fault, unless request_differences.py gives its reason.
+
+A round begins with new servers and has one seed. REQUESTS_SEED is the first seed, and rounds follow each other for
+REQUESTS_SECONDS. REQUESTS_ONLY=3.5-apart selects one comparison.
+"""
+import sys
+
+sys.dont_write_bytecode = True
+
+import contextlib
+import dataclasses
+import functools
+import itertools
+import os
+import queue
+import subprocess
+import threading
+import time
+
+import etcd
+import request_differences as differences
+from auth_client import BAD_TOKEN, DENIED, OK, USER_EMPTY, User
+from clusters import LIMIT, RETRIED, Cluster, wait_for
+from etcd import expect, grpc
+from request_encodings import Encoder, decode
+from request_generator import LEARNER, LEARNER_URL, LONG_TTL, OTHER_URL, ROOT_PASSWORD, SELF, Generator, Request
+
+SEED = etcd.setting("REQUESTS_SEED", 1)
+SECONDS = etcd.setting("REQUESTS_SECONDS", 0)
+STEPS = etcd.setting("REQUESTS_STEPS", 1000)
+STEPS_PER_LOOK = etcd.setting("REQUESTS_LOOK", 50)  # at the whole state; 1 finds the request that has changed it
+REFERENCES = {"3.5": etcd.ETCD35, "3.6": os.environ.get("ETCD36_BIN"), "last": os.environ.get("LAST_RELEASE_BIN")}
+FLAGS = ["--bcrypt-cost=4", "--unsafe-no-fsync", "--log-level=error"]
+BOLT_TOOL = os.path.abspath("tests/bolt/bolt_tool")
+NOT_PERMITTED = (USER_EMPTY, DENIED, BAD_TOKEN)  # then another login is likely
+WRITES = ("KV/Put", "KV/DeleteRange", "KV/Txn")
+# Values that depend on the time, the release or the layout of the database.
+OWN_VALUES = {"Status": ("version", "dbSize", "dbSizeInUse", "raftIndex", "raftTerm", "raftAppliedIndex", "errors"),
+              "Hash": ("hash",), "Authenticate": ("token",)}
+
+
+@dataclasses.dataclass
+class Answer:
+    status: tuple
+    fields: dict = dataclasses.field(default_factory=dict)
+
+
+class Interrupted(etcd.Failure):
+    """The leader or the time was lost."""
+
+
+def status_of(error):
+    return error.code().value[0], error.details()
+
+
+class Side:
+    """A server, and a client whose requests and answers have no ids or addresses of that server in them."""
+
+    def __init__(self, name, server):
+        self.name, self.server = name, server
+        self.channel = User(server).channel
+        self.token = None
+        self.sent = b""
+        self.own = {SELF: 0, LEARNER: 2}
+        self.own.update(zip((LEARNER_URL, OTHER_URL), (b"http://127.0.0.1:%d" % port for port in etcd.free_ports(2)), strict=True))
+        self.own[SELF] = self.ask("Cluster/MemberList")["members"][0]["ID"]
+
+    def localize(self, value):
+        if isinstance(value, dict):
+            return {name: self.localize(inner) for name, inner in value.items()}
+        if isinstance(value, list):
+            return [self.localize(inner) for inner in value]
+        return self.own[value] if isinstance(value, str) else value
+
+    def generalize(self, value):
+        if isinstance(value, dict):
+            return {name: self.generalize(inner) for name, inner in value.items() if name not in ("cluster_id", "member_id", "raft_term")}
+        if isinstance(value, list):
+            return [self.generalize(inner) for inner in value]
+        addresses = {self.server.endpoint.encode(): "client URL", self.server.peer_url.encode(): "peer URL"}
+        return addresses.get(value) or next((name for name, own in self.own.items() if own == value and own not in (0, 2)), value)
+
+    def encode(self, request):
+        self.sent = request.encode(self.localize(request.fields), differences.never_empty(request))
+        return self.sent
+
+    def options(self):
+        return {"timeout": LIMIT, "metadata": [("token", self.token)] if self.token else []}
+
+    def exchange(self, request):
+        path, data = "/etcdserverpb." + request.path, self.encode(request)
+        try:
+            if request.method == "LeaseKeepAlive":
+                data = list(self.channel.stream_stream(path)(iter([data]), **self.options()))[0]
+            else:
+                data = self.channel.unary_unary(path)(data, **self.options())
+        except grpc.RpcError as error:
+            return Answer(status_of(error))
+        return Answer(OK, decode(request.stem + "Response", data))
+
+    def ask(self, path, **fields):
+        answer = self.exchange(Request(path, fields))
+        if answer.status != OK:
+            is_passing = answer.status[0] in [code.value[0] for code in RETRIED]
+            raise (Interrupted if is_passing else etcd.Failure)(f"{self.name}: {path} {fields}: {answer.status}")
+        return answer.fields
+
+    def log_in_as_root(self):
+        self.token = None
+        try:
+            self.token = self.ask("Auth/Authenticate", name=b"root", password=ROOT_PASSWORD)["token"].decode()
+        except etcd.Failure as failure:
+            if "authentication is not enabled" not in str(failure):
+                raise
+
+    def call(self, request):
+        answer = self.exchange(request)
+        fields, method = answer.fields, request.method
+        if answer.status == OK and method == "Authenticate":
+            self.token = fields["token"].decode()
+        if answer.status == OK and method == "MemberAdd":
+            self.own[LEARNER] = fields["member"]["ID"]
+        if answer.status == OK and method == "LeaseGrant" and (fields["TTL"] < LONG_TTL or not request.fields["ID"]):
+            self.exchange(Request("Lease/LeaseRevoke", {"ID": fields.pop("ID")}))  # it would expire, or has an id of its own
+        if method == "LeaseTimeToLive" and fields.get("TTL", 0) > 0:
+            fields["TTL"] = fields["grantedTTL"] - fields["TTL"] < LONG_TTL / 10
+        return Answer(answer.status, self.comparable(method, fields))
+
+    def comparable(self, method, fields):
+        fields = {name: value for name, value in self.generalize(fields).items() if name not in OWN_VALUES.get(method, ())}
+        for unordered in {"keys", "leases", "alarms", "members"} & set(fields):
+            fields[unordered].sort(key=repr)
+        return fields
+
+    def state(self):
+        """All that requests can change, as root sees it."""
+        def look(path, **fields):
+            return self.comparable(path.split("/")[1], {**self.ask(path, **fields), "header": {}})
+
+        token = self.token
+        try:
+            self.log_in_as_root()
+            state = {"auth": look("Auth/AuthStatus"), "alarms": look("Maintenance/Alarm")}  # through the log: all else is applied
+            keys = self.ask("KV/Range", key=b"\0", range_end=b"\0")
+            state.update(revision=keys["header"]["revision"], keys=keys.get("kvs"))
+            for lease in look("Lease/LeaseLeases").get("leases", ()):
+                state[f"lease {lease}"] = {**look("Lease/LeaseTimeToLive", keys=1, **lease), "TTL": None}
+            for name in look("Auth/UserList").get("users", ()):
+                state[f"user {name}"] = look("Auth/UserGet", name=name)
+            for name in look("Auth/RoleList").get("roles", ()):
+                state[f"role {name}"] = None if name == b"root" else look("Auth/RoleGet", role=name)
+            return state
+        finally:
+            self.token = token
+
+
+class Watch:
+    """A stream with one watcher."""
+
+    def __init__(self, side, request):
+        self.side, self.requests, self.responses = side, queue.Queue(), queue.Queue()
+        self.requests.put(side.encode(request))
+        self.stream = side.channel.stream_stream("/etcdserverpb.Watch/Watch")(iter(self.requests.get, None), **side.options())
+        threading.Thread(target=self.read, daemon=True).start()
+        self.created = self.responses.get()
+
+    def read(self):
+        try:
+            for data in self.stream:
+                self.responses.put(Answer(OK, self.side.generalize(decode("WatchResponse", data))))
+            self.responses.put(Answer(OK, {"canceled": "the stream has ended"}))
+        except grpc.RpcError as error:
+            self.responses.put(Answer(status_of(error)))
+
+    def finish(self, has_begun):
+        """Returns all that the watcher receives until it has caught up and is cancelled. A server answers a progress request
+        only when the watcher has caught up."""
+        last, events = self.created, []
+        cancel = Encoder().message("WatchRequest", {"cancel_request": {"watch_id": last.fields.get("watch_id", 0)}})
+        if not has_begun:
+            self.requests.put(cancel)
+        while last.status == OK and not last.fields.get("canceled"):
+            try:
+                last = self.responses.get(timeout=0.01)
+            except queue.Empty:
+                self.requests.put(Encoder().message("WatchRequest", {"progress_request": {}}))
+                continue
+            events += last.fields.get("events", ())
+            if not last.fields.keys() & {"events", "canceled"}:
+                self.requests.put(cancel)
+        self.requests.put(None)
+        self.stream.cancel()
+        return Answer(last.status, {"created": self.created.fields, "events": events, "last": {**last.fields, "header": None}})
+
+
+def expect_equal_states(sides, states):
+    lines = [f"\n  {name}\n" + "\n".join(f"    {side.name}: {state.get(name)}" for side, state in zip(sides, states, strict=True))
+             for name in sorted({*states[0], *states[1]}) if states[0].get(name, ()) != states[1].get(name, ())]
+    expect(not lines, "the states differ in" + "".join(lines))
+
+
+def rows_of(server):
+    """The rows of users and roles of a server that has stopped."""
+    rows = {}
+    for bucket in ("auth", "authUsers", "authRoles") if os.access(BOLT_TOOL, os.X_OK) else ():
+        dump = subprocess.run([BOLT_TOOL, "dump", f"{server.data}/member/snap/db", bucket], capture_output=True, text=True, check=True)
+        for key, value in (map(bytes.fromhex, line.split()) for line in dump.stdout.splitlines()):
+            rows[f"{bucket} {key}"] = differences.user_row(value) if bucket == "authUsers" else value
+    return rows
+
+
+class Round:
+    def __init__(self, reference, seed):
+        self.reference, self.generator = reference, Generator(seed)
+        self.program = os.path.join(REFERENCES[reference], "etcd")
+        self.sides = []
+        self.recent = []  # the requests since the states were last equal
+        self.succeeded = 0
+
+    def note(self, side, request, answer):
+        self.recent.append(f"{request.path} {request.fields} to {side.name} as {side.sent.hex() or 'nothing'}: {answer.status}")
+        if answer.status == OK:
+            self.generator.learn(request, answer.fields)
+            self.succeeded += 1
+
+    def run(self, scratch):
+        self.start(scratch)
+        for request in self.generator.opening():
+            self.step(request)
+        for number in range(1, STEPS + 1):
+            self.step(self.generator.request())
+            if number % STEPS_PER_LOOK == 0 or number == STEPS:
+                expect_equal_states(self.sides, self.states())
+                self.recent.clear()
+        expect(self.succeeded > STEPS / 20, f"only {self.succeeded} requests succeeded")
+        for side in self.sides:
+            side.channel.close()
+            side.server.stop()
+        expect_equal_states(self.sides, [rows_of(side.server) for side in self.sides])
+
+
+class Apart(Round):
+    def start(self, scratch):
+        programs = {"ours": etcd.OURS, self.reference: self.program}
+        servers = [scratch.server(name, program=program, flags=FLAGS) for name, program in programs.items()]
+        for server in servers:
+            server.name = "m"
+            server.spawn()
+        for name, server in zip(programs, servers, strict=True):
+            server.wait_ready(LIMIT)
+            self.sides.append(Side(name, server))
+
+    def states(self):
+        return [side.state() for side in self.sides]
+
+    def compare(self, request, mine, other):
+        if not differences.is_tolerated(self.reference, request, mine, other) and mine != other:
+            del self.recent[:-1]
+            raise etcd.Failure(f"the answers to {request.path} {request.fields} differ\n  ours: {mine}\n  {self.reference}: {other}")
+
+    def step(self, request):
+        ours, theirs = self.sides
+        if differences.is_never_sent(self.reference, request, self.generator):
+            return
+        if request.method == "Watch":
+            self.watch(request)
+            return
+        mine = ours.call(request)
+        self.note(ours, request, mine)
+        if not differences.is_withheld(self.reference, request, mine):
+            self.compare(request, mine, theirs.call(differences.as_understood(self.reference, request)))
+        if request.method == "AuthDisable" and mine.status == OK or self.generator.chance(0.01):
+            ours.token = theirs.token = None
+        if mine.status in NOT_PERMITTED and self.generator.chance(0.4):
+            self.step(self.generator.request(["Auth/Authenticate"]))
+
+    def watch(self, request):
+        watches = [Watch(self.sides[0], request), Watch(self.sides[1], differences.as_understood(self.reference, request))]
+        sent = self.sides[0].sent
+        self.step(self.generator.request(WRITES))
+        revision = self.generator.revision
+        mine, other = (watch.finish(request.fields["create_request"].get("start_revision", 0) <= revision) for watch in watches)
+        self.sides[0].sent = sent
+        self.note(self.sides[0], request, mine)
+        self.compare(request, mine, other)
+
+
+class Together(Round):
+    def start(self, scratch):
+        cluster = Cluster(scratch, {"ours": etcd.OURS, self.reference: self.program}, flags=FLAGS)
+        cluster.start()
+        self.sides = [Side(server.name, server) for server in cluster.servers]
+
+    def states(self):
+        """On a busy machine the leader may change, and a request that has timed out may take effect later."""
+        def state_of(side):
+            side.server.check_alive()
+            try:
+                return side.state()
+            except Interrupted:
+                return None
+
+        def steady_states():
+            ours, theirs, again = (state_of(side) for side in (*self.sides, self.sides[0]))
+            return ours and theirs and ours == again and [ours, theirs]
+        return wait_for("the states of both members", steady_states, 3 * LIMIT)[0]
+
+    def step(self, request):
+        if request.path.startswith(("Watch", "Cluster")) or request.method in ("MoveLeader", "Downgrade", "Defragment"):
+            return
+        side = self.generator.pick(self.sides[:1], self.sides[1:], 0.3)
+        if differences.is_never_sent(self.reference, request, self.generator):
+            return
+        if differences.splits_cluster(self.reference, request, self.generator, side is self.sides[0]):
+            return
+        answer = side.call(request)
+        self.note(side, request, answer)
+        if answer.status in NOT_PERMITTED and self.generator.chance(0.4):
+            with contextlib.suppress(Interrupted):
+                side.log_in_as_root()
+        for member in self.sides:
+            member.server.check_alive()
+
+
+def play(name, kind, reference, seed):
+    game = kind(reference, seed)
+    with etcd.Scratch() as scratch:
+        try:
+            game.run(scratch)
+        except etcd.Failure as failure:
+            scratch.report()
+            print("\n".join([f"{name}, the last requests:", *game.recent, str(failure)]), flush=True)
+            raise etcd.Failure(f"to repeat it: REQUESTS_SEED={seed} REQUESTS_ONLY={name}") from None
+
+
+def soak():
+    """Each seed has a process of its own, whose end gives back its ports and memory."""
+    end = time.monotonic() + SECONDS
+    for seed in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count(SEED)):
+        environment = dict(os.environ, REQUESTS_SEED=str(seed), REQUESTS_SECONDS="0")
+        expect(subprocess.run([sys.executable, __file__], env=environment, check=False).returncode == 0, f"seed {seed}")
+
+
+def run(_):
+    games = {f"{reference}-{kind.__name__.lower()}": (kind, reference)
+             for reference, folder in REFERENCES.items() if folder for kind in (Apart, Together)}
+    games = {name: game for name, game in games.items() if os.environ.get("REQUESTS_ONLY", "") in name}
+    if not games:
+        etcd.skip("no reference (set ETCD35_BIN to the folder of an etcd 3.5)")
+    if not os.access(BOLT_TOOL, os.X_OK):
+        print("without tests/bolt/bolt_tool: rows are not compared")
+    if SECONDS:
+        soak()
+    else:
+        print(f"REQUESTS_SEED={SEED}", flush=True)
+        etcd.side_by_side([(name, functools.partial(play, name, *game, SEED)) for name, game in games.items()], at_once=2)
+
+
+etcd.main(run)

@@ -1,0 +1,181 @@
+"""Where the answers of our server differ from those of a reference, and why; for random_requests.py.
+
+Each entry names the references that it concerns, and its docstring gives the reason. `mine` and `other` are the answers of our
+server and of the reference.
+"""
+import dataclasses
+
+from auth_client import BAD_TOKEN, DENIED, USER_EMPTY
+from request_encodings import parts
+from wire import read_fields
+
+ETCD = ("3.5", "3.6")
+ALL = (*ETCD, "last")
+_entries = []
+
+
+def _entry(kind):
+    def of(*references):
+        return lambda function: _entries.append((kind, references, function))
+
+    def applies(reference, *arguments):
+        return any([function(*arguments) for own, references, function in _entries if own == kind and reference in references])
+    return of, applies
+
+
+never_sent, is_never_sent = _entry("never sent")   # (request, generator): neither server gets the request
+withheld, is_withheld = _entry("withheld")         # (request, mine): it has changed nothing here; the reference does not get it
+tolerated, is_tolerated = _entry("tolerated")      # (request, mine, other): the answers may differ, the states may not
+splitting, splits_cluster = _entry("splitting")    # (request, generator, to_ours): members of one cluster would apply it differently
+
+
+def _drop(messages, *names):
+    for message in messages:
+        for name in names:
+            message.pop(name, None)
+
+
+def never_empty(request):
+    """In protobuf an empty field is the same as none. But in a read that is not logged, etcd takes a range_end that is written
+    empty for "all keys from here", after it has checked the permission for the one key."""
+    writes = any(part.keys() & {"request_put", "request_delete_range", "request_txn"} for part in parts(request.fields))
+    return ("range_end",) if request.method in ("Range", "Txn") and not writes else ()
+
+
+def user_row(row):
+    """Each hash of a password has its own salt. And after the one option, no_password, etcd stores a client's unknown fields."""
+    return [(number, len(value) if number == 2 else value.startswith(b"\x08\x01") if number == 4 else value)
+            for number, value in read_fields(row)]
+
+
+def as_understood(reference, request):
+    """Earlier releases misread odd encodings, so they get the same request in the canonical one."""
+    return dataclasses.replace(request, oddity=0) if reference == "last" else request
+
+
+def _has(request, *names):
+    return any(part.get(name) for part in parts(request.fields) for name in names)
+
+
+def _ranges(request):
+    return [part["request_range"] for part in parts(request.fields) if "request_range" in part]
+
+
+def _is_nested(request):
+    return any("request_txn" in part for part in parts(request.fields))
+
+
+# ---- our limits and choices ----
+
+@never_sent(*ALL)
+def _(request, generator):
+    """crypt(3) cannot hash a password with a zero byte."""
+    return request.method != "Authenticate" and b"\0" in request.fields.get("password", b"")
+
+
+@tolerated(*ETCD)
+def _(request, mine, other):
+    """Like etcd 3.7, we answer keys_only from the index, which does not know the leases."""
+    if _has(request, "keys_only"):
+        _drop([kv for answer in (mine, other) for part in parts(answer.fields) for kv in part.get("kvs", ()) if "value" not in kv], "lease")
+
+
+@withheld(*ALL)
+def _(request, mine):
+    """etcd 3.5 panics when it applies the activation of an alarm that it does not know, so we do not log one."""
+    return "unknown alarm type" in mine.status[1]
+
+
+# ---- faults of etcd ----
+
+@never_sent(*ETCD)
+def _(request, generator):
+    """etcd sorts more than twelve permissions of a role with an unstable sort."""
+    return request.method == "RoleGrantPermission" and len(generator.permissions[request.fields["name"]]) >= 12
+
+
+@withheld(*ETCD)
+def _(request, mine):
+    """etcd 3.6 logs a MemberUpdate without checking its URLs, and panics when it applies it."""
+    return request.method == "MemberUpdate" and mine.status[1] == "etcdserver: given member URLs are invalid"
+
+
+@never_sent(*ETCD)
+def _(request, generator):
+    """etcd panics when it answers an Alarm request with an unknown action."""
+    return request.method == "Alarm" and request.fields["action"] not in (0, 1, 2)
+
+
+@splitting(*ETCD)
+def _(request, generator, to_ours):
+    """Of etcd's members, only the one that answers a transaction refuses it for the revision of a range (etcd #18667)."""
+    return to_ours and any(part.get("revision") for part in _ranges(request))
+
+
+# ---- what etcd has changed since 3.5.16 ----
+
+@tolerated("3.5")
+def _(request, mine, other):
+    """Fields that came with 3.6, and the permissions of the role root."""
+    _drop([mine.fields], "hash_revision", "storageVersion", "dbSizeQuota", "downgradeInfo")
+    if request.method == "RoleGet" and request.fields["role"] == b"root":
+        _drop([mine.fields, other.fields], "perm")
+
+
+@never_sent("3.5")
+def _(request, generator):
+    """Its cluster has another version."""
+    return request.method == "Downgrade"
+
+
+@never_sent("3.5")
+def _(request, generator):
+    """It does not check sort options, and panics on some."""
+    return any(part.get("sort_order", 0) not in range(3) or part.get("sort_target", 0) not in range(5) for part in parts(request.fields))
+
+
+@never_sent("3.5")
+def _(request, generator):
+    """It does not count nested puts against the quota."""
+    return _is_nested(request) and generator.alarms
+
+
+@withheld("3.5")
+def _(request, mine):
+    """It lacks permission checks that ATTACKS.md lists."""
+    unchecked = request.path.startswith(("Lease", "Maintenance")) or request.method in ("Compact", "MemberList")
+    return mine.status in (DENIED, USER_EMPTY, BAD_TOKEN) and (unchecked or _is_nested(request) or _has(request, "prev_kv", "lease"))
+
+
+@splitting("3.5")
+def _(request, generator, to_ours):
+    """Members make some of those checks when they apply a request, so only root logs in."""
+    return request.method == "Authenticate" and request.fields["name"] != b"root"
+
+
+@never_sent("3.5")
+def _(request, generator):
+    """It hashes and watches from negative revisions."""
+    return request.method in ("HashKV", "Watch") and any(
+        part.get(name, 0) < 0 for part in parts(request.fields) for name in ("revision", "start_revision"))
+
+
+# ---- what we have mended since our last release ----
+
+@never_sent("last")
+def _(request, generator):
+    """It refuses strings that are not UTF-8 or have a zero byte, and has other texts for some malformed requests."""
+    texts = [request.fields.get(name, b"") for name in ("name", "user", "role", "password")]
+    return request.is_malformed or any(b"\0" in text or not text.isascii() for text in texts)
+
+
+@tolerated("last")
+def _(request, mine, other):
+    """It looks for the lease of a put in a transaction before it looks for the key."""
+    return request.method == "Txn" and mine.status[1].endswith("key not found") and other.status[1].endswith("lease not found")
+
+
+@splitting("last")
+def _(request, generator, to_ours):
+    """It logs odd encodings as they came, or refuses them, and logs unknown alarms."""
+    return not to_ours and request.oddity
