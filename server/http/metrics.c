@@ -787,7 +787,8 @@ static void write_known(struct metrics_writer *writer, struct metrics_sources *s
         uint64_t remote = i == list->count ? sources->member_id : list->items[i]->id;
         snprintf(labels, sizeof(labels), "Local=\"%llx\",Remote=\"%llx\"",
                  (unsigned long long)sources->member_id, (unsigned long long)remote);
-        metrics_sample(writer, labels, 1);
+        metrics_sample(writer, labels,
+                       i == list->count ? 1 : (double)metric_gauge_read(&list->items[i]->known));
     }
 }
 

@@ -365,6 +365,7 @@ static struct peer *add_peer(struct peers *peers, uint64_t id, const struct clus
 static void start_peer(struct peer *peer)
 {
     peer->is_remote = false;
+    metric_set(&peer->metrics->known, 1);
     if (!peer->has_streams) peer_streams_start(peer);
     peer_prober_start(peer);
     log_info(peer->peers->logger, "started remote peer", LOG_STRING("remote-peer-id", peer->id_text),
@@ -397,6 +398,7 @@ static void on_leaving(struct loop *loop, struct loop_timer *timer)
 static void peer_leaves(struct peer *peer)
 {
     if (loop_timer_is_set(&peer->leaving)) return;
+    metric_set(&peer->metrics->known, 0);
     peer->leaving.run = on_leaving;
     loop_timer_set(peer->peers->config.loop, &peer->leaving, clock_monotonic() + PEER_LEAVING);
 }

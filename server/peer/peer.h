@@ -119,6 +119,7 @@ struct peer_metrics {
     uint64_t id;
     metric_counter sent_bytes, received_bytes, sent_failures, received_failures, disconnects;
     metric_gauge active;
+    metric_gauge known; /* it is in the member list */
     struct metric_histogram round_trip;
     struct peer_snapshot_metrics snapshots[2]; /* indexed by PEER_SENT and PEER_RECEIVED */
 };

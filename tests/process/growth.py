@@ -426,12 +426,14 @@ class Story:
             return dict(zip(map(str, members), pool.map(function, members), strict=True))
 
     def check_connections(self, member):
-        wanted = {f"{other.id:x}" for other in self.model.members if other.is_up and other is not member}
+        members = self.model.members
+        wanted = {*(("known", f"{other.id:x}") for other in members),
+                  *(("active", f"{other.id:x}") for other in members if other.is_up and other is not member)}
 
         def knows():
-            metrics = fetch(member.server.endpoint + "/metrics")
-            return metrics and set(re.findall(r'^etcd_network_active_peers\{.*Remote="(\w+)".*\} 1$', metrics, re.M)) == wanted
-        wait_for(f"{member} is connected to exactly those that are up", knows)
+            metrics = fetch(member.server.endpoint + "/metrics") or ""
+            return set(re.findall(r'^etcd_network_(known|active)_peers\{.*Remote="(\w+)".*\} 1$', metrics, re.M)) == wanted
+        wait_for(f"{member} knows exactly the members, and is connected to those that are up", knows)
 
     def refused_changes(self):
         """Rows of description, call and refusal."""
