@@ -158,14 +158,6 @@ static void on_snapshot(void *context, const struct raft_message *message, struc
 
 /* ---- creating ---- */
 
-static void introduce(struct sim_cluster *cluster, struct place *newcomer);
-
-static void on_membership(void *context)
-{
-    struct place *place = context;
-    introduce(place->cluster, place);
-}
-
 /* Finds the id under which a running member knows this member's address. */
 static struct error *find_running(void *context, const struct cluster_initial *initial, const char *name,
                                   uint64_t *cluster_id, uint64_t *ids)
@@ -225,7 +217,6 @@ static void make_member(struct place *place, const char *initial_cluster,
         .on_watch = on_watch,
         .on_peer_message = on_peer_message,
         .on_snapshot = on_snapshot,
-        .on_membership = on_membership,
         .context = place,
     };
     place->member = sim_member_new(&member, place->disk);
@@ -566,7 +557,7 @@ size_t sim_cluster_find(const struct sim_cluster *cluster, uint64_t id)
     return cluster->options.members;
 }
 
-/* Members learn each other's versions when they connect, but connections are not simulated. */
+/* Members learn each other's versions once, when they connect. Connections are not simulated. */
 static void introduce(struct sim_cluster *cluster, struct place *newcomer)
 {
     for (size_t i = 0; i < cluster->options.members; i++) {

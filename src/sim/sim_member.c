@@ -524,8 +524,6 @@ static struct error *collect(struct sim_member *member)
         member->fetch_done = member->now + long_time(member, member->options.fetch_time);
     }
     if (member->ready.install != 0) begin_install(member);
-    if (member->ready.membership_changed && member->options.on_membership != NULL)
-        member->options.on_membership(member->options.context);
     return NULL;
 }
 

@@ -57,8 +57,6 @@ struct sim_member_options {
     /* Sends a RAFT_SNAP with its database; both are borrowed. Call node_snapshot_reported later, unless the
      * member has gone down. May be NULL for a single member. */
     void (*on_snapshot)(void *context, const struct raft_message *message, struct blob *image);
-    /* The members of the cluster have changed. May be NULL. */
-    void (*on_membership)(void *context);
     void *context;
 };
 

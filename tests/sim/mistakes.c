@@ -152,7 +152,6 @@ static void make_stray(struct world *world, struct fs_sim *disk)
     options.force_new_cluster = mistakes->kind == MISTAKE_FORCE;
     options.on_peer_message = stray_sends;
     options.on_snapshot = stray_sends_snapshot;
-    options.on_membership = NULL;
     options.context = world;
     fs_sim_set_capacity(disk, 0);
     mistakes->stray = sim_member_new(&options, disk);

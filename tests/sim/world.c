@@ -1,6 +1,7 @@
 #include "world.h"
 
 #include "base/duration.h"
+#include "node/node_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -172,6 +173,20 @@ static void tell_states(struct world *world)
     }
 }
 
+/* A member is told about another one when either starts, which may be before it learns of the addition. */
+static void check_knows_peers(struct world *world, size_t member)
+{
+    struct node *node = sim_member_node(sim_cluster_member(world->cluster, member));
+    for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
+        uint64_t id = sim_member_id(sim_cluster_member(world->cluster, i));
+        if (i == member || operator_is_without(world, i) || cluster_member(node_cluster(node), id) == NULL)
+            continue;
+        const struct node_peer *peer = node_find_peer(node, id);
+        if (peer == NULL || version_is_zero(peer->version))
+            world_give_up(world, "m%zu has forgotten what it was told about m%zu", member, i);
+    }
+}
+
 /* Every member must have caught up, and no lease or request may be left. */
 static void check_recovered(struct world *world)
 {
@@ -183,6 +198,7 @@ static void check_recovered(struct world *world)
             tell_states(world);
             world_give_up(world, "m%zu has not caught up after the faults ended", i);
         }
+        check_knows_peers(world, i);
     }
     if (sim_model_lease_count(model) > 0) world_give_up(world, "a lease outlives its time");
     if (workload_under_way(world->workload) > 0) world_give_up(world, "a request was never answered");
