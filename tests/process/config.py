@@ -24,6 +24,7 @@ import grpc
 import etcd
 import certificates
 import network
+import option_forms
 from etcd import OURS, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -31,18 +32,6 @@ CLEAN = {name: value for name, value in os.environ.items() if not name.startswit
 ETCDCTL = os.path.join(os.path.dirname(OURS), "etcdctl")
 # A build without sanitizers, which prevent locking memory.
 RELEASE = os.path.join(os.environ.get("RELEASE_DIR", "/nowhere"), "etcd")
-
-
-class Row:
-    def __init__(self, line):
-        self.name, self.use, self.type, self.initial, self.file, self.logged = line.split("\t")
-
-
-def read_rows():
-    listed = subprocess.run(["./tests/unit/test_options", "--rows"], capture_output=True, text=True, check=True)
-    rows = [Row(line) for line in listed.stdout.splitlines()]
-    expect(len(rows) > 150, f"{len(rows)} rows")
-    return rows
 
 
 def log_lines(server):
@@ -158,14 +147,9 @@ def choose_values(rows, scratch, name):
     return chosen, client
 
 
-def write_block(block, depth=0):
-    return "".join(f"{'  ' * depth}{key}:" + (f" {value}\n" if isinstance(value, str) else "\n" + write_block(value, depth + 1))
-                   for key, value in block.items())
-
-
 def yaml_of(rows, chosen):
     """The values as YAML, with nested blocks where the options have them."""
-    top = {}
+    values = {}
     for row in rows:
         if row.name not in chosen or row.file == "":
             continue
@@ -174,12 +158,8 @@ def yaml_of(rows, chosen):
             text = "[" + ", ".join(f"'{item}'" for item in shown) + "]"
         elif row.type not in ("bool", "uint", "uint32", "int"):
             text = f"'{text}'"
-        *blocks, key = row.file.split("/")
-        place = top
-        for block in blocks:
-            place = place.setdefault(block, {})
-        place[key] = text
-    return write_block(top)
+        values[row.file] = text
+    return option_forms.yaml_of(values)
 
 
 def start_with(scratch, name, client, arguments, environment):
@@ -925,7 +905,8 @@ def check_effects_are_shown(rows):
 
 
 def run(scratch):
-    rows = read_rows()
+    rows = option_forms.read_rows()
+    expect(len(rows) > 150, f"{len(rows)} rows")
     check_effects_are_shown(rows)
     checks = sorted({shown for shown in EFFECTS.values() if callable(shown)} | {check_descriptors, check_unit},
                     key=lambda check: check.__name__)
