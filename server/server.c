@@ -139,6 +139,8 @@ static void make_io(struct server *server)
         .election_timeout = (int64_t)options->election_timeout * MILLISECOND,
         .bcrypt_cost = bcrypt_cost(server),
         .shares = server->metrics.shares,
+        .max_range_keys = options->max_range_keys,
+        .max_range_bytes = options->max_range_bytes,
         .client_cert_auth = options->client_tls.client_cert_auth,
         .queue_limit = NODE_QUEUE_MAX,
         .stop_on_defragment = options->gates[GATE_STOP_GRPC_SERVICE_ON_DEFRAG],

@@ -25,7 +25,7 @@
 #define TRY_AGAIN_AFTER   (50 * MILLISECOND)
 #define TRY_AGAIN_LONGEST (200 * MILLISECOND)
 
-enum { ANSWER_MAX = 4 << 20 };
+enum { ANSWER_MAX = INT32_MAX }; /* as in gRPC: a lease may have very many keys */
 
 /* The differences between the kinds of requests. */
 struct kind {

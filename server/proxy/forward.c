@@ -1,8 +1,10 @@
 /* Forwards unary calls and server streams of all methods: the member receives the client's message, and the
  * client the member's responses.
  *
- * Messages are decoded only when the proxy needs their content, which is with --namespace and for the caches.
- * Reads in a cache and MemberList (registry.h) are answered without a member. */
+ * Messages are decoded only when the proxy needs their content: with --namespace, for the caches, and to know
+ * whether the response can be large. Reads in a cache and MemberList (registry.h) are answered without a
+ * member. */
+#include "api/answer.h"
 #include "api/message.h"
 #include "client/relay.h"
 #include "server/proxy/keyspace.h"
@@ -12,7 +14,8 @@
 
 #include <string.h>
 
-enum { ROUNDS_MAX = 5 }; /* attempts per member to find one that is not behind */
+enum { ROUNDS_MAX = 5 };           /* attempts per member to find one that is not behind */
+enum { STREAM_RESERVE = 4 << 20 }; /* bytes that a RangeStream holds here at a time */
 
 /* The state of a call, allocated in the call's arena. */
 struct forward {
@@ -22,10 +25,11 @@ struct forward {
     ProtobufCMessage *request; /* decoded, without the prefix; NULL: it was not needed */
     struct client_relay *relay;
     struct blob *response; /* of a unary call, until the status arrives */
-    struct bytes sent;     /* the encoded read, in case it has to be repeated */
-    size_t tries;          /* attempts that met a member that was behind */
-    bool waits_for_room;   /* the client does not read its large responses */
-    bool is_cached;        /* the call uses the read cache */
+    enum answer_kind kind;
+    struct bytes sent;   /* the encoded request, if it waits or may have to be repeated */
+    size_t tries;        /* attempts that met a member that was behind */
+    bool waits_for_room; /* the client does not read its large responses */
+    bool is_cached;      /* the call uses the read cache */
 };
 
 static bool is_of(const struct forward *forward, const char *service)
@@ -123,7 +127,7 @@ static bool is_behind(struct forward *forward, struct bytes response)
  * there is no room is dropped, and the read is repeated when the client has read the others. */
 static bool has_to_wait(struct forward *forward, size_t size)
 {
-    forward->waits_for_room = is_read(forward) && !grpc_call_has_room(forward->call, size);
+    forward->waits_for_room = answer_is_repeatable(forward->kind) && !grpc_call_has_room(forward->call, size);
     if (forward->waits_for_room) grpc_call_wait_for_room(forward->call);
     return forward->waits_for_room;
 }
@@ -180,10 +184,19 @@ static bool answer_from_cache(const struct forward *forward)
 static void start(struct forward *forward, struct bytes message)
 {
     struct client_call_options options = proxy_call_options(forward->call);
-    if (is_read(forward) && forward->sent.size == 0)
-        forward->sent = arena_copy(grpc_call_arena(forward->call), message);
     forward->relay = client_relay_start(proxy_of(forward->call)->client, (enum client_rpc)forward->id,
                                         message, &options, &relay_handler, forward);
+}
+
+/* A response that cannot be asked for again needs its room in advance. */
+static void start_when_there_is_room(struct forward *forward, struct bytes message)
+{
+    size_t reserve = forward->id == API_METHOD_RANGE_STREAM ? STREAM_RESERVE : 0;
+    if (forward->kind == ANSWER_OF_WRITE) reserve = answer_reserve(forward->id, forward->request);
+    forward->waits_for_room = !grpc_call_reserve_room(forward->call, reserve);
+    if (forward->waits_for_room || answer_is_repeatable(forward->kind))
+        forward->sent = arena_copy(grpc_call_arena(forward->call), message);
+    if (!forward->waits_for_room) start(forward, message);
 }
 
 /* Forwards the call with the prefix before its keys. forward->request remains without it, as in the cache. */
@@ -195,7 +208,7 @@ static void start_under_prefix(struct forward *forward, struct bytes prefix, str
     if (request == NULL) return;
     keyspace_enter(prefix, request, arena);
     message_pack(&packed, request);
-    start(forward, buf_bytes(&packed));
+    start_when_there_is_room(forward, buf_bytes(&packed));
     buf_deinit(&packed);
 }
 
@@ -211,9 +224,13 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     if (forward->id == API_METHOD_MEMBER_LIST && registry_answers(proxy->registry, call)) return;
     bool may_answer = !proxy_has_users(call) && concerns_keys(forward);
     forward->is_cached = may_answer && !proxy->keeps_order;
-    if (forward->is_cached || (may_answer && proxy->leasing != NULL)) {
+    bool uses_caches = forward->is_cached || (may_answer && proxy->leasing != NULL);
+    if (uses_caches || answer_depends_on_request(forward->id)) {
         forward->request = proxy_decode(call, forward->id, message, arena);
         if (forward->request == NULL) return;
+    }
+    forward->kind = answer_kind_of(forward->id, forward->request);
+    if (uses_caches) {
         if (is_read(forward) && (answer_as_owner(forward) || answer_from_cache(forward))) return;
         read_cache_on_write(proxy->cache, forward->request);
     }
@@ -222,7 +239,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     if (has_prefix(forward) || (is_read(forward) && forward->is_cached))
         start_under_prefix(forward, proxy->prefix, message);
     else
-        start(forward, message);
+        start_when_there_is_room(forward, message);
 }
 
 static void call_on_writable(struct grpc_call *call)

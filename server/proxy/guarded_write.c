@@ -12,6 +12,7 @@
  * A write that reaches into the leasing prefix would end tenures unknown to their owners, so its guard is the
  * range of all keys.
  */
+#include "api/answer.h"
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/container.h"
@@ -40,6 +41,7 @@ struct guarded_write {
     size_t guard_count;
     bool is_joined;           /* guards[0] is the range of all writes */
     struct client_call *sent; /* NULL: it waits for owners */
+    bool has_room;            /* for its response; otherwise it has not begun */
     struct leasing_waiter waiter;
     int64_t pause;
 };
@@ -336,6 +338,16 @@ static void on_reply(void *context, struct client_reply *reply)
 
 /* ---- the method ---- */
 
+static void begin(struct grpc_call *call)
+{
+    struct guarded_write *write = grpc_call_context(call);
+    write->has_room = true;
+    grpc_call_ref(call);
+    read_cache_on_write(proxy_of(call)->cache, write->request);
+    guard_request(write, write->request);
+    send_guarded(write);
+}
+
 static void call_on_message(struct grpc_call *call, struct bytes message)
 {
     struct arena *arena = grpc_call_arena(call);
@@ -347,16 +359,13 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     write->request = proxy_decode(call, write->id, message, arena);
     if (write->request == NULL) return;
     grpc_call_set_context(call, write);
-    grpc_call_ref(call);
-    read_cache_on_write(proxy_of(call)->cache, write->request);
-    guard_request(write, write->request);
-    send_guarded(write);
+    if (grpc_call_reserve_room(call, answer_reserve(write->id, write->request))) begin(call);
 }
 
 static void call_on_cancel(struct grpc_call *call)
 {
     struct guarded_write *write = grpc_call_context(call);
-    if (write == NULL) return;
+    if (write == NULL || !write->has_room) return;
     if (write->sent != NULL) {
         client_call_cancel(write->sent); /* on_reply follows */
     } else {
@@ -365,4 +374,6 @@ static void call_on_cancel(struct grpc_call *call)
     }
 }
 
-const struct grpc_method proxy_guarded_write = {.on_message = call_on_message, .on_cancel = call_on_cancel};
+const struct grpc_method proxy_guarded_write = {.on_message = call_on_message,
+                                                .on_writable = begin,
+                                                .on_cancel = call_on_cancel};

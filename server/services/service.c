@@ -2,10 +2,8 @@
 
 #include "api/message.h"
 #include "base/text.h"
-#include "server/engine/rpc.h"
 #include "server/login/identity.h"
 #include "server/services/call_observer.h"
-#include "server/services/shares.h"
 #include "server/tracing/tracer.h"
 
 #include "rpc.pb-c.h"
@@ -133,114 +131,25 @@ void *service_decode_canonical(struct grpc_call *call, const void *descriptor, s
 
 /* ---- unary methods that the node answers ---- */
 
-/* Moves the references to all parts but the first from the response to the call. */
-static void reply(struct grpc_call *call, struct node_request *request)
-{
-    struct blob_list *rest = &request->response_rest;
-    if (rest->count == 0) {
-        grpc_call_reply(call, blob_ref(request->response));
-    } else {
-        struct grpc_part *parts = arena_alloc(grpc_call_arena(call), (rest->count + 1) * sizeof(*parts));
-        parts[0] = grpc_part_of_blob(blob_ref(request->response));
-        for (size_t i = 0; i < rest->count; i++) parts[i + 1] = grpc_part_of_blob(rest->items[i]);
-        grpc_call_send(call, parts, rest->count + 1);
-        grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
-        rest->count = 0;
-    }
-    blob_list_deinit(rest);
-}
-
-static size_t response_size(const struct node_request *request)
-{
-    size_t size = request->response->size;
-    for (size_t i = 0; i < request->response_rest.count; i++) size += request->response_rest.items[i]->size;
-    return size;
-}
-
-/* Limits the memory for clients that request large responses faster than they read them. A response that
- * exceeds the limit is dropped, and the range is read again when there is room (service_unary_room). */
-static bool must_wait(const struct grpc_call *call, const struct node_request *request)
-{
-    return request->operation == NODE_RANGE && request->error == API_OK && request->error_text == NULL &&
-           grpc_call_is_live(call) && !grpc_call_has_room(call, response_size(request));
-}
-
-static void unary_done(struct rpc *rpc)
-{
-    struct grpc_call *call = rpc->context;
-    /* Keep these until the call's statistics have been recorded. */
-    struct blob *response = rpc->request.response, *user = rpc->request.user;
-    const struct service_context *context = grpc_call_server_context(call);
-    if (context->shares != NULL) shares_charge(context->shares, call, &rpc->request);
-    if (must_wait(call, &rpc->request)) {
-        blob_list_deinit(&rpc->request.response_rest);
-        grpc_call_wait_for_room(call);
-    } else if (rpc->request.error == API_OK && rpc->request.error_text == NULL) {
-        reply(call, &rpc->request);
-    } else {
-        grpc_call_finish(call, rpc_code(&rpc->request), bytes_from_string(rpc_text(&rpc->request)));
-    }
-    blob_unref(response);
-    blob_unref(user);
-    grpc_call_unref(call);
-}
-
-enum api_error service_admit(struct grpc_call *call, const struct node_identity *identity)
+enum api_error service_admit(struct grpc_call *call)
 {
     const struct service_context *context = grpc_call_server_context(call);
-    if (engine_waiting(context->engine) > context->queue_limit) return API_ERROR_TOO_MANY_REQUESTS;
-    if (context->shares != NULL && !shares_admit(context->shares, call, identity))
-        return API_ERROR_SHARE_USED_UP;
-    return API_OK;
+    return engine_waiting(context->engine) > context->queue_limit ? API_ERROR_TOO_MANY_REQUESTS : API_OK;
 }
 
 void service_unary_message(struct grpc_call *call, struct bytes message)
 {
     const struct service_method *method = service_method_of(call);
     const struct service_context *context = grpc_call_server_context(call);
-    struct arena *arena = grpc_call_arena(call);
     void *decoded = service_decode_canonical(call, api_method(method->id)->request, &message);
     if (decoded == NULL) return;
     if (is_learner(context) && !learner_answers(method, decoded)) {
         finish(call, API_ERROR_NOT_SUPPORTED_FOR_LEARNER);
         return;
     }
-    struct rpc *rpc = arena_zalloc(arena, sizeof(*rpc));
-    rpc->request.operation = method->operation;
-    rpc->request.message = decoded;
-    rpc->request.raw = message;
-    service_identify(call, arena, &rpc->request.identity);
-    enum api_error refused = service_admit(call, &rpc->request.identity);
-    if (refused != API_OK) {
+    enum api_error refused = service_admit(call);
+    if (refused != API_OK)
         finish(call, refused);
-        return;
-    }
-    rpc->request.names_user = context->shares != NULL;
-    rpc->loop = grpc_call_loop(call);
-    rpc->done = unary_done;
-    rpc->context = grpc_call_ref(call);
-    grpc_call_set_context(call, rpc);
-    rpc_start(rpc, context->engine);
-}
-
-void service_unary_room(struct grpc_call *call)
-{
-    const struct service_context *context = grpc_call_server_context(call);
-    struct rpc *rpc = grpc_call_context(call);
-    rpc->request = (struct node_request){
-        .operation = rpc->request.operation,
-        .message = rpc->request.message,
-        .raw = rpc->request.raw,
-        .identity = rpc->request.identity,
-        .names_user = rpc->request.names_user,
-    };
-    rpc->context = grpc_call_ref(call);
-    rpc_start(rpc, context->engine);
-}
-
-/* The client has disconnected, so the node can drop the request. */
-void service_unary_cancel(struct grpc_call *call)
-{
-    struct rpc *rpc = grpc_call_context(call);
-    if (rpc != NULL && !rpc->delivered) rpc_cancel(rpc);
+    else
+        service_unary_start(call, decoded, message);
 }

@@ -35,8 +35,9 @@ struct service_context {
     struct helper_pool *helpers;
     const struct token_provider *tokens;
     struct service_watch_metrics *watches;
-    struct shares *shares;    /* NULL: clients are not limited */
-    int64_t election_timeout; /* nanoseconds */
+    struct shares *shares;                    /* NULL: clients are not limited */
+    int64_t election_timeout;                 /* nanoseconds */
+    uint64_t max_range_keys, max_range_bytes; /* limits for one answer; 0: none */
     unsigned bcrypt_cost;
     bool client_cert_auth;   /* the common name in a verified certificate identifies the user */
     bool stop_on_defragment; /* report NOT_SERVING to health checks during a defragmentation */
@@ -76,19 +77,20 @@ void service_observe(struct grpc_call *call, enum grpc_code code, struct bytes t
 
 void service_unary_message(struct grpc_call *call, struct bytes message);
 void service_unary_cancel(struct grpc_call *call);
-void service_unary_room(struct grpc_call *call);
+void service_unary_begin(struct grpc_call *call);
+/* Submits a request that was decoded and admitted. Both forms of it lie in the call's arena. */
+void service_unary_start(struct grpc_call *call, const void *message, struct bytes raw);
 
 #define SERVICE_ASKS_NODE(method_, operation_)                                                               \
     {                                                                                                        \
         .id = API_METHOD_##method_, .is_asked_of_node = true, .operation = (operation_),                     \
         .callbacks = {.on_message = service_unary_message,                                                   \
-                      .on_writable = service_unary_room,                                                     \
+                      .on_writable = service_unary_begin,                                                    \
                       .on_cancel = service_unary_cancel},                                                    \
     }
 
-/* Checks that the node is not overloaded and that the client has not used up its share. Returns the error
- * otherwise. */
-enum api_error service_admit(struct grpc_call *call, const struct node_identity *identity);
+/* Returns an error if the node is overloaded. */
+enum api_error service_admit(struct grpc_call *call);
 /* Identifies the user of a call (login/identity.h). Copies all strings into `arena`. */
 void service_identify(struct grpc_call *call, struct arena *arena, struct node_identity *identity);
 

@@ -23,6 +23,7 @@
 #include "server/engine/defragmentation.h"
 #include "server/engine/rpc.h"
 #include "server/login/identity.h"
+#include "server/services/shares.h"
 
 #include <assert.h>
 #include <openssl/evp.h>
@@ -79,6 +80,8 @@ struct snapshot {
     bool closed;     /* on_close has been called */
     int64_t began;
     struct loop_timer stall; /* set while it is waiting */
+    struct share share;
+    struct loop_timer delay; /* set while the next portion waits for the client's share */
     size_t unsent;           /* bytes of the call when the timer was set */
 
     struct backend_reader reader;
@@ -97,6 +100,7 @@ struct snapshot {
 static void stop_reading(struct snapshot *snapshot)
 {
     loop_timer_clear(grpc_call_loop(snapshot->call), &snapshot->stall);
+    loop_timer_clear(grpc_call_loop(snapshot->call), &snapshot->delay);
     backend_read_end(&snapshot->reader);
     if (snapshot->entered) atomic_fetch_sub(&snapshot->service->snapshots, 1);
     snapshot->entered = snapshot->is_waiting = false;
@@ -214,10 +218,21 @@ static void portion_is_read(uv_work_t *work, int status);
 
 static void begin_portion(struct snapshot *snapshot)
 {
+    int64_t delay = share_pay(&snapshot->share, (uint64_t)PORTION_CHUNKS * CHUNK_SIZE, SHARE_UNLESS_IN_DEBT);
+    if (delay > 0) {
+        loop_timer_set(grpc_call_loop(snapshot->call), &snapshot->delay, clock_monotonic() + delay);
+        return;
+    }
     snapshot->working = true;
     int failure = uv_queue_work(loop_uv(grpc_call_loop(snapshot->call)), &snapshot->work, read_portion,
                                 portion_is_read);
     assert(failure == 0);
+}
+
+static void on_delay_over(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    begin_portion(CONTAINER(timer, struct snapshot, delay));
 }
 
 static void portion_is_read(uv_work_t *work, int status)
@@ -303,6 +318,10 @@ static void snapshot_on_message(struct grpc_call *call, struct bytes message)
     snapshot->call = grpc_call_ref(call);
     snapshot->began = clock_monotonic();
     snapshot->settling = true;
+    snapshot->delay.run = on_delay_over;
+    share_init(&snapshot->share, service->shares, call, 0);
+    snapshot->share.is_refusable = false; /* a backup is slowed, but it does not fail */
+    snapshot->rpc.request.share = share_for_node(&snapshot->share);
     grpc_call_set_context(call, snapshot);
     settle(&snapshot->rpc, call, snapshot_is_settled, snapshot);
 }

@@ -2,7 +2,8 @@
  *
  * RangeStream reads and sends a range in parts, so that a large range is never in memory as a whole. Each
  * part is a separate range request to the node. All parts are read at the revision of the first one. The last
- * message contains that revision and the total number of keys.
+ * message contains that revision and the total number of keys. A part is sent when the client's share can
+ * pay for it.
  */
 #include "server/services/service.h"
 
@@ -34,7 +35,8 @@ enum {
 struct stream {
     struct grpc_call *call; /* a reference */
     struct rpc rpc;
-    struct loop_timer delay; /* set while the client's share is used up */
+    struct share share;
+    struct loop_timer delay; /* set while the response waits for the client's share */
     bool asking;             /* the node has the request */
     bool answering;          /* its response is being sent */
     bool is_waiting;         /* the connection is full; on_writable continues */
@@ -126,27 +128,15 @@ static void ask(struct stream *stream)
 {
     const struct service_context *service = grpc_call_server_context(stream->call);
     struct node_request *request = &stream->rpc.request;
-    int64_t delay =
-        service->shares == NULL ? 0 : shares_delay(service->shares, stream->call, &request->identity);
-    if (delay > 0) {
-        loop_timer_set(stream->rpc.loop, &stream->delay, clock_monotonic() + delay);
-        return;
-    }
     *request = (struct node_request){
         .operation = NODE_RANGE,
         .message = &stream->request,
         .identity = request->identity,
-        .names_user = service->shares != NULL,
+        .share = share_for_node(&stream->share),
         .part = stream->header.size == 0 ? NODE_FIRST_PART : NODE_LATER_PART,
     };
     stream->asking = true;
     rpc_start(&stream->rpc, service->engine);
-}
-
-static void on_delay_over(struct loop *loop, struct loop_timer *timer)
-{
-    (void)loop;
-    ask(CONTAINER(timer, struct stream, delay));
 }
 
 static void remember_first(struct stream *stream, const struct part *part)
@@ -192,18 +182,26 @@ static bool send_on(struct stream *stream)
 static void on_answer(struct rpc *rpc)
 {
     struct stream *stream = rpc->context;
-    const struct service_context *service = grpc_call_server_context(stream->call);
     struct node_request *answer = &rpc->request;
-    bool goes_on = false;
+    bool goes_on = false, has_failed = answer->error != API_OK || answer->error_text != NULL;
+    int64_t delay = 0;
     stream->asking = false;
+    if (answer->error != API_ERROR_SHARE_USED_UP)
+        delay = share_pay_request(&stream->share, answer,
+                                  has_failed || stream->closed ? SHARE_ALWAYS : SHARE_UNLESS_IN_DEBT);
+    if (delay > 0) {
+        loop_timer_set(rpc->loop, &stream->delay, clock_monotonic() + delay);
+        return;
+    }
     stream->answering = true;
-    if (service->shares != NULL) shares_charge(service->shares, stream->call, answer);
-    blob_unref(answer->user);
-    if (answer->error != API_OK || answer->error_text != NULL) {
+    if (has_failed) {
+        share_count_refusal(&stream->share, answer->error);
         grpc_call_finish(stream->call, rpc_code(answer), bytes_from_string(rpc_text(answer)));
-    } else if (stream->closed) {
+    } else if (stream->closed || !grpc_call_has_room(stream->call, node_response_size(answer))) {
         blob_unref(answer->response);
         blob_list_deinit(&answer->response_rest);
+        stream->is_waiting = grpc_call_is_live(stream->call);
+        if (stream->is_waiting) grpc_call_wait_for_room(stream->call); /* then this part is read again */
     } else {
         goes_on = send_on(stream);
     }
@@ -212,6 +210,12 @@ static void on_answer(struct rpc *rpc)
         ask(stream);
     else
         free_when_over(stream);
+}
+
+static void on_delay_over(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    on_answer(&CONTAINER(timer, struct stream, delay)->rpc);
 }
 
 static enum api_error check(const Etcdserverpb__RangeRequest *request)
@@ -234,10 +238,9 @@ static void stream_on_message(struct grpc_call *call, struct bytes message)
     const Etcdserverpb__RangeRequest *request =
         service_decode(call, &etcdserverpb__range_request__descriptor, arena_copy(arena, message));
     if (request == NULL) return;
-    struct node_identity identity;
-    service_identify(call, arena, &identity);
+    const struct service_context *service = grpc_call_server_context(call);
     enum api_error error = check(request);
-    if (error == API_OK) error = service_admit(call, &identity);
+    if (error == API_OK) error = service_admit(call);
     if (error != API_OK) {
         grpc_call_finish(call, api_error_code(error), bytes_from_string(api_error_text(error)));
         return;
@@ -249,7 +252,8 @@ static void stream_on_message(struct grpc_call *call, struct bytes message)
     stream->request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
     stream->left = request->limit > 0 ? (uint64_t)request->limit : INT64_MAX;
     stream->request.limit = stream->left < FIRST_PART ? (int64_t)stream->left : FIRST_PART;
-    stream->rpc.request.identity = identity;
+    service_identify(call, arena, &stream->rpc.request.identity);
+    share_init(&stream->share, service->shares, call, message.size);
     stream->rpc.loop = grpc_call_loop(call);
     stream->rpc.done = on_answer;
     stream->rpc.context = stream;
@@ -277,8 +281,12 @@ static void stream_on_close(struct grpc_call *call)
     struct stream *stream = grpc_call_context(call);
     if (stream == NULL) return;
     stream->closed = true;
+    if (!loop_timer_is_set(&stream->delay)) {
+        free_when_over(stream);
+        return;
+    }
     loop_timer_clear(stream->rpc.loop, &stream->delay);
-    free_when_over(stream);
+    on_answer(&stream->rpc);
 }
 
 const struct service_method service_kv_methods[] = {

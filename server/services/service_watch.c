@@ -7,6 +7,9 @@
  * reports sent bytes to reopen the window. It delays these reports while the call has much unsent data, so a
  * client that does not read pauses only its own stream.
  *
+ * Events that are read from the store, for watchers that are behind, are paid from the client's share and wait
+ * for it (shares.h). New events cost nothing.
+ *
  * Many messages at once are handled in portions, in both directions (portions.h).
  *
  * A session outlives its call. It is freed once the node has closed the stream and no more messages can
@@ -19,6 +22,7 @@
 #include "base/duration.h"
 #include "server/login/identity.h"
 #include "server/services/portions.h"
+#include "server/services/shares.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -44,6 +48,13 @@ struct session {
     bool is_paused;              /* loop thread; it waits to receive more requests */
     size_t reserved;             /* loop thread; requests that it may receive without counting them */
 
+    struct share share;      /* node thread while `naming` is set, then loop thread */
+    struct loop_timer delay; /* loop thread; set while the first of `taken` waits for the share */
+    /* Node thread; the user is looked up in this node, for `identity`. NULL: the share has its name. */
+    struct node *naming;
+    struct node_identity identity;
+    struct arena *arena; /* owns the identity's strings; NULL: clients are not limited */
+
     struct engine_task open, delivered, close;
     struct loop_task wake, reported, closed;
 };
@@ -58,11 +69,21 @@ struct request_task {
 
 /* ---- node thread ---- */
 
+/* For the response to a create request: the token may not be known before, and may expire later. */
+static void name_user(struct session *session)
+{
+    if (session->naming == NULL) return;
+    struct bytes user = node_user(session->naming, &session->identity);
+    share_name_user(&session->share, user);
+    if (user.size > 0) session->naming = NULL;
+}
+
 static void open_stream(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct session *session = CONTAINER(task, struct session, open);
     (void)engine;
     session->stream = node_watch_open(node, session);
+    if (session->arena != NULL) session->naming = node;
 }
 
 static void run_request(struct engine *engine, struct node *node, struct engine_task *task)
@@ -94,6 +115,8 @@ void service_watch_on_message(void *context, struct watch_message *message)
 {
     struct session *session = message->owner;
     (void)context;
+    if (message->kind == WATCH_ANSWER) name_user(session);
+    if (message->is_history) session->naming = NULL;
     if (mailbox_put(&session->messages, &message->mail)) loop_post(session->loop, &session->wake);
 }
 
@@ -174,11 +197,33 @@ static void send_first(struct session *session)
     watch_message_free(message);
 }
 
+/* Returns false if the first message has to wait for the share. What a closed stream has read is paid, too. */
+static bool pay_first(struct session *session)
+{
+    const struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
+    if (!message->is_history) return true;
+    bool may_wait = session->call != NULL && session->share.is_refusable;
+    int64_t delay = share_pay(&session->share, message->size, may_wait ? SHARE_UNLESS_IN_DEBT : SHARE_ALWAYS);
+    if (delay > 0) loop_timer_set(session->loop, &session->delay, clock_monotonic() + delay);
+    return delay == 0;
+}
+
 static void send_messages(struct session *session)
 {
-    while (session->taken != NULL && portion_count(session->loop)) send_first(session);
-    if (session->taken != NULL) portion_wait(session->loop, &session->portion);
+    while (session->taken != NULL && !loop_timer_is_set(&session->delay)) {
+        if (!portion_count(session->loop)) {
+            portion_wait(session->loop, &session->portion);
+            break;
+        }
+        if (pay_first(session)) send_first(session);
+    }
     report_when_sent(session);
+}
+
+static void on_delay_over(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    send_messages(CONTAINER(timer, struct session, delay));
 }
 
 /* Only `wake` may empty the mailbox: the next message posts it again. */
@@ -207,7 +252,9 @@ static void closed(struct loop *loop, struct loop_task *task)
     struct session *session = CONTAINER(task, struct session, closed);
     take_messages(loop, &session->wake);
     portion_cancel(&session->portion);
-    while (session->taken != NULL) send_first(session);
+    loop_timer_clear(loop, &session->delay);
+    while (session->taken != NULL && pay_first(session)) send_first(session);
+    arena_free(session->arena);
     free(session);
 }
 
@@ -226,6 +273,12 @@ static void on_open(struct grpc_call *call)
     session->portion.run = go_on;
     session->reported.run = reported;
     session->closed.run = closed;
+    session->delay.run = on_delay_over;
+    share_init(&session->share, context->shares, call, 0);
+    if (context->shares != NULL) {
+        session->arena = arena_new();
+        service_identify(call, session->arena, &session->identity);
+    }
     grpc_call_set_context(call, session);
     engine_post_from(session->engine, session->loop, &session->open);
 }

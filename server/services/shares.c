@@ -1,5 +1,6 @@
 #include "server/services/shares.h"
 
+#include "base/container.h"
 #include "base/duration.h"
 #include "base/list.h"
 #include "base/memory.h"
@@ -11,29 +12,20 @@
 
 enum {
     CLIENTS_MAX = 4096, /* beyond this number, new clients share one allowance */
-    TOKENS_MAX = 4096,
-    NAMED_MAX = 100, /* clients with a metric of their own; the others share one */
-    NAME_SIZE = 128,
+    NAMED_MAX = 100,    /* clients with a metric of their own; the others share one */
 };
 
 static const char OTHERS[] = "others";
 
 struct client {
-    char name[NAME_SIZE]; /* "user alice", "certificate alice", "address 10.0.0.7" */
-    int64_t allowance;    /* bytes */
-    int64_t grown_at;     /* when the allowance was last refilled */
+    char name[SHARE_NAME_SIZE];
+    int64_t allowance; /* bytes */
+    int64_t grown_at;  /* when the allowance was last refilled */
     UT_hash_handle hh;
-};
-
-/* The user of a simple token. The node returns it with the response to the first request. */
-struct token {
-    char name[NAME_SIZE];
-    UT_hash_handle hh;
-    char text[];
 };
 
 struct refusals {
-    char name[NAME_SIZE];
+    char name[SHARE_NAME_SIZE];
     uint64_t of_share, of_range;
     UT_hash_handle hh;
 };
@@ -42,7 +34,6 @@ struct shares {
     pthread_mutex_t lock;
     int64_t limit; /* bytes a second; 0: none */
     struct client *clients;
-    struct token *tokens;
     struct refusals *refusals; /* never freed, because counters must not decrease */
 };
 
@@ -52,15 +43,6 @@ struct shares *shares_new(uint64_t bytes_per_second)
     pthread_mutex_init(&shares->lock, NULL);
     shares->limit = bytes_per_second < INT64_MAX / 2 ? (int64_t)bytes_per_second : INT64_MAX / 2;
     return shares;
-}
-
-static void forget_tokens(struct shares *shares)
-{
-    struct token *token, *next;
-    HASH_ITER (hh, shares->tokens, token, next) {
-        HASH_DEL(shares->tokens, token);
-        free(token);
-    }
 }
 
 void shares_free(struct shares *shares)
@@ -76,53 +58,8 @@ void shares_free(struct shares *shares)
         HASH_DEL(shares->refusals, refusals);
         free(refusals);
     }
-    forget_tokens(shares);
     pthread_mutex_destroy(&shares->lock);
     free(shares);
-}
-
-/* ---- names of clients; the lock is held ---- */
-
-static void name_user(char name[NAME_SIZE], struct bytes user)
-{
-    snprintf(name, NAME_SIZE, "user %.*s", (int)user.size, (const char *)user.data);
-}
-
-static void name_connection(struct grpc_call *call, char name[NAME_SIZE])
-{
-    const char *common = grpc_call_peer_common_name(call), *peer = grpc_call_peer(call);
-    const char *port = strrchr(peer, ':');
-    if (common != NULL)
-        snprintf(name, NAME_SIZE, "certificate %s", common);
-    else
-        snprintf(name, NAME_SIZE, "address %.*s", port == NULL ? (int)strlen(peer) : (int)(port - peer),
-                 peer);
-}
-
-static void learn_token(struct shares *shares, struct bytes text, struct bytes user)
-{
-    struct token *token;
-    HASH_FIND(hh, shares->tokens, text.data, text.size, token);
-    if (token != NULL) return;
-    if (HASH_COUNT(shares->tokens) >= TOKENS_MAX) forget_tokens(shares);
-    token = mem_zalloc(1, sizeof(*token) + text.size);
-    memcpy(token->text, text.data, text.size);
-    name_user(token->name, user);
-    HASH_ADD_KEYPTR(hh, shares->tokens, token->text, text.size, token);
-}
-
-static void name_client(const struct shares *shares, struct grpc_call *call,
-                        const struct node_identity *identity, char name[NAME_SIZE])
-{
-    struct token *token = NULL;
-    if (identity->kind == NODE_IDENTITY_TOKEN)
-        HASH_FIND(hh, shares->tokens, identity->text.data, identity->text.size, token);
-    if (token != NULL)
-        memcpy(name, token->name, NAME_SIZE);
-    else if (identity->kind == NODE_IDENTITY_CLAIMS)
-        name_user(name, identity->text);
-    else
-        name_connection(call, name);
 }
 
 /* ---- allowances; the lock is held ---- */
@@ -183,66 +120,118 @@ static struct refusals *find_refusals(struct shares *shares, const char *name)
     return refusals;
 }
 
-/* ---- a request ---- */
+/* ---- a call ---- */
 
-static bool is_limited(const struct grpc_call *call)
+/* Returns the time until the terms are met, at most a second. What the call has paid in advance does not
+ * stand in its own way. The lock is held. */
+static int64_t delay_of(const struct share *share, struct client *client, enum share_terms terms)
 {
-    const struct grpc_method *method = grpc_call_method(call);
-    return strcmp(method->service, "etcdserverpb.KV") == 0 && strcmp(method->name, "Compact") != 0 &&
-           !grpc_call_is_for_another(call);
+    int64_t limit = share->shares->limit;
+    grow(share->shares, client);
+    int64_t missing = 1 - client->allowance - share->prepaid;
+    if (terms == SHARE_UNLESS_DEEP_IN_DEBT) missing -= limit;
+    if (missing <= 0 || terms == SHARE_ALWAYS) return 0;
+    if (missing >= limit) return SECOND;
+    return 1 + (int64_t)((double)missing / (double)limit * (double)SECOND);
 }
 
-bool shares_admit(struct shares *shares, struct grpc_call *call, const struct node_identity *identity)
+/* Subtracts `change` if the terms are met. */
+static int64_t settle(const struct share *share, int64_t change, enum share_terms terms)
 {
-    char name[NAME_SIZE];
-    if (shares->limit == 0 || !is_limited(call)) return true;
+    struct shares *shares = share->shares;
+    if (shares == NULL || shares->limit == 0) return 0;
     pthread_mutex_lock(&shares->lock);
-    name_client(shares, call, identity, name);
-    struct client *client = find_client(shares, name);
-    grow(shares, client);
-    bool is_admitted = client->allowance > 0;
-    if (!is_admitted) find_refusals(shares, name)->of_share++;
+    struct client *client = find_client(shares, share->client);
+    int64_t delay = delay_of(share, client, terms);
+    if (delay == 0) client->allowance -= change;
     pthread_mutex_unlock(&shares->lock);
-    return is_admitted;
+    return delay;
 }
 
-int64_t shares_delay(struct shares *shares, struct grpc_call *call, const struct node_identity *identity)
+static int64_t cost_of(uint64_t bytes)
 {
-    char name[NAME_SIZE];
-    if (shares->limit == 0) return 0;
-    pthread_mutex_lock(&shares->lock);
-    name_client(shares, call, identity, name);
-    struct client *client = find_client(shares, name);
-    grow(shares, client);
-    int64_t missing = 1 - client->allowance;
-    pthread_mutex_unlock(&shares->lock);
-    if (missing <= 0) return 0;
-    if (missing >= shares->limit) return SECOND;
-    return 1 + (int64_t)((double)missing / (double)shares->limit * (double)SECOND);
+    if (bytes < MVCC_WORK_BYTES) return MVCC_WORK_BYTES;
+    return bytes > INT64_MAX / 4 ? INT64_MAX / 4 : (int64_t)bytes;
+}
+
+int64_t share_pay(struct share *share, uint64_t bytes, enum share_terms terms)
+{
+    int64_t delay = settle(share, cost_of(bytes + share->request_size) - share->prepaid, terms);
+    if (delay > 0) return delay;
+    share->request_size = 0;
+    share->prepaid = 0;
+    return 0;
 }
 
 /* The work of a read includes its response, but that of a write does not. */
-static int64_t cost_of(const struct node_request *request)
+int64_t share_pay_request(struct share *share, const struct node_request *request, enum share_terms terms)
 {
-    uint64_t cost = request->read_work * MVCC_WORK_BYTES;
-    if (request->response != NULL && cost < request->response->size) cost = request->response->size;
-    cost += request->raw.size;
-    if (cost < MVCC_WORK_BYTES) cost = MVCC_WORK_BYTES;
-    return cost > INT64_MAX / 4 ? INT64_MAX / 4 : (int64_t)cost;
+    uint64_t work = request->read_work * MVCC_WORK_BYTES, size = node_response_size(request);
+    return share_pay(share, work > size ? work : size, terms);
 }
 
-void shares_charge(struct shares *shares, struct grpc_call *call, const struct node_request *request)
+void share_name_user(struct share *share, struct bytes user)
 {
-    char name[NAME_SIZE];
-    bool is_too_large = request->error == API_ERROR_RANGE_TOO_LARGE;
-    if (!is_limited(call) || (shares->limit == 0 && !is_too_large)) return;
-    pthread_mutex_lock(&shares->lock);
-    if (request->user != NULL && request->identity.kind == NODE_IDENTITY_TOKEN)
-        learn_token(shares, request->identity.text, blob_bytes(request->user));
-    name_client(shares, call, &request->identity, name);
-    if (shares->limit > 0) find_client(shares, name)->allowance -= cost_of(request);
-    if (is_too_large) find_refusals(shares, name)->of_range++;
-    pthread_mutex_unlock(&shares->lock);
+    if (user.size > 0)
+        snprintf(share->client, sizeof(share->client), "user %.*s", (int)user.size, (const char *)user.data);
+}
+
+/* The request is paid at once, so that the next one already sees its cost. */
+static bool admits(struct node_share *node_share, struct bytes user)
+{
+    struct share *share = CONTAINER(node_share, struct share, node);
+    if (share->is_admitted) return true;
+    share_name_user(share, user);
+    int64_t cost = cost_of(share->request_size);
+    share->is_admitted = settle(share, cost, share->is_refusable ? SHARE_UNLESS_IN_DEBT : SHARE_ALWAYS) == 0;
+    if (share->is_admitted) share->prepaid = cost;
+    return share->is_admitted;
+}
+
+static bool lets_read_on(struct node_share *node_share)
+{
+    const struct share *share = CONTAINER(node_share, struct share, node);
+    return !share->is_refusable || settle(share, 0, SHARE_UNLESS_DEEP_IN_DEBT) == 0;
+}
+
+/* The certificate is that of the connection, so that it also names a client of the gateway. */
+static void name_connection(struct share *share, const struct grpc_call *call)
+{
+    struct transport *transport = grpc_call_transport(call);
+    const char *common = transport == NULL ? NULL : transport_peer_common_name(transport);
+    const char *peer = grpc_call_peer(call), *port = strrchr(peer, ':');
+    if (common != NULL)
+        snprintf(share->client, sizeof(share->client), "certificate %s", common);
+    else
+        snprintf(share->client, sizeof(share->client), "address %.*s",
+                 port == NULL ? (int)strlen(peer) : (int)(port - peer), peer);
+}
+
+void share_init(struct share *share, struct shares *shares, const struct grpc_call *call, size_t request_size)
+{
+    *share = (struct share){
+        .node = {.admits = admits, .lets_read_on = lets_read_on},
+        .shares = shares,
+        .request_size = request_size,
+        .is_refusable = !grpc_call_is_for_another(call),
+    };
+    if (shares != NULL) name_connection(share, call);
+}
+
+struct node_share *share_for_node(struct share *share)
+{
+    return share->shares == NULL ? NULL : &share->node;
+}
+
+void share_count_refusal(const struct share *share, enum api_error error)
+{
+    bool is_size = error == API_ERROR_RANGE_TOO_LARGE || error == API_ERROR_WRITE_ANSWER_TOO_LARGE ||
+                   error == API_ERROR_LIST_TOO_LARGE;
+    if (share->shares == NULL || (!is_size && error != API_ERROR_SHARE_USED_UP)) return;
+    pthread_mutex_lock(&share->shares->lock);
+    struct refusals *refusals = find_refusals(share->shares, share->client);
+    ++*(is_size ? &refusals->of_range : &refusals->of_share);
+    pthread_mutex_unlock(&share->shares->lock);
 }
 
 /* ---- metrics ---- */

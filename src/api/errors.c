@@ -107,6 +107,14 @@ static const struct row rows[API_ERROR_COUNT] = {
     [API_ERROR_RANGE_TOO_LARGE] = {GRPC_RESOURCE_EXHAUSTED, true,
                                    PREFIX "the answer is larger than --max-range-keys or --max-range-bytes "
                                           "allow; ask for it in pages or as a stream"},
+    [API_ERROR_WRITE_ANSWER_TOO_LARGE] = {GRPC_RESOURCE_EXHAUSTED, true,
+                                          PREFIX "the answer would be larger than --max-range-keys or "
+                                                 "--max-range-bytes allow, so nothing was written; ask for "
+                                                 "fewer keys, or not for their previous values"},
+    [API_ERROR_LIST_TOO_LARGE] = {GRPC_RESOURCE_EXHAUSTED, true,
+                                  PREFIX
+                                  "the list is larger than --max-range-keys or --max-range-bytes allow; "
+                                  "ask a member with higher limits"},
     [API_ERROR_SHARE_USED_UP] = {GRPC_RESOURCE_EXHAUSTED, true,
                                  PREFIX "this client has used up its --max-client-bytes-per-second; wait and "
                                         "try again"},

@@ -106,6 +106,8 @@ enum api_error {
     API_ERROR_MISSING_LEADER_KEY,
     /* ResourceExhausted; not in etcd: limits that are off by default */
     API_ERROR_RANGE_TOO_LARGE,
+    API_ERROR_WRITE_ANSWER_TOO_LARGE,
+    API_ERROR_LIST_TOO_LARGE,
     API_ERROR_SHARE_USED_UP,
     /* Unimplemented; sent without the prefix: options that RangeStream does not support */
     API_ERROR_RANGE_STREAM_SORT,

@@ -467,15 +467,38 @@ void grpc_call_wait_for_room(struct grpc_call *call)
     TAILQ_INSERT_TAIL(&call->connection->crowded_out, call, work_link);
 }
 
-/* Called when a stream ends. Starts one waiting call; the end of that call starts the next. */
+/* There is always some room, so that writes need not wait until a very large range has been sent. */
+static bool can_reserve(const struct grpc_connection *connection)
+{
+    return connection->reserved < LARGE_QUEUED_MAX / 8 ||
+           connection->queued_large + connection->reserved < LARGE_QUEUED_MAX;
+}
+
+bool grpc_call_reserve_room(struct grpc_call *call, size_t size)
+{
+    if (size == 0 || call->connection == NULL) return true;
+    call->reserved = size;
+    if (can_reserve(call->connection))
+        call->connection->reserved += size;
+    else
+        grpc_call_wait_for_room(call);
+    return !call->crowded_out;
+}
+
+/* Called when a stream ends. Starts the waiting calls for which room can be set aside, and one of the others;
+ * the end of that call starts the next. */
 static void make_room(struct grpc_connection *connection)
 {
-    struct grpc_call *call = TAILQ_FIRST(&connection->crowded_out);
-    if (call == NULL || is_crowded(connection)) return;
-    TAILQ_REMOVE(&connection->crowded_out, call, work_link);
-    call->crowded_out = false;
-    call->work_writable = true;
-    work_later(call);
+    struct grpc_call *call;
+    while ((call = TAILQ_FIRST(&connection->crowded_out)) != NULL &&
+           (call->reserved > 0 ? can_reserve(connection) : !is_crowded(connection))) {
+        TAILQ_REMOVE(&connection->crowded_out, call, work_link);
+        connection->reserved += call->reserved;
+        call->crowded_out = false;
+        call->work_writable = true;
+        work_later(call);
+        if (call->reserved == 0) return;
+    }
 }
 
 void call_stream_closed(struct grpc_call *call)
@@ -485,7 +508,10 @@ void call_stream_closed(struct grpc_call *call)
     if (connection != NULL) {
         if (call->in_work) TAILQ_REMOVE(&connection->work, call, work_link);
         call->in_work = false;
-        if (call->crowded_out) TAILQ_REMOVE(&connection->crowded_out, call, work_link);
+        if (call->crowded_out)
+            TAILQ_REMOVE(&connection->crowded_out, call, work_link);
+        else
+            connection->reserved -= call->reserved;
         call->crowded_out = false;
         LIST_REMOVE(call, link);
         unqueue(call, call->output.size);

@@ -135,6 +135,7 @@ struct grpc_connection {
     size_t owed;         /* part of `held` that has not been returned to the connection's window */
     size_t queued;       /* bytes that calls have not yet passed to the session */
     size_t queued_large; /* part of `queued` that belongs to large responses */
+    size_t reserved;     /* set aside for responses, see grpc_call_reserve_room */
     TAILQ_HEAD(, grpc_call) crowded_out; /* wait to send large responses; use work_link */
     struct bucket buckets[ABUSE_KINDS];
 };
@@ -213,7 +214,8 @@ struct grpc_call {
     bool response_started : 1;
     bool data_deferred : 1; /* the session waits for nghttp2_session_resume_data */
     bool trailers_submitted : 1;
-    bool high : 1; /* grpc_call_send has returned at least GRPC_SEND_HIGH */
+    bool high : 1;   /* grpc_call_send has returned at least GRPC_SEND_HIGH */
+    size_t reserved; /* its part of the connection's; while it is crowded out, what it waits for */
     bool in_work : 1, work_writable : 1, work_resume : 1;
     bool is_large : 1; /* the output counts as a large response */
     bool crowded_out : 1;

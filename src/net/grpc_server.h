@@ -167,6 +167,9 @@ size_t grpc_call_pending(const struct grpc_call *call);
  * then drop it and call grpc_call_wait_for_room; on_writable tells when to start over. */
 bool grpc_call_has_room(const struct grpc_call *call, size_t size);
 void grpc_call_wait_for_room(struct grpc_call *call);
+/* For a handler that cannot build its response again: sets aside room for it, until the call ends. Returns
+ * false if the connection has none; on_writable then tells when it was set aside. Call it at most once. */
+bool grpc_call_reserve_room(struct grpc_call *call, size_t size) __attribute__((warn_unused_result));
 /* Ends the call with a status; the text is copied. on_close follows before this function returns, or when the
  * last byte has been sent. */
 void grpc_call_finish(struct grpc_call *call, enum grpc_code code, struct bytes text);

@@ -71,6 +71,12 @@ enum api_error node_identify_request(struct node *node, const struct node_reques
     return API_OK;
 }
 
+struct bytes node_user(struct node *node, const struct node_identity *identity)
+{
+    struct auth_identity found;
+    return node_identify(node, identity, &found) == API_OK ? found.user : BYTES_EMPTY;
+}
+
 /* ---- checks on submission ---- */
 
 static bool takes_administrator(const struct node_request *request, enum node_submitter submitter)

@@ -284,6 +284,9 @@ static struct error *work_on(struct node *node, struct node_request *request)
         answer(node, request, API_ERROR_RANGE_TOO_LARGE);
     else if (done)
         answer(node, request, node_authorize_answer(node, request));
+    else if (request->share != NULL && request->part == NODE_WHOLE &&
+             !request->share->lets_read_on(request->share))
+        answer(node, request, API_ERROR_SHARE_USED_UP);
     else if (!node_waits_for_fetch(node, request))
         put_job(node, request, stays_first);
     else if (stays_first)

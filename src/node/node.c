@@ -71,13 +71,6 @@ static void count_promotion(struct node *node, const struct node_request *reques
         metric_add(&node->metrics.learner_promote_failures[request->error], 1);
 }
 
-static void name_user(struct node *node, struct node_request *request)
-{
-    struct auth_identity identity;
-    if (node_identify_request(node, request, &identity) == API_OK && identity.user.size > 0)
-        request->user = blob_from(identity.user);
-}
-
 static void request_leaves(struct node *node, struct node_request *request)
 {
     assert(request->node.queue == NULL && !request->node.registered && request->node.job == NULL);
@@ -86,7 +79,6 @@ static void request_leaves(struct node *node, struct node_request *request)
     request->auth_revision = auth_revision(node->auth);
     if (request->operation == NODE_MEMBER_PROMOTE) count_promotion(node, request);
     node_observe_answer(node, request);
-    if (request->names_user && request->user == NULL) name_user(node, request);
     node_outbox_put(&node->replies, &request->mail);
 }
 
@@ -180,6 +172,9 @@ void node_submit(struct node *node, struct node_request *request)
 void node_dispatch(struct node *node, struct node_request *request)
 {
     enum api_error error = node_authorize(node, request);
+    if (error == API_OK && request->share != NULL &&
+        !request->share->admits(request->share, node_user(node, &request->identity)))
+        error = API_ERROR_SHARE_USED_UP;
     if (error != API_OK) {
         node_reply(node, request, error);
         return;

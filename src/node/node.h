@@ -96,6 +96,14 @@ struct node_identity {
  * to parts, and only the first part contains the total number of keys. */
 enum node_part { NODE_WHOLE, NODE_FIRST_PART, NODE_LATER_PART };
 
+/* The caller's limit for one client. The node asks it, because only the node knows the user of a token. If
+ * either function returns false, the request fails with API_ERROR_SHARE_USED_UP. */
+struct node_share {
+    /* Before anything is read or proposed. `user` is borrowed, and empty if there is none. */
+    bool (*admits)(struct node_share *share, struct bytes user);
+    bool (*lets_read_on)(struct node_share *share); /* after each slice but the last of a whole response */
+};
+
 /* One request. The caller allocates it and lends it to the node from node_submit until it comes back in
  * node_ready.replies, exactly once, with `error` or `response` set. Until then `message`, `raw` and the
  * memory they point to must not change. */
@@ -108,8 +116,9 @@ struct node_request {
     struct bytes raw;    /* the message as received, copied into the log entry without encoding it again */
     bool internal;       /* from the server itself (health checks); has root's permissions */
     struct node_identity identity; /* borrowed, like the message */
-    bool names_user;               /* the node sets `user` */
+    struct node_share *share;      /* borrowed; NULL: the client is not limited */
     enum node_part part;           /* for ranges */
+    bool is_trial; /* a transaction of the ranges in a write, which may be more than max_txn_operations */
 
     enum api_error error; /* API_OK: response is valid */
     /* If not NULL, an error that is not in the table: code Unknown with this static text. */
@@ -120,7 +129,6 @@ struct node_request {
     bool for_leader;        /* set with an error: only the leader can answer, so ask `leader` */
     uint64_t leader;        /* 0: there is no leader */
     uint64_t auth_revision; /* revision of users and roles when the request was answered */
-    struct blob *user;      /* name of the user, if names_user is set; NULL: none; the caller releases it */
 
     /* For slow-request warnings and statistics. */
     int64_t submitted_at;    /* nanoseconds, set by node_submit */
@@ -149,6 +157,12 @@ struct node_request {
     } node;
 };
 TAILQ_HEAD(node_request_queue, node_request);
+
+/* The bytes of all parts of the response; 0 if there is none. */
+static inline size_t node_response_size(const struct node_request *request)
+{
+    return request->response == NULL ? 0 : request->response->size + request->response_rest.size;
+}
 
 /* ---- setup ---- */
 
@@ -264,6 +278,9 @@ void node_submit(struct node *node, struct node_request *request);
  * If raft does not have it yet, because there is no leader, it is not carried out. A proposal that was
  * already made may still be applied. */
 void node_cancel(struct node *node, struct node_request *request);
+
+/* The user that an identity stands for now; empty if there is none. Borrowed until the next call. */
+struct bytes node_user(struct node *node, const struct node_identity *identity);
 
 struct watch_stream *node_watch_open(struct node *node, void *owner);
 /* Handles one etcdserverpb WatchRequest of the stream. Request and identity are borrowed for the call. As in

@@ -53,7 +53,8 @@ void node_read_submit(struct node *node, struct node_request *request)
     enum api_error error = API_OK;
     if (request->operation == NODE_RANGE) error = kv_check_range(request->message);
     if (request->operation == NODE_TXN)
-        error = kv_check_txn(request->message, node->config.limits.max_txn_operations);
+        error = kv_check_txn(request->message,
+                             request->is_trial ? UINT32_MAX : node->config.limits.max_txn_operations);
     if (request->operation == NODE_DOWNGRADE) error = node_check_downgrade_request(request->message);
     if (error != API_OK)
         node_reply(node, request, error);

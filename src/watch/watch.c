@@ -419,6 +419,7 @@ static void send_fragments(struct watcher *watcher, struct watch_message *whole,
         memcpy(fragment->parts, whole->parts + next, (end - next) * sizeof(whole->parts[0]));
         fragment->part_count = end - next;
         fragment->size = size;
+        fragment->is_history = whole->is_history;
         next = end;
         head->fragment = next < whole->part_count;
         finish_message(fragment, head);

@@ -99,6 +99,7 @@ static void finish_watcher(struct slice *slice, struct watcher *watcher)
     int64_t next = has_more ? watcher->left_out : slice->scanned_to + 1;
     if (next > watcher->min_revision) watcher->min_revision = next;
     watcher->left_out = 0;
+    if (watcher->batch != NULL) watcher->batch->is_history = true;
     /* The header has the current revision even if more events follow, so clients cannot resume from it. */
     watch_batch_send(watcher, hub->revision);
     if (watcher->min_revision > hub->revision)

@@ -1,0 +1,232 @@
+/* Unary methods that the node answers, and the limits of their answers (api/answer.h).
+ *
+ *     read, list   node ─▶ size ─▶ share ─▶ room ─▶ answer
+ *     write        room ─▶ size ─▶ node ─▶ share ─▶ answer
+ *
+ * An answer that can be asked for again is checked afterwards. It is refused if it is too large or the client
+ * is deep in debt, and it is dropped and read again if the connection has no room for it.
+ *
+ * A write must do the same on every member, whatever its limits are, and its answer is owed once it is made.
+ * So it is checked in advance: it waits for room, and a trial reads what it would return. Afterwards the answer
+ * can only be delayed.
+ */
+#include "server/services/service.h"
+
+#include "api/answer.h"
+#include "base/container.h"
+#include "server/engine/rpc.h"
+#include "server/services/shares.h"
+
+enum {
+    FREE_ANSWER = 4096,     /* bytes; a smaller answer is sent whatever the client's debt is */
+    KEY_BYTES_MAX = 2 << 20 /* of a key with its value, if --max-request-bytes has its default */
+};
+
+/* Lies in the call's arena. Holds a reference to the call while `asking` or `delay` is set. */
+struct unary {
+    struct rpc rpc; /* first: it is the call's context, which call_observer reads */
+    struct grpc_call *call;
+    enum api_method_id method;
+    enum answer_kind kind;
+    struct rpc *asking;      /* `rpc` or the trial, while the node has it */
+    struct share *share;     /* NULL: the call is not limited */
+    uint64_t trial_work;     /* is paid only if the write fails; otherwise the answer is */
+    struct loop_timer delay; /* set while the answer of a write waits for the share */
+};
+
+static const struct service_context *context_of(const struct unary *unary)
+{
+    return grpc_call_server_context(unary->call);
+}
+
+static bool has_failed(const struct node_request *request)
+{
+    return request->error != API_OK || request->error_text != NULL;
+}
+
+static void ask(struct unary *unary, struct rpc *rpc, void (*done)(struct rpc *rpc))
+{
+    rpc->request.share = unary->share == NULL ? NULL : share_for_node(unary->share);
+    rpc->loop = grpc_call_loop(grpc_call_ref(unary->call));
+    rpc->done = done;
+    rpc->context = unary;
+    unary->asking = rpc;
+    rpc_start(rpc, context_of(unary)->engine);
+}
+
+static void drop_response(struct node_request *request)
+{
+    blob_unref(request->response);
+    request->response = NULL;
+    blob_list_deinit(&request->response_rest);
+}
+
+static void fail(const struct unary *unary, const struct node_request *request)
+{
+    if (unary->share != NULL) share_count_refusal(unary->share, request->error);
+    grpc_call_finish(unary->call, rpc_code(request), bytes_from_string(rpc_text(request)));
+}
+
+/* ---- the answer ---- */
+
+/* Moves the references to all parts but the first from the response to the call. */
+static void reply(struct grpc_call *call, struct node_request *request)
+{
+    struct blob_list *rest = &request->response_rest;
+    if (rest->count == 0) {
+        grpc_call_reply(call, blob_ref(request->response));
+        return;
+    }
+    struct grpc_part *parts = arena_alloc(grpc_call_arena(call), (rest->count + 1) * sizeof(*parts));
+    parts[0] = grpc_part_of_blob(blob_ref(request->response));
+    for (size_t i = 0; i < rest->count; i++) parts[i + 1] = grpc_part_of_blob(rest->items[i]);
+    grpc_call_send(call, parts, rest->count + 1);
+    grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
+    rest->count = 0;
+}
+
+static bool exceeds(uint64_t amount, uint64_t limit)
+{
+    return limit != 0 && amount > limit;
+}
+
+/* The node checks the size of ranges while it reads them. A list may also come from the leader. */
+static bool is_too_long_a_list(const struct unary *unary)
+{
+    const struct service_context *context = context_of(unary);
+    struct bytes answer = blob_bytes(unary->rpc.request.response);
+    return unary->kind == ANSWER_OF_LIST &&
+           (exceeds(answer.size, context->max_range_bytes) ||
+            exceeds(answer_list_length(unary->method, answer), context->max_range_keys));
+}
+
+/* Pays for the request, or turns its result into a refusal. Returns the time for which the answer has to wait. */
+static int64_t pay(struct unary *unary)
+{
+    struct node_request *request = &unary->rpc.request;
+    if (request->error == API_ERROR_SHARE_USED_UP) return 0;
+    if (!has_failed(request) && is_too_long_a_list(unary)) request->error = API_ERROR_LIST_TOO_LARGE;
+    if (has_failed(request)) request->read_work += unary->trial_work;
+    bool is_large =
+        !has_failed(request) && node_response_size(request) > FREE_ANSWER && grpc_call_is_live(unary->call);
+    int64_t delay =
+        share_pay_request(unary->share, request, is_large ? SHARE_UNLESS_DEEP_IN_DEBT : SHARE_ALWAYS);
+    if (delay == 0 || !answer_is_repeatable(unary->kind)) return delay;
+    request->error = API_ERROR_SHARE_USED_UP;
+    return 0;
+}
+
+static void on_answer(struct rpc *rpc)
+{
+    struct unary *unary = rpc->context;
+    struct grpc_call *call = unary->call;
+    struct node_request *request = &rpc->request;
+    unary->asking = NULL;
+    int64_t delay = unary->share == NULL ? 0 : pay(unary);
+    if (delay > 0) {
+        loop_timer_set(rpc->loop, &unary->delay, clock_monotonic() + delay);
+        return;
+    }
+    if (has_failed(request))
+        fail(unary, request);
+    else if (answer_is_repeatable(unary->kind) && grpc_call_is_live(call) &&
+             !grpc_call_has_room(call, node_response_size(request)))
+        grpc_call_wait_for_room(call);
+    else
+        reply(call, request);
+    drop_response(request); /* only now, because the call's statistics have read it */
+    grpc_call_unref(call);
+}
+
+static void on_delay_over(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    on_answer(&CONTAINER(timer, struct unary, delay)->rpc);
+}
+
+/* ---- the trial of a write ---- */
+
+/* Like a range, a single key is never refused. */
+static bool needs_trial(const struct unary *unary)
+{
+    if (unary->kind != ANSWER_OF_WRITE || unary->share == NULL) return false;
+    uint64_t keys = answer_most_keys(unary->method, unary->rpc.request.message);
+    return keys > 1 && (exceeds(keys, context_of(unary)->max_range_keys) ||
+                        exceeds(keys < UINT32_MAX ? keys * KEY_BYTES_MAX : UINT64_MAX,
+                                context_of(unary)->max_range_bytes));
+}
+
+/* Errors of the request itself are left to the write, which finds them in etcd's order. */
+static void on_trial(struct rpc *trial)
+{
+    struct unary *unary = trial->context;
+    struct node_request *request = &trial->request;
+    enum grpc_code code = rpc_code(request);
+    unary->asking = NULL;
+    unary->trial_work = request->read_work;
+    drop_response(request);
+    if (request->error == API_ERROR_RANGE_TOO_LARGE) request->error = API_ERROR_WRITE_ANSWER_TOO_LARGE;
+    if (grpc_call_is_live(unary->call) && code != GRPC_RESOURCE_EXHAUSTED && code != GRPC_UNAVAILABLE) {
+        ask(unary, &unary->rpc, on_answer);
+    } else {
+        if (request->error != API_ERROR_SHARE_USED_UP) share_pay_request(unary->share, request, SHARE_ALWAYS);
+        fail(unary, request);
+    }
+    grpc_call_unref(unary->call);
+}
+
+static void begin_trial(struct unary *unary)
+{
+    struct arena *arena = grpc_call_arena(unary->call);
+    struct rpc *trial = arena_zalloc(arena, sizeof(*trial));
+    trial->request.operation = NODE_TXN;
+    trial->request.message = answer_trial(unary->method, unary->rpc.request.message, arena);
+    trial->request.identity = unary->rpc.request.identity;
+    trial->request.is_trial = true;
+    ask(unary, trial, on_trial);
+}
+
+/* ---- the call ---- */
+
+/* Also when the call has waited for room. */
+void service_unary_begin(struct grpc_call *call)
+{
+    struct unary *unary = grpc_call_context(call);
+    unary->rpc.request.read_work = 0;
+    if (needs_trial(unary))
+        begin_trial(unary);
+    else
+        ask(unary, &unary->rpc, on_answer);
+}
+
+void service_unary_start(struct grpc_call *call, const void *message, struct bytes raw)
+{
+    const struct service_method *method = service_method_of(call);
+    const struct service_context *context = grpc_call_server_context(call);
+    struct arena *arena = grpc_call_arena(call);
+    struct unary *unary = arena_zalloc(arena, sizeof(*unary));
+    unary->call = call;
+    unary->method = method->id;
+    unary->kind = answer_kind_of(method->id, message);
+    unary->delay.run = on_delay_over;
+    unary->rpc.request.operation = method->operation;
+    unary->rpc.request.message = message;
+    unary->rpc.request.raw = raw;
+    service_identify(call, arena, &unary->rpc.request.identity);
+    if (context->shares != NULL && unary->kind != ANSWER_SMALL) {
+        unary->share = arena_alloc(arena, sizeof(*unary->share));
+        share_init(unary->share, context->shares, call, raw.size);
+    }
+    grpc_call_set_context(call, unary);
+    if (unary->kind != ANSWER_OF_WRITE || grpc_call_reserve_room(call, answer_reserve(method->id, message)))
+        service_unary_begin(call);
+}
+
+/* The client has disconnected, so the node can drop the request. */
+void service_unary_cancel(struct grpc_call *call)
+{
+    struct unary *unary = grpc_call_context(call);
+    if (unary == NULL) return;
+    if (unary->asking != NULL && !unary->asking->delivered) rpc_cancel(unary->asking);
+    if (loop_timer_is_set(&unary->delay)) loop_timer_set(unary->rpc.loop, &unary->delay, clock_monotonic());
+}

@@ -1,0 +1,182 @@
+#include "api/answer.h"
+
+#include "base/arena.h"
+#include "base/wire.h"
+
+/* ---- kinds ---- */
+
+/* The field of the response that has the list; 0: the method returns none. */
+static const uint32_t list_fields[API_METHOD_COUNT] = {
+    [API_METHOD_LEASE_TIME_TO_LIVE] = 5, [API_METHOD_LEASE_LEASES] = 2, [API_METHOD_USER_LIST] = 2,
+    [API_METHOD_USER_GET] = 2,           [API_METHOD_ROLE_LIST] = 2,    [API_METHOD_ROLE_GET] = 2,
+};
+
+static bool are_ranges(Etcdserverpb__RequestOp *const *operations, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (operations[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) return false;
+    return true;
+}
+
+bool answer_depends_on_request(enum api_method_id method)
+{
+    return method == API_METHOD_PUT || method == API_METHOD_DELETE_RANGE || method == API_METHOD_TXN ||
+           method == API_METHOD_LEASE_TIME_TO_LIVE;
+}
+
+enum answer_kind answer_kind_of(enum api_method_id method, const void *request)
+{
+    const Etcdserverpb__TxnRequest *txn = request;
+    switch (method) {
+    case API_METHOD_RANGE:
+        return ANSWER_OF_READ;
+    case API_METHOD_PUT:
+    case API_METHOD_DELETE_RANGE:
+        return ANSWER_OF_WRITE;
+    case API_METHOD_TXN:
+        return are_ranges(txn->success, txn->n_success) && are_ranges(txn->failure, txn->n_failure)
+                   ? ANSWER_OF_READ
+                   : ANSWER_OF_WRITE;
+    case API_METHOD_LEASE_TIME_TO_LIVE:
+        return ((const Etcdserverpb__LeaseTimeToLiveRequest *)request)->keys ? ANSWER_OF_LIST : ANSWER_SMALL;
+    default:
+        return list_fields[method] != 0 ? ANSWER_OF_LIST : ANSWER_SMALL;
+    }
+}
+
+uint64_t answer_list_length(enum api_method_id method, struct bytes answer)
+{
+    struct wire_reader reader = wire_reader_of(answer);
+    struct wire_field field;
+    uint64_t length = 0;
+    while (wire_next(&reader, &field)) length += field.number == list_fields[method];
+    return length;
+}
+
+/* ---- what a write reads for its answer ---- */
+
+struct reads {
+    size_t count;
+    uint64_t most_keys;
+    struct arena *arena; /* NULL: they are only counted */
+    Etcdserverpb__RequestOp **operations;
+};
+
+static void add_range(struct reads *reads, const Etcdserverpb__RangeRequest *range)
+{
+    if (range->count_only) return;
+    if (range->range_end.len == 0)
+        reads->most_keys++;
+    else
+        reads->most_keys +=
+            range->limit > 0 && range->limit < UINT32_MAX ? (uint64_t)range->limit : UINT32_MAX;
+    if (reads->arena != NULL) {
+        Etcdserverpb__RequestOp *operation = arena_alloc(reads->arena, sizeof(*operation));
+        etcdserverpb__request_op__init(operation);
+        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+        operation->request_range = arena_alloc(reads->arena, sizeof(*range));
+        *operation->request_range = *range;
+        operation->request_range->serializable = false;
+        reads->operations[reads->count] = operation;
+    }
+    reads->count++;
+}
+
+static void add_previous(struct reads *reads, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+{
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    range.key = key;
+    range.range_end = range_end;
+    add_range(reads, &range);
+}
+
+static void add_put(struct reads *reads, const Etcdserverpb__PutRequest *put)
+{
+    if (put->prev_kv) add_previous(reads, put->key, (ProtobufCBinaryData){0});
+}
+
+static void add_delete(struct reads *reads, const Etcdserverpb__DeleteRangeRequest *deletion)
+{
+    if (deletion->prev_kv) add_previous(reads, deletion->key, deletion->range_end);
+}
+
+/* The decoder has limited the depth of the recursion. */
+static void add_branch(struct reads *reads, Etcdserverpb__RequestOp *const *operations, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const Etcdserverpb__RequestOp *operation = operations[i];
+        switch (operation->request_case) {
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+            add_range(reads, operation->request_range);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
+            add_put(reads, operation->request_put);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+            add_delete(reads, operation->request_delete_range);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+            add_branch(reads, operation->request_txn->success, operation->request_txn->n_success);
+            add_branch(reads, operation->request_txn->failure, operation->request_txn->n_failure);
+            break;
+        default:
+            break;
+        }
+    }
+}
+
+/* A put or a deletion counts as the success branch of a transaction. */
+static void add_write(struct reads *success, struct reads *failure, enum api_method_id method,
+                      const void *request)
+{
+    const Etcdserverpb__TxnRequest *txn = request;
+    if (method == API_METHOD_PUT) {
+        add_put(success, request);
+    } else if (method == API_METHOD_DELETE_RANGE) {
+        add_delete(success, request);
+    } else {
+        add_branch(success, txn->success, txn->n_success);
+        add_branch(failure, txn->failure, txn->n_failure);
+    }
+}
+
+uint64_t answer_most_keys(enum api_method_id method, const void *request)
+{
+    struct reads success = {0}, failure = {0};
+    add_write(&success, &failure, method, request);
+    return success.most_keys > failure.most_keys ? success.most_keys : failure.most_keys;
+}
+
+size_t answer_reserve(enum api_method_id method, const void *request)
+{
+    enum { BYTES_PER_KEY = 1 << 20, KEYS_MAX = 16 };
+    uint64_t keys = answer_most_keys(method, request);
+    return (size_t)(keys < KEYS_MAX ? keys : KEYS_MAX) * BYTES_PER_KEY;
+}
+
+static struct reads with_room_for(const struct reads *counted, struct arena *arena)
+{
+    return (struct reads){
+        .arena = arena,
+        .operations = (Etcdserverpb__RequestOp **)arena_alloc(arena, (counted->count + 1) *
+                                                                         sizeof(Etcdserverpb__RequestOp *)),
+    };
+}
+
+const Etcdserverpb__TxnRequest *answer_trial(enum api_method_id method, const void *request,
+                                             struct arena *arena)
+{
+    struct reads success = {0}, failure = {0};
+    add_write(&success, &failure, method, request);
+    success = with_room_for(&success, arena);
+    failure = with_room_for(&failure, arena);
+    add_write(&success, &failure, method, request);
+    Etcdserverpb__TxnRequest *trial = arena_alloc(arena, sizeof(*trial));
+    etcdserverpb__txn_request__init(trial);
+    if (method == API_METHOD_TXN) *trial = *(const Etcdserverpb__TxnRequest *)request;
+    trial->success = success.operations;
+    trial->n_success = success.count;
+    trial->failure = failure.operations;
+    trial->n_failure = failure.count;
+    return trial;
+}
