@@ -318,8 +318,8 @@ static struct error *wait_for_member(struct server *server, const struct member_
 static struct error *open_member(struct server *server)
 {
     const struct options *options = server->options;
-    struct discovery_found found = {options->initial_cluster, options->initial_cluster_token};
-    if (!server->was_initialized) TRY(discovery_find(options, sha1, server->logger, server->memory, &found));
+    struct discovery_found found;
+    TRY(discovery_find(options, sha1, server->logger, server->memory, &found));
     const struct member_bootstrap bootstrap = {
         .check_new = bootstrap_check_new,
         .find_running = bootstrap_find_running,

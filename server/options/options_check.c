@@ -61,9 +61,12 @@ static struct error *check_advertised(const char *flag, const char *list)
 static struct error *check_bootstrap(const struct options *options)
 {
     bool has_endpoints = *options->discovery_endpoints != '\0';
-    if ((*options->initial_cluster != '\0') + has_endpoints + (*options->discovery_srv != '\0') > 1)
-        return error_new(ERROR_INVALID, "multiple discovery or bootstrap flags are set. Choose one of "
-                                        "\"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\"");
+    int methods = (*options->initial_cluster != '\0') + (*options->discovery_url != '\0') + has_endpoints +
+                  (*options->discovery_srv != '\0');
+    if (methods > 1)
+        return error_new(ERROR_INVALID,
+                         "multiple discovery or bootstrap flags are set. Choose one of "
+                         "\"initial-cluster\", \"discovery\", \"discovery-endpoints\" or \"discovery-srv\"");
     if (has_endpoints != (*options->discovery_token != '\0'))
         return error_new(ERROR_INVALID, "both --discovery-token and --discovery-endpoints must be set");
     return NULL;

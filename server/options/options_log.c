@@ -32,6 +32,7 @@ static const struct {
 } other_names[] = {
     {"corrupt-check-time", "corrupt-check-time-interval"},
     {"compact-hash-check-time", "compact-check-time-interval"},
+    {"discovery", "discovery-url"},
     {"downgrade-check-time", "downgrade-check-interval"},
 };
 

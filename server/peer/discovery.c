@@ -1,25 +1,22 @@
 #include "server/peer/discovery.h"
 
-#include "api/message.h"
 #include "base/duration.h"
 #include "base/text.h"
-#include "client/blocking.h"
 #include "cluster/url.h"
+#include "member/datadir.h"
 #include "net/address.h"
 #include "net/backoff.h"
 #include "net/dns.h"
 #include "net/loop.h"
+#include "server/peer/discovery_service.h"
+#include "wal/wal.h"
 
 #include <netdb.h>
 #include <stdlib.h>
 #include <time.h>
 
-#include "rpc.pb-c.h"
-
-#define REGISTRY      "/_etcd/registry/"
 #define FIRST_PAUSE   SECOND
 #define LONGEST_PAUSE (30 * SECOND)
-#define LIST_MAX      256
 
 /* ---- the content of the registry ---- */
 
@@ -31,12 +28,18 @@ static struct error *check_urls(const char *key, const char *urls)
     return error == NULL ? NULL : error_wrap(error, "discovery: %s is not a member: %s", key, urls);
 }
 
+static bool has_key(const struct discovery_registry *registry, const char *key)
+{
+    for (size_t i = 0; i < registry->count; i++)
+        if (strcmp(registry->members[i].key, key) == 0) return true;
+    return false;
+}
+
 struct error *discovery_registry_add(struct discovery_registry *registry, struct arena *memory,
                                      struct bytes key, struct bytes value, int64_t revision)
 {
     const char *own_key = arena_string(memory, key);
-    for (size_t i = 0; i < registry->count; i++)
-        if (strcmp(registry->members[i].key, own_key) == 0) return NULL;
+    if (has_key(registry, own_key)) return NULL;
     if (registry->count == DISCOVERY_MEMBERS_MAX)
         return error_new(ERROR_LIMIT, "discovery: more than %d members have registered",
                          DISCOVERY_MEMBERS_MAX);
@@ -78,202 +81,122 @@ const char *discovery_registry_cluster(struct discovery_registry *registry, size
     return cluster;
 }
 
-/* ---- requests to the discovery service ---- */
+/* ---- meeting the others at a discovery service ---- */
 
 struct seeker {
-    const struct options *options;
+    struct discovery_service *service;
     const struct logger *logger;
-    struct arena *memory;
-    struct blocking_client *client;
-    const char *prefix; /* of the members' keys */
-    const char *own_key;
+    const char *own_urls;
+    struct arena *reading; /* holds the last reading of the registry */
     struct discovery_registry *registry;
     size_t size;
-    int64_t revision; /* revision at which the registry was read */
-    struct backoff backoff;
     struct rng rng;
 };
 
-static struct error *failed(const char *what, struct client_error *error)
+struct error *discovery_duplicate_id(const struct discovery_service *service)
 {
-    struct buf text = {0};
-    client_error_format(&text, error);
-    struct error *made = error_new(ERROR_UNAVAILABLE, "discovery: %s: %s", what, buf_string(&text));
-    buf_deinit(&text);
-    client_error_free(error);
-    return made;
+    return error_new(ERROR_EXISTS,
+                     "discovery: found duplicate id: a member with these peer URLs has registered as %s, but "
+                     "the data directory has no member. If the cluster has started, check --data-dir, or "
+                     "replace this member with `member remove` and `member add`; if not, start all members "
+                     "with a new discovery URL",
+                     service->own_key);
 }
 
-static struct client_call_options call_options(const struct seeker *seeker)
+static void sleep_for(int64_t duration)
 {
-    return (struct client_call_options){
-        .deadline = client_deadline_after(seeker->options->discovery_request_timeout)};
+    const struct timespec time = {.tv_sec = (time_t)(duration / SECOND), .tv_nsec = duration % SECOND};
+    if (duration > 0) nanosleep(&time, NULL);
 }
 
-/* Reads a key, or all keys with a prefix. Failures are of kind ERROR_UNAVAILABLE and may be temporary. */
-static struct error *range(struct seeker *seeker, const char *key, bool all,
-                           Etcdserverpb__RangeResponse **response)
+/* Repeats a step for as long as the service is unavailable. */
+static struct error *persist(struct seeker *seeker, struct error *(*step)(struct seeker *seeker))
 {
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    struct client_call_options options = call_options(seeker);
-    char *end = arena_string(seeker->memory, bytes_from_string(key));
-    if (all) end[strlen(end) - 1]++; /* the last byte is '/', which can be incremented */
-    request.key = (ProtobufCBinaryData){strlen(key), (uint8_t *)(uintptr_t)key};
-    if (all) request.range_end = (ProtobufCBinaryData){strlen(end), (uint8_t *)end};
-    struct client_error *error =
-        blocking_call_into(seeker->client, CLIENT_RANGE, &request.base, &options, seeker->memory, response);
-    return error == NULL ? NULL : failed(all ? "reading the members" : "reading the size", error);
-}
-
-static struct error *read_size(struct seeker *seeker)
-{
-    Etcdserverpb__RangeResponse *response = NULL;
-    uint64_t size = 0;
-    const char *key =
-        arena_printf(seeker->memory, REGISTRY "%s/_config/size", seeker->options->discovery_token);
-    TRY(range(seeker, key, false, &response));
-    if (response->n_kvs == 0) return error_new(ERROR_NOT_FOUND, "discovery: size key not found");
-    const char *text = arena_string(seeker->memory, message_bytes(response->kvs[0]->value));
-    if (!text_parse_uint64(text, 10, &size, NULL) || size == 0 || size > DISCOVERY_MEMBERS_MAX)
-        return error_new(ERROR_INVALID, "discovery: size key is bad");
-    seeker->size = (size_t)size;
-    return NULL;
-}
-
-static struct error *read_members(struct seeker *seeker)
-{
-    Etcdserverpb__RangeResponse *response = NULL;
-    TRY(range(seeker, seeker->prefix, true, &response));
-    seeker->registry->count = 0;
-    seeker->revision = response->header == NULL ? 0 : response->header->revision;
-    for (size_t i = 0; i < response->n_kvs; i++)
-        TRY(discovery_registry_add(seeker->registry, seeker->memory, message_bytes(response->kvs[i]->key),
-                                   message_bytes(response->kvs[i]->value),
-                                   response->kvs[i]->create_revision));
-    if (discovery_registry_is_full(seeker->registry, seeker->size, seeker->own_key))
-        return error_new(ERROR_INVALID, "discovery: cluster is full");
-    return NULL;
-}
-
-/* Reads the registry, retrying until the service answers. Invalid content is an error. */
-static struct error *read_registry(struct seeker *seeker)
-{
+    struct backoff backoff = {.first = FIRST_PAUSE, .longest = LONGEST_PAUSE};
     for (;;) {
-        struct error *error = read_size(seeker);
-        if (error == NULL) error = read_members(seeker);
+        struct error *error = step(seeker);
         if (!error_is(error, ERROR_UNAVAILABLE)) return error;
-        int64_t pause = backoff_next(&seeker->backoff, &seeker->rng);
+        int64_t pause = backoff_next(&backoff, &seeker->rng);
         log_warn(seeker->logger, "error connecting to discovery service", LOG_STRING("error", error->text),
                  LOG_DURATION("backoff", pause));
         error_free(error);
-        const struct timespec time = {.tv_sec = (time_t)(pause / SECOND), .tv_nsec = pause % SECOND};
-        nanosleep(&time, NULL);
+        sleep_for(pause);
     }
 }
 
-static struct error *register_self(struct seeker *seeker, const char *urls)
+static struct error *read_registry(struct seeker *seeker)
 {
-    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    struct client_call_options options = call_options(seeker);
-    Etcdserverpb__PutResponse *response = NULL;
-    request.key = (ProtobufCBinaryData){strlen(seeker->own_key), (uint8_t *)(uintptr_t)seeker->own_key};
-    request.value = (ProtobufCBinaryData){strlen(urls), (uint8_t *)(uintptr_t)urls};
-    log_info(seeker->logger, "registering member self to the discovery service",
-             LOG_STRING("key", seeker->own_key), LOG_STRING("member", urls));
-    struct client_error *error =
-        blocking_call_into(seeker->client, CLIENT_PUT, &request.base, &options, seeker->memory, &response);
-    return error == NULL ? NULL : failed("registering this member", error);
+    struct discovery_service *service = seeker->service;
+    const char *text = NULL;
+    uint64_t size = 0;
+    arena_reset(seeker->reading);
+    seeker->registry->count = 0;
+    TRY(service->read_size(service, seeker->reading, &text));
+    if (text == NULL) return error_new(ERROR_NOT_FOUND, "discovery: size key not found");
+    if (!text_parse_uint64(text, 10, &size, NULL) || size == 0 || size > DISCOVERY_MEMBERS_MAX)
+        return error_new(ERROR_INVALID, "discovery: size key is bad");
+    seeker->size = (size_t)size;
+    TRY(service->read_members(service, seeker->reading, seeker->registry));
+    if (discovery_registry_is_full(seeker->registry, seeker->size, service->own_key))
+        return error_new(ERROR_INVALID,
+                         "discovery: cluster is full: its %zu members have registered. Join it with `member "
+                         "add`, or use a new token for a new cluster",
+                         seeker->size);
+    return NULL;
 }
 
-static struct error *take_events(struct seeker *seeker, const struct blocking_event *event)
+static struct error *enroll(struct seeker *seeker)
 {
-    if (event->kind == CLIENT_EVENT_END)
-        return failed("waiting for the others",
-                      event->error != NULL ? client_error_copy(event->error) : client_error_canceled());
-    const Etcdserverpb__WatchResponse *response = (const void *)event->response;
-    for (size_t i = 0; i < response->n_events; i++) {
-        const Mvccpb__KeyValue *kv = response->events[i]->kv;
-        if (response->events[i]->type != MVCCPB__EVENT__EVENT_TYPE__PUT) continue;
-        TRY(discovery_registry_add(seeker->registry, seeker->memory, message_bytes(kv->key),
-                                   message_bytes(kv->value), kv->create_revision));
-        log_info(seeker->logger, "found a member at the discovery service",
-                 LOG_BYTES("key", message_bytes(kv->key)), LOG_UINT("found", seeker->registry->count),
-                 LOG_UINT("size", seeker->size));
+    log_info(seeker->logger, "registering member self to the discovery service",
+             LOG_STRING("key", seeker->service->own_key), LOG_STRING("member", seeker->own_urls));
+    return seeker->service->enroll(seeker->service, seeker->own_urls);
+}
+
+/* The registry is read as a whole after each change, so missed and deleted entries need no care. */
+static struct error *wait_for_others(struct seeker *seeker)
+{
+    TRY(persist(seeker, read_registry));
+    size_t told = SIZE_MAX;
+    while (seeker->registry->count < seeker->size) {
+        if (seeker->registry->count != told)
+            log_info(seeker->logger, "waiting for peers from discovery service",
+                     LOG_UINT("found", seeker->registry->count), LOG_UINT("size", seeker->size));
+        told = seeker->registry->count;
+        int64_t began = clock_monotonic();
+        seeker->service->wait(seeker->service);
+        TRY(persist(seeker, read_registry));
+        /* A service that does not let us wait is not asked without a pause. */
+        if (seeker->registry->count == told) sleep_for(began + FIRST_PAUSE - clock_monotonic());
     }
     return NULL;
 }
 
-static struct error *wait_for_others(struct seeker *seeker)
+/* Two members with one name would count as one member with the addresses of both. */
+static struct error *check_names(const char *cluster, size_t size)
 {
-    char *end = arena_string(seeker->memory, bytes_from_string(seeker->prefix));
-    end[strlen(end) - 1]++;
-    struct client_watch_options watch = {
-        .key = bytes_from_string(seeker->prefix),
-        .range_end = bytes_from_string(end),
-        .start_revision = seeker->revision + 1,
-    };
-    struct blocking_inbox *inbox = blocking_inbox_new(seeker->client);
-    struct blocking_source *source = blocking_watch(inbox, &watch, NULL);
-    struct error *error = NULL;
-    (void)source; /* freed with the inbox */
-    if (seeker->registry->count < seeker->size)
-        log_info(seeker->logger, "waiting for peers from discovery service",
-                 LOG_UINT("found", seeker->registry->count), LOG_UINT("size", seeker->size));
-    while (error == NULL && seeker->registry->count < seeker->size) {
-        struct blocking_event event;
-        if (blocking_next(inbox, 0, &event) != BLOCKING_EVENT) continue;
-        error = take_events(seeker, &event);
-        blocking_event_deinit(&event);
-    }
-    blocking_inbox_free(inbox);
+    struct cluster_initial initial = {0};
+    struct error *error = cluster_initial_parse(cluster, &initial);
+    if (error == NULL && initial.count != size)
+        error = error_new(ERROR_INVALID,
+                          "discovery: found duplicate name in %s: give each member its own --name, and start "
+                          "them with a new token",
+                          cluster);
+    cluster_initial_deinit(&initial);
     return error;
 }
 
-static struct error *seek(struct seeker *seeker, const char *own_urls, struct discovery_found *found)
+static struct error *seek(struct seeker *seeker, struct arena *memory, const char **cluster)
 {
-    TRY(read_registry(seeker));
-    TRY(register_self(seeker, own_urls));
-    TRY(read_registry(seeker));
+    TRY(persist(seeker, read_registry));
+    if (seeker->service->enrolls_once && has_key(seeker->registry, seeker->service->own_key))
+        return discovery_duplicate_id(seeker->service);
+    TRY(persist(seeker, enroll));
     TRY(wait_for_others(seeker));
-    found->initial_cluster = discovery_registry_cluster(seeker->registry, seeker->size, seeker->memory);
-    found->token = seeker->options->discovery_token;
+    *cluster = discovery_registry_cluster(seeker->registry, seeker->size, memory);
+    TRY(check_names(*cluster, seeker->size));
     log_info(seeker->logger, "found the whole cluster at the discovery service",
-             LOG_STRING("initial-cluster", found->initial_cluster));
+             LOG_STRING("initial-cluster", *cluster));
     return NULL;
-}
-
-static struct error *connect_client(struct seeker *seeker)
-{
-    const struct options *options = seeker->options;
-    const char *endpoints[LIST_MAX];
-    size_t count = 0;
-    char *rest = arena_string(seeker->memory, bytes_from_string(options->discovery_endpoints));
-    for (char *one; count < LIST_MAX && (one = strsep(&rest, ",")) != NULL;)
-        if (*one != '\0') endpoints[count++] = one;
-    bool has_user = *options->discovery_user != '\0';
-    struct client_options client = {
-        .endpoints = endpoints,
-        .endpoint_count = count,
-        .user = has_user ? options->discovery_user : NULL,
-        .password = has_user ? options->discovery_password : NULL,
-        .dial_timeout = options->discovery_dial_timeout,
-        .keep_alive_time = options->discovery_keepalive_time,
-        .keep_alive_timeout = options->discovery_keepalive_timeout,
-        .logger = seeker->logger,
-    };
-    /* As in etcd, --discovery-insecure-transport, which is the default, applies to endpoints without a
-     * scheme. */
-    client.tls = (struct client_tls_options){
-        .enabled = !options->discovery_insecure_transport,
-        .insecure_skip_verify = options->discovery_insecure_skip_tls_verify,
-        .certificate_file = *options->discovery_cert != '\0' ? options->discovery_cert : NULL,
-        .key_file = *options->discovery_key != '\0' ? options->discovery_key : NULL,
-        .ca_file = *options->discovery_cacert != '\0' ? options->discovery_cacert : NULL,
-    };
-    struct client_error *login = NULL;
-    struct error *error = blocking_new(&client, &seeker->client, &login);
-    if (error != NULL) return error_wrap(error, "discovery");
-    return login == NULL ? NULL : failed("logging in", login);
 }
 
 /* Returns this member's entry in the form "name=url,name=url". */
@@ -292,26 +215,23 @@ static struct error *ask_service(const struct options *options, cluster_sha1 *sh
                                  const struct logger *logger, struct arena *memory,
                                  struct discovery_found *found)
 {
+    bool is_v2 = *options->discovery_url != '\0';
     struct cluster_urls urls = {0};
     TRY(cluster_urls_parse(options->initial_advertise_peer_urls, &urls));
-    uint64_t id = cluster_member_id(sha1, &urls, options->discovery_token);
+    found->token = is_v2 ? options->discovery_url : options->discovery_token;
+    uint64_t id = cluster_member_id(sha1, &urls, found->token);
     struct seeker seeker = {
-        .options = options,
         .logger = logger,
-        .memory = memory,
-        .prefix = arena_printf(memory, REGISTRY "%s/members/", options->discovery_token),
-        .own_key = arena_printf(memory, REGISTRY "%s/members/%llx", options->discovery_token,
-                                (unsigned long long)id),
+        .own_urls = own_urls(options, &urls, memory),
         .registry = arena_alloc(memory, sizeof(*seeker.registry)),
-        .backoff = {.first = FIRST_PAUSE, .longest = LONGEST_PAUSE},
     };
-    rng_init(&seeker.rng, id ^ (uint64_t)clock_wall());
-    seeker.registry->count = 0;
-    const char *own = own_urls(options, &urls, memory);
     cluster_urls_deinit(&urls);
-    struct error *error = connect_client(&seeker);
-    if (error == NULL) error = seek(&seeker, own, found);
-    blocking_free(seeker.client);
+    rng_init(&seeker.rng, id ^ (uint64_t)clock_wall());
+    TRY((is_v2 ? discovery_v2_open : discovery_v3_open)(options, id, logger, memory, &seeker.service));
+    seeker.reading = arena_new();
+    struct error *error = seek(&seeker, memory, &found->initial_cluster);
+    arena_free(seeker.reading);
+    seeker.service->close(seeker.service);
     return error;
 }
 
@@ -420,14 +340,30 @@ static struct error *ask_dns(const struct options *options, const struct logger 
     return error;
 }
 
+/* The log is the last thing that a first start creates. Without it, the member would begin anew, whatever
+ * else is in its directory. */
+static struct error *has_started(const struct options *options, bool *started)
+{
+    struct datadir directory;
+    datadir_init(&directory, options->data_dir, options->wal_dir);
+    struct error *error = wal_exists(fs_real(), directory.wal, started);
+    datadir_deinit(&directory);
+    return error;
+}
+
 struct error *discovery_find(const struct options *options, cluster_sha1 *sha1, const struct logger *logger,
                              struct arena *memory, struct discovery_found *found)
 {
     *found = (struct discovery_found){options->initial_cluster, options->initial_cluster_token};
-    bool joins = strcmp(options->initial_cluster_state, "existing") == 0;
-    if (*options->discovery_endpoints != '\0' && !joins)
-        return ask_service(options, sha1, logger, memory, found);
-    if (*options->discovery_srv == '\0') return NULL;
+    bool has_url = *options->discovery_url != '\0', has_domain = *options->discovery_srv != '\0';
+    bool joins = strcmp(options->initial_cluster_state, "existing") == 0, started = false;
+    if (!has_url && !has_domain && (*options->discovery_endpoints == '\0' || joins)) return NULL;
+    TRY(has_started(options, &started));
+    if (started) return NULL;
+    if (has_url && joins)
+        return error_new(ERROR_INVALID, "discovery URL should not be set when joining existing initial "
+                                        "cluster: use the --initial-cluster that `member add` prints");
+    if (!has_domain) return ask_service(options, sha1, logger, memory, found);
     struct error *error = ask_dns(options, logger, memory, found);
     return error == NULL ? NULL : error_wrap(error, "error setting up initial cluster");
 }

@@ -6,14 +6,15 @@
  *     /_etcd/registry/TOKEN/_config/size           "3"
  *     /_etcd/registry/TOKEN/members/ID             "name=peerURL[,name=peerURL]"
  *
- * The oldest entries, up to that size, form the cluster.
+ * With --discovery, a service with the keys API of etcd v2 stores the same in URL/_config/size and URL/ID.
+ * The oldest entries, up to that size, form the cluster. The token or the URL is the cluster's token.
  *
  * With --discovery-srv, SRV records of a domain list all members:
  *
  *     _etcd-server-ssl[-NAME]._tcp.DOMAIN (https), _etcd-server[-NAME]._tcp.DOMAIN (http)
  *
- * Both methods block the calling thread, the first one until the cluster is complete. Temporary errors are
- * logged and retried indefinitely.
+ * All methods block the calling thread, those with a service until the cluster is complete. Temporary errors
+ * are logged and retried indefinitely.
  */
 #ifndef SERVER_PEER_DISCOVERY_H
 #define SERVER_PEER_DISCOVERY_H
@@ -30,8 +31,8 @@ struct discovery_found {
     const char *token;
 };
 
-/* If neither method is configured, returns the values of the options. `sha1` is needed for the member's
- * ID. */
+/* If no method is configured, or the member has started before, returns the values of the options. `sha1` is
+ * needed for the member's ID. */
 struct error *discovery_find(const struct options *options, cluster_sha1 *sha1, const struct logger *logger,
                              struct arena *memory, struct discovery_found *found)
     __attribute__((warn_unused_result));
@@ -41,9 +42,9 @@ struct error *discovery_find(const struct options *options, cluster_sha1 *sha1, 
 enum { DISCOVERY_MEMBERS_MAX = 1024 };
 
 struct discovery_member {
-    const char *key;  /* the full key */
+    const char *key;
     const char *urls; /* such as "name=url,name=url" */
-    int64_t revision; /* create revision of the key */
+    int64_t revision; /* revision or index at which the key was created */
 };
 
 struct discovery_registry {

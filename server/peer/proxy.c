@@ -163,7 +163,7 @@ const char *proxy_passed_over(void)
     return scheme_of(variable("HTTPS_PROXY", "https_proxy")) == NULL ? "HTTPS_PROXY" : NULL;
 }
 
-static struct tunnel_proxy proxy_of_url(const char *url)
+struct tunnel_proxy proxy_of_url(const char *url)
 {
     const struct scheme *scheme = scheme_of(url);
     const char *host = strstr(url, "://");

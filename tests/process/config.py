@@ -72,7 +72,7 @@ ELSEWHERE = re.compile(r"(peer-)?(client-)?(cert|key)-file|(peer-)?trusted-ca-fi
                        r"(peer-)?client-cert-auth|(client|peer)-cert-allowed-.*|(peer-)?skip-client-san-verification|"
                        r"self-signed-cert-validity|cipher-suites|tls-.*-version|auth-token|auth-token-ttl|bcrypt-cost|"
                        r"auto-defrag-.*|auto-disarm-nospace|backup-.*|max-range-.*|max-client-bytes-per-second|force-new-cluster|initial-cluster-state|corrupt-check-time|compact-hash-check-time|"
-                       r"discovery-(token|endpoints|srv)|config-file|version")
+                       r"discovery(-(token|endpoints|srv|proxy))?|config-file|version")
 # (source text, value in the log). Options not listed get a value according to their type.
 VALUES = {
     "name": ("m7", "m7"),

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Members that find each other through another etcd (--discovery-endpoints) or through a domain's SRV records
-(--discovery-srv).
+"""Members that find each other through another etcd (--discovery-endpoints, or --discovery with its v2 API) or
+through a domain's SRV records (--discovery-srv).
 
 Three members start one after another and know only the discovery service; a fourth is told that the cluster
 is full. The service is one of our servers or a real etcd (ETCD35_BIN), and the members are ours, or ours and
@@ -12,14 +12,18 @@ import sys
 
 sys.dont_write_bytecode = True
 
+import http.client
+import http.server
 import os
 import shutil
 import socket
+import ssl
 import struct
 import subprocess
 import tempfile
 import threading
 import time
+import urllib.parse
 
 import certificates
 import clusters
@@ -70,6 +74,7 @@ def by_registry(scratch, prefix, service, programs):
     else:
         servers[0].kill()
     put(service, f"/_etcd/registry/{token}/_config/size", "3")
+    os.makedirs(os.path.join(servers[1].data, "member/snap"))  # as a first start that was cut short leaves it
     for server in servers:
         server.spawn()
     is_one_cluster(servers)
@@ -89,6 +94,10 @@ def refusals(scratch):
     for flags, text in (
             (["--discovery-token=t"], "both --discovery-token and --discovery-endpoints must be set"),
             (["--discovery-endpoints=http://127.0.0.1:1", "--discovery-token=t", "--initial-cluster=default=http://localhost:2380"],
+             "multiple discovery or bootstrap flags are set"),
+            (["--discovery=http://127.0.0.1:1/t", "--initial-cluster=default=http://localhost:2380"],
+             "multiple discovery or bootstrap flags are set"),
+            (["--discovery=http://127.0.0.1:1/t", "--discovery-endpoints=http://127.0.0.1:1", "--discovery-token=t"],
              "multiple discovery or bootstrap flags are set"),
             ([f"--discovery-srv={DOMAIN}", "--initial-cluster=default=http://localhost:2380"],
              "multiple discovery or bootstrap flags are set")):
@@ -233,6 +242,180 @@ def by_silent_registry(scratch):
         member.kill()
     service.stop()
     print(f"a silent service was noticed after {soon.closed - begun:.0f} s", flush=True)
+
+
+# ---- a service with the v2 API ----
+
+def ask_v2(service, method, target, body=None):
+    connection = http.client.HTTPConnection(service.host, service.port, timeout=60)
+    connection.request(method, target, body, {"Content-Type": "application/x-www-form-urlencoded"})
+    answer = connection.getresponse()
+    try:
+        return answer.status, {"X-Etcd-Index": answer.getheader("X-Etcd-Index", "0")}, answer.read()
+    finally:
+        connection.close()
+
+
+def new_token(service, name, size):
+    """Returns the path of the token's folder."""
+    status, _, body = ask_v2(service, "PUT", f"/v2/keys/{name}/_config/size", f"value={size}")
+    expect(status in (200, 201), body)
+    return f"/v2/keys/{name}"
+
+
+def is_refused(member, text):
+    expect(member.process.wait(60) == 1 and text in member.log_tail(), f"not '{text}':\n{member.log_tail()}")
+
+
+def logs(member, text):
+    clusters.wait_for(f"{member.name} logs '{text}'", lambda: text in member.log_tail(1 << 16))
+
+
+class Forwarding(http.server.BaseHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+    def answer(self, status, headers, body):
+        self.send_response(status)
+        for name, value in {**headers, "Content-Length": len(body)}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_GET(self):
+        front, url = self.server, urllib.parse.urlsplit(self.path)
+        front.seen.append((self.command, url.netloc))
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if url.path.startswith("/moved/"):
+            self.answer(307, {"Location": self.path.removeprefix("/moved")}, b"")
+        elif url.path.startswith("/circle/"):
+            self.answer(302, {"Location": front.url + self.path}, b"")
+        elif url.path.startswith("/page/"):
+            self.answer(200, {}, b"<html>Welcome</html>")
+        else:
+            answer = ask_v2(front.service, self.command, f"{url.path}?{url.query}", body)
+            if self.command == "PUT" and front.loses_answer:
+                front.loses_answer, answer = False, (502, {}, b"")
+            self.answer(*answer)
+
+    do_PUT = do_GET
+
+    def do_CONNECT(self):
+        self.server.seen.append((self.command, self.path))
+        with socket.create_connection(("127.0.0.1", int(self.path.rpartition(":")[2]))) as target:
+            self.wfile.write(b"HTTP/1.1 200 Connection established\r\n\r\n")
+            threading.Thread(target=copy, args=(self.connection, target), daemon=True).start()
+            copy(target, self.connection)
+
+
+def copy(source, destination):
+    while data := receive(source):
+        destination.sendall(data)
+
+
+class Front(http.server.ThreadingHTTPServer):
+    """Stands before a service, as its web server or as a proxy. pair: its certificate, for https."""
+
+    def __init__(self, service, pair=None):
+        super().__init__(("127.0.0.1", 0), Forwarding)
+        self.service, self.seen, self.loses_answer = service, [], False
+        self.address = f"127.0.0.1:{self.server_port}"
+        self.url = f"http{'s' if pair else ''}://{self.address}"
+        if pair:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(pair.certificate, pair.key)
+            self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, *_):
+        pass  # a member has gone, or does not trust the certificate
+
+
+def v2_cluster(scratch, service):
+    """One member waits while the service is down, one sees it fail and return, and one is a real etcd."""
+    real = os.path.join(etcd.ETCD35, "etcd") if etcd.ETCD35 else service.program
+    flags = [f"--discovery={service.endpoint}{new_token(service, 'three', 3)}", "--discovery-fallback=exit"]
+    servers = first, second, third = members_of(scratch, "v2-", [etcd.OURS, etcd.OURS, real], flags)
+    first.spawn()
+    logs(first, "waiting for peers from discovery service")
+    service.kill()
+    second.spawn()
+    for server in (first, second):
+        logs(server, "error connecting to discovery service")
+    service.start()
+    third.spawn()
+    is_one_cluster(servers)
+    late, = members_of(scratch, "v2-late", [etcd.OURS], flags)
+    late.spawn()
+    is_refused(late, "discovery: cluster is full")
+    first.stop()
+    first.start()  # with its data, it is no duplicate
+    first.stop()
+    shutil.rmtree(first.data)
+    first.spawn()
+    is_refused(first, "discovery: found duplicate id")
+    for server in servers:
+        server.kill()
+
+
+def v2_refusals(scratch, service):
+    twins = members_of(scratch, "twin", [etcd.OURS] * 2, [f"--discovery={service.endpoint}{new_token(service, 'twins', 2)}/"])
+    for twin in twins:
+        twin.name = "twin"
+        twin.spawn()
+    for twin in twins:
+        is_refused(twin, "discovery: found duplicate name")
+    front, good = Front(service), service.endpoint + new_token(service, "unused", 1)
+    for number, (flags, text) in enumerate((
+            ([f"--discovery={service.endpoint}/v2/keys/nothing"], "discovery: size key not found"),
+            ([f"--discovery={service.endpoint}{new_token(service, 'bad', 'three')}"], "discovery: size key is bad"),
+            ([f"--discovery={service.endpoint}/nothing"], "discovery: bad discovery endpoint"),
+            ([f"--discovery={front.url}/page/t"], "discovery: bad discovery endpoint"),
+            ([f"--discovery={front.url}/circle/t"], "redirections"),
+            ([f"--discovery={front.address}/t"], "discovery: invalid URL"),
+            ([f"--discovery={good}", f"--discovery-proxy=ftp://{front.address}"], "invalid proxy address"),
+            ([f"--discovery={good}", "--initial-cluster-state=existing"], "discovery URL should not be set when joining"))):
+        member, = members_of(scratch, f"v2-refused{number}-", [etcd.OURS], flags)
+        member.spawn()
+        is_refused(member, text)
+
+
+def v2_indirectly(scratch, service):
+    def starts(name, url, *flags, **environment):
+        member, = members_of(scratch, name, [etcd.OURS], [f"--discovery={url}{new_token(service, name, 1)}", *flags])
+        member.environment.update(environment)
+        member.start().stop()
+
+    front = Front(service)
+    front.loses_answer = True
+    starts("moved", front.url + "/moved")  # is not its own duplicate when it registers again
+    expect(not front.loses_answer, "the member has not registered")
+    proxy = Front(service)
+    starts("proxied", "http://127.0.0.1:1", f"--discovery-proxy={proxy.address}")
+    expect(set(proxy.seen) == {("GET", "127.0.0.1:1"), ("PUT", "127.0.0.1:1")}, proxy.seen)
+    if certificates.OPENSSL is None:
+        print("no v2 discovery over TLS: openssl is not there", flush=True)
+        return
+    authority = certificates.Authority(scratch.path("v2-ca"), "ca")
+    secure = Front(service, authority.issue("front", names="IP:127.0.0.1"))
+    doubting, = members_of(scratch, "doubting", [etcd.OURS], [f"--discovery={secure.url}/t"])
+    doubting.spawn()
+    logs(doubting, "certificate signed by unknown authority")
+    doubting.kill()
+    starts("https", secure.url, SSL_CERT_FILE=authority.certificate)
+    starts("tunnel", secure.url, f"--discovery-proxy={proxy.url}", SSL_CERT_FILE=authority.certificate)
+    expect(("CONNECT", secure.address) in proxy.seen, proxy.seen)
+
+
+def by_v2_service(scratch):
+    program = os.path.join(etcd.ETCD34, "etcd")
+    if not os.access(program, os.X_OK):
+        print("no v2 discovery: there is no etcd 3.4 to serve it (ETCD34_BIN)", flush=True)
+        return
+    service = scratch.server("v2-service", program=program, flags=["--enable-v2"]).start()
+    for check in (v2_cluster, v2_refusals, v2_indirectly):
+        check(scratch, service)
+    service.kill()
 
 
 # ---- DNS ----
@@ -403,8 +586,11 @@ def by_services(scratch):
 def run(scratch):
     if sys.argv[1:] == ["srv"]:
         with_own_dns(scratch)
+    elif sys.argv[1:] == ["v2"]:
+        by_v2_service(scratch)
     else:
         etcd.side_by_side([("a silent service", lambda: by_silent_registry(scratch)),
+                           ("a service with the v2 API", lambda: by_v2_service(scratch)),
                            ("services that answer", lambda: by_services(scratch))])
 
 
