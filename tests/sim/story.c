@@ -45,6 +45,12 @@ static const ProtobufCMessageDescriptor *answer_to(enum node_operation operation
         return &etcdserverpb__alarm_response__descriptor;
     case NODE_MOVE_LEADER:
         return &etcdserverpb__move_leader_response__descriptor;
+    case NODE_ROLE_ADD:
+        return &etcdserverpb__auth_role_add_response__descriptor;
+    case NODE_ROLE_GET:
+        return &etcdserverpb__auth_role_get_response__descriptor;
+    case NODE_ROLE_GRANT_PERMISSION:
+        return &etcdserverpb__auth_role_grant_permission_response__descriptor;
     default:
         fail_msg("no test has asked for operation %d so far", operation);
         return NULL;

@@ -1,4 +1,5 @@
 /* Members that start with a data directory written by etcd, which has rows that ours never have. */
+#include "api/message.h"
 #include "base/buf.h"
 #include "old_rows.h"
 #include "story.h"
@@ -122,12 +123,64 @@ static void votes_and_addresses_come_from_the_snapshot(void **state)
     for (uint64_t seed = 40; seed < 44; seed++) take_over_again_and_again(seed, SNAPSHOT_OFTEN);
 }
 
+/* ---- entries that are not canonical ---- */
+
+/* Has the leader log a request with one more field at its end, whatever its number. */
+static const void *ask_with(struct story *story, enum node_operation operation, ProtobufCMessage *message,
+                            uint32_t number, ProtobufCWireType type, struct bytes value)
+{
+    ProtobufCMessageUnknownField field = {number, type, value.size, (uint8_t *)(uintptr_t)value.data};
+    message->unknown_fields = &field;
+    message->n_unknown_fields = 1;
+    const void *response = story_ask(story, story_leader(story), operation, message);
+    message->unknown_fields = NULL;
+    message->n_unknown_fields = 0;
+    return response;
+}
+
+/* etcd logs a client's unknown fields, and our earlier releases logged all that a client sent. */
+static void odd_entries_keep_the_meaning_with_which_they_were_answered(void **state)
+{
+    (void)state;
+    const ProtobufCWireType length = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED, group = (ProtobufCWireType)3;
+    const struct bytes rest_of_group = BYTES_LITERAL("\x0a\x01g\x7c");
+    struct story *story = story_new(1, 3, SNAPSHOT_NEVER, KEEP_ALL);
+    size_t follower = (story_leader(story) + 1) % 3;
+    char name[] = "r";
+
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = put.value = message_binary(BYTES_LITERAL("k"));
+    assert_non_null(ask_with(story, NODE_PUT, &put.base, 15, group, rest_of_group));
+    assert_string_equal(story_get(story, follower, "k", false), "k");
+
+    Etcdserverpb__AuthRoleAddRequest add = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
+    add.name = name;
+    assert_non_null(ask_with(story, NODE_ROLE_ADD, &add.base, 15, group, rest_of_group));
+
+    /* A second permission without a key. It was refused, and a replay must not grant it. */
+    Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
+    permission.key = put.key;
+    Etcdserverpb__AuthRoleGrantPermissionRequest grant =
+        ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
+    grant.name = name;
+    grant.perm = &permission;
+    assert_null(
+        ask_with(story, NODE_ROLE_GRANT_PERMISSION, &grant.base, 2, length, BYTES_LITERAL("\x02\x08\x01")));
+    Etcdserverpb__AuthRoleGetRequest get = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    get.role = name;
+    const Etcdserverpb__AuthRoleGetResponse *role = story_ask(story, follower, NODE_ROLE_GET, &get.base);
+    assert_non_null(role);
+    assert_int_equal(role->n_perm, 0);
+    story_free(story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(members_may_be_stored_before_an_index),
         cmocka_unit_test(votes_and_addresses_come_from_the_log),
         cmocka_unit_test(votes_and_addresses_come_from_the_snapshot),
+        cmocka_unit_test(odd_entries_keep_the_meaning_with_which_they_were_answered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -504,6 +504,18 @@ static void a_user_without_password_keeps_none(void **state)
     memory_backend_free(backend);
 }
 
+/* etcd stores the options of a user with the unknown fields that the client sent; here, a group. */
+static void unknown_options_are_no_damage(void **state)
+{
+    (void)state;
+    struct backend *backend = memory_backend_new();
+    backend_put(backend, BUCKET_AUTH_USERS, B("u"), B("\x0a\x01u\x22\x06\x08\x01\x7b\x08\x00\x7c"));
+    struct auth_store *store = open_store(backend);
+    assert_true(auth_find_user(store, B("u"))->no_password);
+    auth_store_close(store);
+    memory_backend_free(backend);
+}
+
 static void damaged_rows_are_refused(void **state)
 {
     static const struct {
@@ -800,6 +812,7 @@ int main(void)
         cmocka_unit_test(deleting_a_role_takes_it_from_its_users),
         cmocka_unit_test(unknown_users_and_old_revisions_are_refused),
         cmocka_unit_test(a_user_without_password_keeps_none),
+        cmocka_unit_test(unknown_options_are_no_damage),
         cmocka_unit_test(damaged_rows_are_refused),
         cmocka_unit_test(nested_transactions_are_checked_completely),
         cmocka_unit_test(a_lease_needs_permission_for_all_its_keys),
