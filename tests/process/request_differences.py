@@ -7,6 +7,7 @@ import dataclasses
 
 from auth_client import BAD_TOKEN, DENIED, USER_EMPTY
 from request_encodings import parts
+from request_generator import LEARNER
 from wire import read_fields
 
 ETCD = ("3.5", "3.6")
@@ -106,6 +107,12 @@ def _(request, generator):
     return request.method == "Alarm" and request.fields["action"] not in (0, 1, 2)
 
 
+@withheld(*ETCD)
+def _(request, mine):
+    """For a negative revision, which we may call compacted, etcd returns the hash of nothing."""
+    return request.method == "HashKV" and request.fields.get("revision", 0) < 0 and mine.status[1].endswith("compacted")
+
+
 @splitting(*ETCD)
 def _(request, generator, to_ours):
     """Of etcd's members, only the one that answers a transaction refuses it for the revision of a range (etcd #18667)."""
@@ -140,6 +147,12 @@ def _(request, generator):
     return _is_nested(request) and generator.alarms
 
 
+@never_sent("3.5")
+def _(request, generator):
+    """It forgets that a member is a learner when its URLs change."""
+    return request.method == "MemberUpdate" and request.fields["ID"] == LEARNER
+
+
 @withheld("3.5")
 def _(request, mine):
     """It lacks permission checks that ATTACKS.md lists."""
@@ -155,9 +168,8 @@ def _(request, generator, to_ours):
 
 @never_sent("3.5")
 def _(request, generator):
-    """It hashes and watches from negative revisions."""
-    return request.method in ("HashKV", "Watch") and any(
-        part.get(name, 0) < 0 for part in parts(request.fields) for name in ("revision", "start_revision"))
+    """It watches from negative revisions."""
+    return any(part.get("start_revision", 0) < 0 for part in parts(request.fields))
 
 
 # ---- what we have mended since our last release ----

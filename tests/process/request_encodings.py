@@ -61,8 +61,8 @@ class Encoder:
         self.rate = rate
         self.never_empty = never_empty  # names of fields whose default is not written
 
-    def dares(self):
-        return self.random is not None and self.random.random() < self.rate
+    def dares(self, times=1):
+        return self.random is not None and self.random.random() < times * self.rate
 
     def varint(self, value):
         data = varint(value)
@@ -120,7 +120,7 @@ class Encoder:
             return [self.decoy(self.random.choice(rivals)) for _ in range(2) if self.dares()] + [self.value(field, value)]
         if field.type in MESSAGES:
             parts = self.fields(field.type, value)
-            cut = self.random.randint(0, len(parts)) if self.dares() or self.dares() else None
+            cut = self.random.randint(0, len(parts)) if self.dares(3) else None
             return [self.delimited(field.number, b"".join(part)) for part in ([parts] if cut is None else [parts[:cut], parts[cut:]])]
         if not value and (field.name in self.never_empty or not self.dares()):
             return []
