@@ -64,6 +64,16 @@ struct next_segment {
     atomic_bool is_made;
 };
 
+/* The thread that keeps raft going while a turn of the node takes long. */
+struct stand_in {
+    struct worker worker;
+    pthread_mutex_t lock;    /* a turn of the node holds it, except while raft is lent */
+    atomic_size_t turn;      /* counts the beginnings and ends of the node's turns, so it is odd during one */
+    atomic_size_t long_turn; /* the last one that was found to take long */
+    struct mail *held, **end; /* tasks that wait for the next turn, oldest first; under `lock` */
+    atomic_size_t held_count;
+};
+
 /* A loop offers a turn to the node after this many tasks at the latest. */
 enum { GATHERED_MAX = 128 };
 
@@ -90,6 +100,7 @@ struct engine {
     struct commit commit; /* at most one at a time, and none while a database is being installed */
     struct install install;
     struct fetch fetch;
+    struct stand_in stand_in;
     struct next_segment next_segment;
     struct engine_task log_done; /* makes the node look into `log_written` */
     struct crew_job *log_job;
@@ -265,6 +276,14 @@ static void drop_peer_messages(struct mail *mail)
     }
 }
 
+static void hand_out_peer_messages(struct engine *engine, struct mail *mail)
+{
+    if (engine->config.on_peer_messages == NULL)
+        drop_peer_messages(mail);
+    else if (mail != NULL)
+        engine->config.on_peer_messages(engine->config.context, mail);
+}
+
 /* The image must contain exactly the last commit, so this runs before the next batch is committed. */
 static struct error *begin_image(struct engine *engine, uint64_t index, struct backend_reader *reader)
 {
@@ -338,10 +357,7 @@ static void hand_out(struct engine *engine, struct node_ready *ready)
         config->on_watch(config->context, message);
     }
     loop_post_end();
-    if (config->on_peer_messages == NULL)
-        drop_peer_messages(ready->peer_messages);
-    else if (ready->peer_messages != NULL)
-        config->on_peer_messages(config->context, ready->peer_messages);
+    hand_out_peer_messages(engine, ready->peer_messages);
     if (ready->published && !engine->published) {
         engine->published = true;
         config->on_published(config->context);
@@ -356,7 +372,7 @@ static void hand_out(struct engine *engine, struct node_ready *ready)
 static bool is_drained(struct engine *engine)
 {
     if (atomic_load(&engine->failed)) return true;
-    if (engine->install.index != 0) return false;
+    if (engine->install.index != 0 || atomic_load(&engine->stand_in.held_count) > 0) return false;
     return engine->commit.batch == NULL && !backend_in_flight(engine->backend) &&
            backend_pending_operations(engine->backend) == 0;
 }
@@ -366,20 +382,44 @@ static uint64_t wall_ms(void)
     return (uint64_t)(clock_wall() / MILLISECOND);
 }
 
-/* One turn of the node, by the thread that has the claim. */
-static void run_turn(struct engine *engine)
+static void run_tasks(struct engine *engine, struct mail *mail)
 {
-    struct node *node = engine->node;
-    node_tick(node, clock_monotonic(), wall_ms());
-    for (struct mail *mail = mailbox_take(&engine->node_worker.mailbox); mail != NULL;) {
+    while (mail != NULL) {
         struct engine_task *task = (struct engine_task *)mail;
         mail = mail->next;
-        task->run(engine, node, task);
+        task->run(engine, engine->node, task);
     }
-    struct error *error = atomic_load(&engine->failed) ? NULL : node_run(node);
+}
+
+static void count_turn(struct stand_in *stand_in)
+{
+    size_t turn = atomic_load_explicit(&stand_in->turn, memory_order_relaxed);
+    atomic_store_explicit(&stand_in->turn, turn + 1, memory_order_relaxed);
+}
+
+/* One turn of the node, by the thread that has the claim. */
+static void run_turn(struct engine *engine, struct error *(*run)(struct node *node))
+{
+    struct node *node = engine->node;
+    struct stand_in *stand_in = &engine->stand_in;
+    pthread_mutex_lock(&stand_in->lock);
+    count_turn(stand_in);
+    node_tick(node, clock_monotonic(), wall_ms());
+    run_tasks(engine, stand_in->held);
+    stand_in->held = NULL;
+    atomic_store_explicit(&stand_in->held_count, 0, memory_order_relaxed);
+    run_tasks(engine, mailbox_take(&engine->node_worker.mailbox));
+    struct error *error = atomic_load(&engine->failed) ? NULL : run(node);
     if (error != NULL) engine_fail(engine, error);
     node_collect(node, &engine->ready);
     hand_out(engine, &engine->ready);
+    count_turn(stand_in);
+    pthread_mutex_unlock(&stand_in->lock);
+}
+
+static bool turn_is_long(struct stand_in *stand_in)
+{
+    return atomic_load(&stand_in->long_turn) == atomic_load(&stand_in->turn);
 }
 
 /* Returns when the node thread has the claim: somebody has passed it on, or it is time for the next turn. */
@@ -411,7 +451,7 @@ static void *run_node(void *argument)
     int64_t gives_way_at = 0;
     for (;;) {
         size_t seen = claim_count(&engine->node_claim);
-        run_turn(engine);
+        run_turn(engine, node_run);
         if (engine->stopping && is_drained(engine)) return NULL;
         if (engine->ready.more) {
             give_way(&gives_way_at);
@@ -432,7 +472,7 @@ static void pass_to_node_thread(struct engine *engine)
 static void run_turn_here(struct engine *engine)
 {
     size_t seen = claim_count(&engine->node_claim);
-    run_turn(engine);
+    run_turn(engine, node_run_briefly);
     bool is_done = !engine->ready.more && !engine->stopping && !atomic_load(&engine->is_due) &&
                    engine->ready.wake_at >= engine->sleeps_until;
     if (!is_done || !claim_return(&engine->node_claim, seen)) pass_to_node_thread(engine);
@@ -441,11 +481,98 @@ static void run_turn_here(struct engine *engine)
 /* Call this after adding tasks for the node. If nobody runs it, it is run here or by the node thread. */
 static void offer_turn(struct engine *engine, bool here)
 {
-    if (!claim_take(&engine->node_claim)) return;
+    if (!claim_take(&engine->node_claim)) {
+        if (turn_is_long(&engine->stand_in)) worker_wake(&engine->stand_in.worker);
+        return;
+    }
     if (here && mailbox_waiting(&engine->node_worker.mailbox) <= engine->tasks_here_max)
         run_turn_here(engine);
     else
         pass_to_node_thread(engine);
+}
+
+/* ---- stand-in thread ---- */
+
+static void lend_raft(void *context)
+{
+    struct stand_in *stand_in = context;
+    pthread_mutex_unlock(&stand_in->lock);
+}
+
+static bool reclaim_raft(void *context)
+{
+    struct stand_in *stand_in = context;
+    pthread_mutex_lock(&stand_in->lock);
+    return turn_is_long(stand_in);
+}
+
+bool engine_task_stands_in(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    task->run(engine, node, task);
+    return true;
+}
+
+bool engine_refer(struct engine *engine, struct node_request *request)
+{
+    if (!node_stand_in_refers(engine->node, request, clock_monotonic())) return false;
+    engine->config.on_reply(engine->config.context, request);
+    return true;
+}
+
+static void hold(struct stand_in *stand_in, struct mail *mail)
+{
+    if (stand_in->held == NULL) stand_in->end = &stand_in->held;
+    mail->next = NULL;
+    *stand_in->end = mail;
+    stand_in->end = &mail->next;
+    atomic_fetch_add_explicit(&stand_in->held_count, 1, memory_order_relaxed);
+}
+
+/* Returns the time for the next turn. */
+static int64_t take_stand_in_turn(struct engine *engine)
+{
+    struct node_ready ready;
+    node_stand_in_begin(engine->node, clock_monotonic());
+    for (struct mail *mail = mailbox_take(&engine->node_worker.mailbox); mail != NULL;) {
+        struct engine_task *task = (struct engine_task *)mail;
+        mail = mail->next;
+        if (task->stand_in == NULL || !task->stand_in(engine, engine->node, task))
+            hold(&engine->stand_in, &task->mail);
+    }
+    node_stand_in_end(engine->node, &ready);
+    hand_out_log_writes(engine, ready.log_writes);
+    hand_out_peer_messages(engine, ready.peer_messages);
+    return ready.wake_at;
+}
+
+/* Returns when the long turn has ended. Until then, the lock is free only while raft is lent. */
+static void stand_in_for_turn(struct engine *engine)
+{
+    struct stand_in *stand_in = &engine->stand_in;
+    for (;;) {
+        pthread_mutex_lock(&stand_in->lock);
+        bool is_needed = turn_is_long(stand_in) && !atomic_load(&engine->failed);
+        int64_t wake_at = is_needed ? take_stand_in_turn(engine) : 0;
+        pthread_mutex_unlock(&stand_in->lock);
+        if (!is_needed) return;
+        worker_sleep_until(&stand_in->worker, wake_at);
+    }
+}
+
+/* Looks at the node at intervals, so that a short turn need not set a timer. */
+static void *run_stand_in(void *argument)
+{
+    struct engine *engine = ((struct worker *)argument)->engine;
+    struct stand_in *stand_in = &engine->stand_in;
+    while (!atomic_load(&engine->end_workers)) {
+        size_t turn = atomic_load(&stand_in->turn);
+        int64_t until = clock_monotonic() + engine->node_config.tick / 2;
+        if (worker_sleep_until(&stand_in->worker, until) || clock_monotonic() < until) continue;
+        if (turn % 2 == 0 || turn != atomic_load(&stand_in->turn)) continue;
+        atomic_store(&stand_in->long_turn, turn);
+        stand_in_for_turn(engine);
+    }
+    return NULL;
 }
 
 /* ---- the log ---- */
@@ -578,7 +705,8 @@ void engine_post_from(struct engine *engine, struct loop *loop, struct engine_ta
 
 size_t engine_waiting(struct engine *engine)
 {
-    return mailbox_waiting(&engine->node_worker.mailbox);
+    return mailbox_waiting(&engine->node_worker.mailbox) +
+           atomic_load_explicit(&engine->stand_in.held_count, memory_order_relaxed);
 }
 
 struct node_metrics *engine_node_metrics(struct engine *engine)
@@ -589,8 +717,19 @@ struct node_metrics *engine_node_metrics(struct engine *engine)
 static void start_thread(struct worker *worker, void *(*run)(void *worker), const char *name)
 {
     int failure = pthread_create(&worker->thread, NULL, run, worker);
-    if (failure != 0) abort(); /* the system cannot create four threads */
+    if (failure != 0) abort(); /* the system cannot create five threads */
     pthread_setname_np(worker->thread, name);
+}
+
+static void init_stand_in(struct engine *engine)
+{
+    struct stand_in *stand_in = &engine->stand_in;
+    worker_init(&stand_in->worker, engine);
+    pthread_mutex_init(&stand_in->lock, NULL);
+    atomic_init(&stand_in->long_turn, SIZE_MAX);
+    engine->node_config.lend_raft = lend_raft;
+    engine->node_config.reclaim_raft = reclaim_raft;
+    engine->node_config.stand_in_context = stand_in;
 }
 
 struct error *engine_new(const struct engine_config *config, struct engine **result)
@@ -617,7 +756,7 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     engine->install.clean_up.run = free_former_state;
     engine->fetch.work.run = fetch_pages;
     engine->fetch.done.run = pages_are_fetched;
-    engine->log_done.run = log_is_durable;
+    engine->log_done = (struct engine_task){.run = log_is_durable, .stand_in = engine_task_stands_in};
     claim_init(&engine->node_claim, true); /* the node thread begins */
     mailbox_init(&engine->log_writes);
     mailbox_init(&engine->log_written);
@@ -626,6 +765,7 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     worker_init(&engine->backend_worker, engine);
     worker_init(&engine->fetch_worker, engine);
     worker_init(&engine->segment_worker, engine);
+    init_stand_in(engine);
     struct error *error =
         node_new(&engine->node_config, &engine->config.recovery, clock_monotonic(), wall_ms(), &engine->node);
     if (error != NULL) {
@@ -646,6 +786,7 @@ void engine_start(struct engine *engine)
     start_thread(&engine->segment_worker, run_works, "etcd-segment");
     start_thread(&engine->backend_worker, run_works, "etcd-backend");
     start_thread(&engine->fetch_worker, run_works, "etcd-fetch");
+    start_thread(&engine->stand_in.worker, run_stand_in, "etcd-stand-in");
     start_thread(&engine->node_worker, run_node, "etcd-node");
 }
 
@@ -659,6 +800,7 @@ struct error *engine_stop(struct engine *engine)
     atomic_store(&engine->end_workers, true);
     worker_join(&engine->backend_worker);
     worker_join(&engine->fetch_worker);
+    worker_join(&engine->stand_in.worker);
     worker_join(&engine->segment_worker);
     if (engine->next_segment.spare != NULL) wal_take_next(engine->log.wal, engine->next_segment.spare);
     struct engine_task last = {0};
@@ -673,6 +815,8 @@ void engine_free(struct engine *engine)
     sem_destroy(&engine->backend_worker.wake);
     sem_destroy(&engine->fetch_worker.wake);
     sem_destroy(&engine->segment_worker.wake);
+    sem_destroy(&engine->stand_in.worker.wake);
+    pthread_mutex_destroy(&engine->stand_in.lock);
     free(engine->snap_directory);
     free(engine);
 }

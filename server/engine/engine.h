@@ -12,6 +12,10 @@
  * do. If nobody runs the node, a thread that brings only a few tasks runs it itself, instead of waking that
  * thread and being woken by it again. These are the crew (net/crew.h) and the loop for other members.
  *
+ * Such a thread does only work that is known to be short (node_run_briefly). If a turn lasts longer than half a
+ * heartbeat interval, the stand-in thread keeps raft going until it ends (node.h). It runs the tasks that allow
+ * this. The others wait, in their order.
+ *
  * All waiting log entries are written together, with a single fdatasync. The segment thread prepares the next
  * file for this. The fetch thread reads pages that the node has missed in the page cache (node_ready.fetch).
  *
@@ -40,6 +44,9 @@ struct loop;
 struct engine_task {
     struct mail mail;
     void (*run)(struct engine *engine, struct node *node, struct engine_task *task);
+    /* Optional. The stand-in calls this, within the limits of node_stand_in_begin. If it returns true, the task
+     * is done; otherwise `run` is called later. */
+    bool (*stand_in)(struct engine *engine, struct node *node, struct engine_task *task);
 };
 
 struct engine_config {
@@ -87,6 +94,10 @@ void engine_post_from(struct engine *engine, struct loop *loop, struct engine_ta
 /* Like engine_post, but the calling thread runs the node at once if nobody else does. For a loop that has
  * collected the work of its turn in one task; not within another callback. */
 void engine_post_and_run(struct engine *engine, struct engine_task *task);
+/* For engine_task.stand_in, if `run` keeps within its limits. */
+bool engine_task_stands_in(struct engine *engine, struct node *node, struct engine_task *task);
+/* For engine_task.stand_in: returns true if node_stand_in_refers does, and passes the request to on_reply. */
+bool engine_refer(struct engine *engine, struct node_request *request);
 /* The number of tasks waiting for the node thread, to limit the load. Any thread. */
 size_t engine_waiting(struct engine *engine);
 /* Completes pending requests with API_ERROR_STOPPED, commits the last writes, ends the threads and closes the

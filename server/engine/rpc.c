@@ -18,6 +18,13 @@ static void submit(struct engine *engine, struct node *node, struct engine_task 
     node_submit(node, &rpc->request);
 }
 
+static bool refer(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    struct rpc *rpc = CONTAINER(task, struct rpc, submit);
+    (void)node;
+    return !rpc->gone && engine_refer(engine, &rpc->request);
+}
+
 /* `done` must not run before the cancel task has returned from the node thread, because the rpc may be freed
  * afterwards. */
 static void deliver(struct loop *loop, struct loop_task *task)
@@ -52,8 +59,8 @@ static void cancel(struct engine *engine, struct node *node, struct engine_task 
 void rpc_start(struct rpc *rpc, struct engine *engine)
 {
     rpc->engine = engine;
-    rpc->submit.run = submit;
-    rpc->cancel.run = cancel;
+    rpc->submit = (struct engine_task){.run = submit, .stand_in = refer};
+    rpc->cancel = (struct engine_task){.run = cancel};
     rpc->deliver.run = deliver;
     rpc->forget.run = forget;
     rpc->recall = NULL;

@@ -144,7 +144,7 @@ static struct peer_share *share_in_batch(struct peers *peers, uint64_t id)
     post_batch(peers, engine_post);
     peers->batch = mem_zalloc(1, sizeof(*peers->batch));
     peers->batch->peers = peers;
-    peers->batch->task.run = step_batch;
+    peers->batch->task = (struct engine_task){.run = step_batch, .stand_in = engine_task_stands_in};
     return share_of(peers->batch, id);
 }
 

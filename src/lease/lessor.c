@@ -470,12 +470,13 @@ int64_t lessor_wake_at(const struct lessor *lessor)
     return checkpoint != NULL && checkpoint->key < at ? checkpoint->key : at;
 }
 
-enum lessor_renewal lessor_renew(struct lessor *lessor, int64_t id, int64_t now, int64_t *ttl)
+enum lessor_renewal lessor_renew(struct lessor *lessor, int64_t id, int64_t arrived, int64_t now,
+                                 int64_t *ttl)
 {
     if (!lessor->primary) return LESSOR_NOT_PRIMARY;
     struct lease *lease = find(lessor, id);
     if (lease == NULL) return LESSOR_NOT_FOUND;
-    if (lease->expires_at <= now) return LESSOR_EXPIRING;
+    if (lease->expires_at <= arrived) return LESSOR_EXPIRING;
     if (lease->remaining_ttl > 0 || lease->is_checkpointed) {
         if (lease->reset_until > now) return LESSOR_RESETTING;
         lease->reset_until = add_time(now, lessor->options.retry);

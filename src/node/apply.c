@@ -46,7 +46,7 @@ static uint64_t view_header(struct bytes header, struct auth_identity *identity)
     return id;
 }
 
-static bool view_entry(struct bytes entry, struct node_entry_view *view)
+bool node_view_entry(struct bytes entry, struct node_entry_view *view)
 {
     struct wire_reader reader = wire_reader_of(entry);
     struct wire_field field;
@@ -71,7 +71,7 @@ static bool view_entry(struct bytes entry, struct node_entry_view *view)
 uint64_t node_entry_id(struct bytes entry)
 {
     struct node_entry_view view;
-    return view_entry(entry, &view) ? view.id : 0;
+    return node_view_entry(entry, &view) ? view.id : 0;
 }
 
 /* ---- effects ---- */
@@ -385,11 +385,46 @@ static struct error *decode(struct node *node, const struct entry_kind *kind,
     return NULL;
 }
 
+static struct error *carry_out(struct node *node, const struct entry_kind *kind,
+                               struct node_application *application)
+{
+    application->waiter = node_take_waiter(node, application->view.id);
+    application->response = application->waiter == NULL ? NULL : &node->scratch;
+    arena_reset(node->arena);
+    TRY(decode(node, kind, application));
+    uint64_t began = node_clock(node);
+    TRY(run_entry(node, kind, application));
+    if (application->waiter != NULL) application->waiter->node.began = began;
+    node_observe(node, &(const struct node_observation){
+                           .request = application->waiter,
+                           .histogram = &node->metrics.apply[kind - kinds][application->status == API_OK],
+                           .began = began,
+                           .prefix = "",
+                           .field_name = kind->field_name,
+                           .id = application->view.id,
+                           .message = application->message,
+                           .response_size = application->response == NULL ? 0 : application->response->size,
+                           .status = application->status,
+                       });
+    if (application->status == API_ERROR_NO_SPACE &&
+        !node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE))
+        node_alarm_no_space(node);
+    answer(node, application);
+    return NULL;
+}
+
+/* The stand-in reads the cluster, so raft is not lent for these entries. They are small. */
+static bool changes_cluster(enum node_field field)
+{
+    return field == NODE_FIELD_CLUSTER_VERSION_SET || field == NODE_FIELD_CLUSTER_MEMBER_ATTR_SET ||
+           field == NODE_FIELD_DOWNGRADE_INFO_SET;
+}
+
 static struct error *apply_request(struct node *node, const struct raft_entry *entry)
 {
     struct node_application application = {.entry = entry};
     struct bytes data = blob_bytes(entry->data);
-    if (!view_entry(data, &application.view) || application.view.field == 0)
+    if (!node_view_entry(data, &application.view) || application.view.field == 0)
         return node_apply_v2_request(node, entry);
     if (is_read(application.view.field)) return NULL;
     const struct entry_kind *kind = kind_of(application.view.field);
@@ -398,29 +433,11 @@ static struct error *apply_request(struct node *node, const struct raft_entry *e
                          "entry %llu has a request (field %u) that this server does not know; it cannot "
                          "continue without it",
                          (unsigned long long)entry->index, application.view.field);
-    application.waiter = node_take_waiter(node, application.view.id);
-    application.response = application.waiter == NULL ? NULL : &node->scratch;
-    arena_reset(node->arena);
-    TRY(decode(node, kind, &application));
-    uint64_t began = node_clock(node);
-    TRY(run_entry(node, kind, &application));
-    if (application.waiter != NULL) application.waiter->node.began = began;
-    node_observe(node, &(const struct node_observation){
-                           .request = application.waiter,
-                           .histogram = &node->metrics.apply[kind - kinds][application.status == API_OK],
-                           .began = began,
-                           .prefix = "",
-                           .field_name = kind->field_name,
-                           .id = application.view.id,
-                           .message = application.message,
-                           .response_size = application.response == NULL ? 0 : application.response->size,
-                           .status = application.status,
-                       });
-    if (application.status == API_ERROR_NO_SPACE &&
-        !node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE))
-        node_alarm_no_space(node);
-    answer(node, &application);
-    return NULL;
+    if (changes_cluster(kind->field)) return carry_out(node, kind, &application);
+    node_lend_raft(node);
+    struct error *error = carry_out(node, kind, &application);
+    node_reclaim_raft(node);
+    return error;
 }
 
 /* Applies the empty entry at the start of a leader's term. From now on this leader may expire leases. It
@@ -428,7 +445,10 @@ static struct error *apply_request(struct node *node, const struct raft_entry *e
 static void first_of_term(struct node *node)
 {
     int64_t election = node->config.tick * node->config.election_ticks;
-    if (node->soft.role == RAFT_LEADER) lessor_promote(node->lessor, election, node->now);
+    if (node->soft.role != RAFT_LEADER) return;
+    node_lend_raft(node);
+    lessor_promote(node->lessor, election, node->now);
+    node_reclaim_raft(node);
 }
 
 /* Of the entries that are not applied again, remembers those that another etcd may refuse when it replays
@@ -438,7 +458,7 @@ static void skip_entry(struct node *node, const struct raft_entry *entry)
     struct node_entry_view view;
     struct version version;
     if (entry->type != RAFT_ENTRY_NORMAL || entry->data == NULL || entry->data->size == 0) return;
-    if (!view_entry(blob_bytes(entry->data), &view) || view.field == 0) {
+    if (!node_view_entry(blob_bytes(entry->data), &view) || view.field == 0) {
         node_note_v2_entry(node, entry);
         return;
     }
@@ -485,6 +505,10 @@ static struct error *apply_batch(struct node *node, struct node_apply_batch *bat
 {
     struct raft_entries *entries = &batch->message.entries;
     while (batch->next<entries->count && * budget> 0 && !node_backend_is_behind(node)) {
+        if (!node_may_apply(node, &entries->items[batch->next])) {
+            *budget = 0;
+            break;
+        }
         TRY(apply_entry(node, &entries->items[batch->next]));
         batch->next++;
         --*budget;

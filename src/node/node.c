@@ -40,7 +40,7 @@ void node_outbox_put(struct node_outbox *outbox, struct mail *mail)
     outbox->end = &mail->next;
 }
 
-static struct mail *outbox_take(struct node_outbox *outbox)
+struct mail *node_outbox_take(struct node_outbox *outbox)
 {
     struct mail *oldest = outbox->oldest;
     outbox->oldest = NULL;
@@ -138,6 +138,7 @@ static bool campaigns_at_once(const struct node *node)
 void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
 {
     assert(now >= node->now);
+    if (node->run_is_long) node_end_long_run(node, now);
     node->now = now;
     node->wall_ms = wall_ms;
     if (node->started_at == 0) node->started_at = now;
@@ -150,9 +151,9 @@ void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
         raft_tick(node->raft);
 }
 
-void node_submit(struct node *node, struct node_request *request)
+void node_reset_request(struct node_request *request, int64_t now)
 {
-    request->submitted_at = node->now;
+    request->submitted_at = now;
     request->error = API_OK;
     request->error_text = NULL;
     request->response = NULL;
@@ -162,6 +163,12 @@ void node_submit(struct node *node, struct node_request *request)
     request->leader = RAFT_NONE;
     request->auth_revision = 0;
     memset(&request->node, 0, sizeof(request->node));
+}
+
+void node_submit(struct node *node, struct node_request *request)
+{
+    node_reset_request(request, node->now);
+    request->node.arrived = node_arrival(node);
     if (node->stopped) {
         node_reply(node, request, API_ERROR_STOPPED);
         return;
@@ -268,25 +275,28 @@ static void hold_vote_requests(struct raft_messages *messages)
             raft_messages_append(&append->responses, raft_message_take(&messages->items[i]));
 }
 
-/* Distributes one ready to the outputs and to the queue of entries to apply. A change of leader is handled
- * before any read state, so that a former leader cannot confirm a read. */
-static void take_ready(struct node *node)
+/* A change of leader is handled before any read state, so that a former leader cannot confirm a read. */
+void node_take_states(struct node *node, const struct raft_ready *ready)
 {
-    struct raft_ready ready;
-    raft_take_ready(node->raft, &ready);
-    if (ready.has_soft_state)
-        take_soft_state(node, &ready.soft_state, ready.has_hard_state ? ready.hard_state.term : node->term);
-    if (ready.has_hard_state) {
-        if (node->term != ready.hard_state.term)
+    if (ready->has_soft_state)
+        take_soft_state(node, &ready->soft_state,
+                        ready->has_hard_state ? ready->hard_state.term : node->term);
+    if (ready->has_hard_state) {
+        if (node->term != ready->hard_state.term)
             watch_hub_set_header(node->watches, node->config.cluster_id, node->config.member_id,
-                                 ready.hard_state.term);
-        node->term = ready.hard_state.term;
-        node->committed = ready.hard_state.commit;
+                                 ready->hard_state.term);
+        node->term = ready->hard_state.term;
+        node->committed = ready->hard_state.commit;
     }
-    for (size_t i = 0; i < ready.read_states.count; i++) node_read_state(node, &ready.read_states.items[i]);
-    hold_vote_requests(&ready.messages);
-    for (size_t i = 0; i < ready.messages.count; i++) {
-        struct raft_message *message = &ready.messages.items[i];
+    for (size_t i = 0; i < ready->read_states.count; i++) node_read_state(node, &ready->read_states.items[i]);
+}
+
+/* Distributes the messages to the outputs and to the queue of entries to apply. */
+void node_route_messages(struct node *node, struct raft_messages *messages)
+{
+    hold_vote_requests(messages);
+    for (size_t i = 0; i < messages->count; i++) {
+        struct raft_message *message = &messages->items[i];
         if (message->to == RAFT_NONE) continue; /* it was moved by hold_vote_requests */
         if (message->to == RAFT_APPEND_THREAD) {
             node_storage_append(node, message);
@@ -295,13 +305,22 @@ static void take_ready(struct node *node)
         } else {
             struct node_peer_message *out = mem_zalloc(1, sizeof(*out));
             out->message = raft_message_take(message);
-            if (out->message.type == RAFT_HEARTBEAT) node_observe_heartbeat(node, out->message.to);
+            if (out->message.type == RAFT_HEARTBEAT && !node->stand_in.is_in_turn)
+                node_observe_heartbeat(node, out->message.to);
             if (out->message.type == RAFT_SNAP)
                 node_snapshot_hold(node, out);
             else
                 node_outbox_put(&node->peer_messages, &out->mail);
         }
     }
+}
+
+static void take_ready(struct node *node)
+{
+    struct raft_ready ready;
+    raft_take_ready(node->raft, &ready);
+    node_take_states(node, &ready);
+    node_route_messages(node, &ready.messages);
     raft_ready_deinit(&ready);
 }
 
@@ -327,7 +346,7 @@ static void maintain_leases(struct node *node)
     if (node->now < node->expiry_next && !has_revoked_portion(node)) return;
     node->expiry_next = node->now + LEASE_LOOK_INTERVAL;
     int64_t expired[LESSOR_EXPIRED_MAX];
-    size_t count = lessor_expired(node->lessor, node->now, expired);
+    size_t count = lessor_expired(node->lessor, node_renewed_until(node), expired);
     for (size_t i = 0; i < count; i++) {
         buf_clear(&node->scratch);
         wire_uint_field(&node->scratch, 1, (uint64_t)expired[i]);
@@ -426,6 +445,21 @@ static struct error *feed_watchers(struct node *node)
     return NULL;
 }
 
+/* A slice ends only between two revisions, and one revision may have any size. */
+static struct error *serve_watchers(struct node *node)
+{
+    bool more = false;
+    if (!watch_hub_is_behind(node->watches)) return watch_hub_run(node->watches, node->now, 0, &more);
+    if (node->run_is_brief) {
+        node->more = true;
+        return NULL;
+    }
+    node_lend_raft(node);
+    struct error *error = feed_watchers(node);
+    node_reclaim_raft(node);
+    return error;
+}
+
 /* Work on the applied state. */
 static struct error *serve(struct node *node)
 {
@@ -434,7 +468,7 @@ static struct error *serve(struct node *node)
     TRY(compact_some(node));
     answer_compactions(node);
     TRY(node_serve_settled(node));
-    TRY(feed_watchers(node));
+    TRY(serve_watchers(node));
     node_follow_cluster_version(node);
     node_snapshot_when_due(node);
     if (node->stopped) node->seal_now = true; /* commit what is applied before the member ends */
@@ -462,13 +496,21 @@ struct error *node_run(struct node *node)
         TRY(node_apply_some(node));
         /* Confirm reads that need no message now instead of in the next run. */
         node_read_advance(node);
-    } while (raft_has_ready(node->raft));
-    node_answer_transfers(node);
+    } while (!node->run_is_long && raft_has_ready(node->raft));
+    if (!node->run_is_long) node_answer_transfers(node);
     if (node_is_installing(node)) {
         node_install_when_due(node);
         return NULL;
     }
     return serve(node);
+}
+
+struct error *node_run_briefly(struct node *node)
+{
+    node->run_is_brief = true;
+    struct error *error = node_run(node);
+    node->run_is_brief = false;
+    return error;
 }
 
 static void take_watch_messages(struct node *node)
@@ -547,11 +589,11 @@ void node_collect(struct node *node, struct node_ready *ready)
 {
     take_watch_messages(node);
     *ready = (struct node_ready){
-        .replies = outbox_take(&node->replies),
-        .watch_messages = outbox_take(&node->watch_messages),
-        .log_writes = outbox_take(&node->log_writes),
-        .peer_messages = outbox_take(&node->peer_messages),
-        .snapshots = outbox_take(&node->snapshots),
+        .replies = node_outbox_take(&node->replies),
+        .watch_messages = node_outbox_take(&node->watch_messages),
+        .log_writes = node_outbox_take(&node->log_writes),
+        .peer_messages = node_outbox_take(&node->peer_messages),
+        .snapshots = node_outbox_take(&node->snapshots),
         .fetch = node_next_fetch(node),
         .more = node->more,
         .wake_at = next_wake(node),
@@ -587,6 +629,7 @@ void node_free(struct node *node)
 {
     if (node == NULL) return;
     drop_peer_messages(node->peer_messages.oldest);
+    node_drop_kept_readies(node);
     while (!STAILQ_EMPTY(&node->apply_queue)) {
         struct node_apply_batch *batch = STAILQ_FIRST(&node->apply_queue);
         STAILQ_REMOVE_HEAD(&node->apply_queue, link);

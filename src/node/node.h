@@ -39,6 +39,16 @@
  *
  * While a snapshot is being installed, raft continues to vote, append and answer heartbeats. Everything that
  * reads or changes the applied state waits.
+ *
+ * Long work. An entry is applied in one piece, and may delete a million keys. The node does not try to foresee
+ * that. It lends raft to the caller for every entry, and for every read that is not done in slices. If a run
+ * takes long, the caller lets a second thread stand in, so that heartbeats, votes and appends go on:
+ *
+ *     the node       node_run ─▶ lend_raft ─▶ the work ───────────────────────────────▶ reclaim_raft ─▶ returns
+ *     the stand-in                 node_stand_in_begin ─▶ inputs for raft ─▶ node_stand_in_end, repeatedly
+ *
+ * The stand-in and the work share no data, so the result is the same as if one had come after the other. That
+ * is how the simulator runs them.
  */
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
@@ -137,6 +147,8 @@ struct node_request {
 
     /* Private to the node while it has the request. */
     struct {
+        /* The earliest time at which it may have reached this member; INT64_MAX: it keeps no lease alive. */
+        int64_t arrived;
         uint64_t began;   /* when reading, or applying a compaction, began; by config.now */
         uint64_t id;      /* the proposal's id (InternalRaftRequest.header.ID); key of the table of waiters */
         int64_t lease;    /* LeaseGrant: the chosen id */
@@ -237,6 +249,12 @@ struct node_config {
     uint64_t (*now)(void *context);
     void *now_context;
     int64_t slow_apply; /* warn if applying or reading takes longer, in nanoseconds; 0: never */
+    /* Called around work that may take long; both NULL: nobody stands in. reclaim_raft waits until the stand-in
+     * is between two turns. It returns true if the run has taken long, and must do so if the stand-in had a turn
+     * in it. The node then applies no further entry in this run. */
+    void (*lend_raft)(void *context);
+    bool (*reclaim_raft)(void *context);
+    void *stand_in_context;
 };
 
 /* The state found on disk. node_new takes over its content. */
@@ -353,6 +371,9 @@ void node_stop(struct node *node);
  * and watches that catch up. After an error the member must stop and send nothing. ERROR_FENCED
  * says that it does not share its cluster's past, and must never start again with these data. */
 struct error *node_run(struct node *node) __attribute__((warn_unused_result));
+/* The same, for a thread that the stand-in would need, because it writes the log or talks to peers. Work that
+ * may take long is left to node_run, and node_ready.more is set. */
+struct error *node_run_briefly(struct node *node) __attribute__((warn_unused_result));
 
 /* ---- outputs ---- */
 
@@ -412,6 +433,17 @@ struct node_ready {
 };
 
 void node_collect(struct node *node, struct node_ready *ready);
+
+/* ---- standing in: on another thread, while raft is lent ---- */
+
+/* Begins a turn, and tells raft the time. Until its end, only node_message (without RAFT_SNAP),
+ * node_log_persisted and node_stand_in_refers may be called. Other inputs wait for the next node_tick. */
+void node_stand_in_begin(struct node *node, int64_t now);
+/* Returns true if the request renews a lease, and is answered with for_leader. The leader may not have this
+ * long work, and would let the lease expire. Otherwise the request is unchanged. */
+bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now);
+/* Sets only log_writes, peer_messages and wake_at, which is the time for the next turn. */
+void node_stand_in_end(struct node *node, struct node_ready *ready);
 
 /* ---- inspection: status RPC, metrics, laboratory, tests ---- */
 

@@ -3,6 +3,8 @@
  *   node.c      creation, time, the order of work in node_run, node_collect
  *   propose.c   writes on their way into the log: quota, encoding, waiters, timeouts
  *   apply.c     committed entries: dispatch by kind, effects, answers
+ *   stand_in.c  keeps raft going during long work
+ *   brief.c     which work is known to be short
  *   read.c      linearizable reads in batches, local calls (status, leases)
  *   jobs.c      reads of the database: single keys at once; ranges, transactions and hashes in slices
  *   fetch.c     reads that wait for pages from the disk, while the node goes on
@@ -127,6 +129,7 @@ struct node_application {
 };
 
 struct node_held_watch;
+struct node_kept_ready;
 
 /* Work of the node itself that reads many rows. */
 enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCANS };
@@ -165,6 +168,20 @@ struct node {
     int64_t leader_since;      /* when the current leader became known */
     uint64_t log_compacted_at; /* applied index at the last compaction of the in-memory log */
     STAILQ_HEAD(, node_apply_batch) apply_queue;
+
+    /* Long work */
+    bool run_is_brief; /* node_run_briefly */
+    bool run_is_long;  /* reclaim_raft has said so since the last node_tick */
+    struct {
+        struct raft *raft; /* while it is lent */
+        bool is_in_turn;
+        STAILQ_HEAD(, node_kept_ready) kept;
+    } stand_in;
+    /* Requests that are submitted before `until` may have waited since `since`, because of a long run. */
+    struct node_excuse {
+        int64_t since, until;
+        int64_t since_until; /* a long run that begins earlier does not change `since` */
+    } excuse;
 
     /* Snapshots saved by this member */
     uint64_t snapshot_index; /* index of the newest one on disk */
@@ -302,6 +319,12 @@ struct node {
 /* Carries out a request whose user is known. */
 void node_dispatch(struct node *node, struct node_request *request);
 void node_outbox_put(struct node_outbox *outbox, struct mail *mail);
+struct mail *node_outbox_take(struct node_outbox *outbox);
+/* Clears the results and the private fields of a request that is being submitted. */
+void node_reset_request(struct node_request *request, int64_t now);
+/* The two halves of taking a ready. The stand-in does the second, and leaves the first for later. */
+void node_take_states(struct node *node, const struct raft_ready *ready);
+void node_route_messages(struct node *node, struct raft_messages *messages);
 /* Returns a request to the caller, with an error or, for API_OK, with the response in node->scratch. */
 void node_reply(struct node *node, struct node_request *request, enum api_error error);
 /* Returns it with this response and takes over the reference. */
@@ -338,8 +361,26 @@ void node_expire_proposals(struct node *node);
 /* ---- apply.c ---- */
 /* The id in the header of an encoded InternalRaftRequest; 0 if there is none. */
 uint64_t node_entry_id(struct bytes entry);
+/* Returns false if the entry is malformed. */
+bool node_view_entry(struct bytes entry, struct node_entry_view *view);
 struct error *node_apply_some(struct node *node) __attribute__((warn_unused_result));
 bool node_alarm_active(const struct node *node, int type);
+
+/* ---- stand_in.c ---- */
+/* Between these two calls, do not use raft, the log, snapshots, or the outboxes of log and peers, and do not change the cluster. Afterwards
+ * raft may be ahead of node->soft, term and committed, if node->run_is_long is set. */
+void node_lend_raft(struct node *node);
+void node_reclaim_raft(struct node *node);
+/* Takes what the stand-in has kept. For node_tick, before it sets the time. */
+void node_end_long_run(struct node *node, int64_t now);
+void node_drop_kept_readies(struct node *node);
+/* For node_request.node.arrived. */
+int64_t node_arrival(const struct node *node);
+
+/* ---- brief.c ---- */
+/* If these return false, the work is left to the next run. */
+bool node_may_apply(const struct node *node, const struct raft_entry *entry);
+bool node_may_serve(const struct node *node, const struct node_request *request);
 
 /* ---- operation.c ---- */
 /* Who may submit a request. */
@@ -411,6 +452,8 @@ void node_read_submit(struct node *node, struct node_request *request);
 void node_read_advance(struct node *node);
 void node_read_state(struct node *node, const struct raft_read_state *state);
 void node_read_leader_changed(struct node *node);
+/* All renewals that have arrived before this time are served. Leases that expire later must not end yet. */
+int64_t node_renewed_until(const struct node *node);
 struct error *node_read_serve(struct node *node) __attribute__((warn_unused_result));
 struct error *node_serve_settled(struct node *node) __attribute__((warn_unused_result));
 

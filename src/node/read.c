@@ -164,6 +164,19 @@ void node_read_leader_changed(struct node *node)
         fail_all(node, &node->reads_asked, API_ERROR_LEADER_CHANGED);
 }
 
+int64_t node_renewed_until(const struct node *node)
+{
+    const struct node_request_queue *queues[] = {&node->reads_waiting, &node->reads_asked,
+                                                 &node->reads_confirmed, &node->reads_local};
+    const struct node_request *request;
+    int64_t until = node_arrival(node);
+    for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++)
+        TAILQ_FOREACH (request, queues[i], node.link)
+            if (request->operation == NODE_LEASE_KEEP_ALIVE && request->node.arrived < until)
+                until = request->node.arrived;
+    return until;
+}
+
 /* ---- local calls ---- */
 
 static void serve_status(struct node *node, struct node_request *request)
@@ -256,7 +269,7 @@ static void serve_keep_alive(struct node *node, struct node_request *request)
     const Etcdserverpb__LeaseKeepAliveRequest *asked = request->message;
     int64_t ttl = 0;
     if (is_for_leader(node, request)) return;
-    switch (lessor_renew(node->lessor, asked->id, node->now, &ttl)) {
+    switch (lessor_renew(node->lessor, asked->id, request->node.arrived, node->now, &ttl)) {
     case LESSOR_RENEWED:
         metric_add(&node->metrics.leases_renewed, 1);
         break;
@@ -271,7 +284,10 @@ static void serve_keep_alive(struct node *node, struct node_request *request)
         node->more = true; /* this run has already passed its proposals to raft */
         /* fall through */
     case LESSOR_RESETTING:
+        node_queue_put(&node->reads_local, request);
+        return;
     case LESSOR_EXPIRING: /* until the revocation is applied */
+        request->node.arrived = INT64_MAX;
         node_queue_put(&node->reads_local, request);
         return;
     }
@@ -350,6 +366,18 @@ static struct error *serve(struct node *node, struct node_request *request)
     }
 }
 
+/* Compares, and the lists of leases and of their keys, are not done in slices. */
+static struct error *serve_beside_raft(struct node *node, struct node_request *request)
+{
+    enum node_operation operation = request->operation;
+    if (operation != NODE_TXN && operation != NODE_LEASE_TIME_TO_LIVE && operation != NODE_LEASE_LEASES)
+        return serve(node, request);
+    node_lend_raft(node);
+    struct error *error = serve(node, request);
+    node_reclaim_raft(node);
+    return error;
+}
+
 /* A request waits for the index of its own round only. On a member whose disk is slower than the others', the
  * index of the latest round is never applied while writes and reads keep coming. */
 static bool is_due(const struct node *node, const struct node_request *request)
@@ -369,9 +397,9 @@ static struct error *serve_queue(struct node *node, struct node_request_queue *q
         node_queue_put(&now, request);
     }
     request = TAILQ_FIRST(&now);
-    while (request != NULL) {
+    while (request != NULL && node_may_serve(node, request)) {
         node_queue_remove(request);
-        TRY(serve(node, request));
+        TRY(serve_beside_raft(node, request));
         request = TAILQ_FIRST(&now);
         if (!node_may_read_more(node)) break;
     }

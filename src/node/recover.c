@@ -215,6 +215,7 @@ static void init_queues(struct node *node)
                                            &node->transfers,       &node->unidentified};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) TAILQ_INIT(queues[i]);
     STAILQ_INIT(&node->apply_queue);
+    STAILQ_INIT(&node->stand_in.kept);
     TAILQ_INIT(&node->held_watches);
 }
 

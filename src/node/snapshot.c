@@ -152,7 +152,8 @@ bool node_snapshot_wants_seal(const struct node *node)
 
 static bool is_still_wanted(const struct node *node, const struct raft_message *message)
 {
-    if (node->soft.role != RAFT_LEADER || message->term != node->term) return false;
+    struct raft_status status = raft_status(node->raft); /* it is ahead of the node after long work */
+    if (status.soft_state.role != RAFT_LEADER || message->term != status.hard_state.term) return false;
     for (size_t i = 0; i < raft_progress_count(node->raft); i++)
         if (raft_progress_at(node->raft, i).id == message->to) return true;
     return false;

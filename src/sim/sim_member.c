@@ -59,6 +59,12 @@ struct sim_member {
     bool no_pre_vote, no_check_quorum;
 
     struct reading *readings;
+
+    /* Long runs */
+    int64_t prolongs_next;               /* the time that the next work takes; 0: none was ordered */
+    int64_t busy_until;                  /* the results of the last run wait until then; 0: they do not */
+    struct node_request_queue held;      /* requests that were submitted meanwhile */
+    struct raft_messages held_snapshots; /* the same for received snapshots */
 };
 
 /* Not a secure hash, but it depends on all bytes. Ids only need to be distinct and stable. */
@@ -76,6 +82,7 @@ struct sim_member *sim_member_new(const struct sim_member_options *options, stru
     member->options = *options;
     member->limits = options->limits != NULL ? *options->limits : node_limits_default();
     member->disk = disk;
+    TAILQ_INIT(&member->held);
     rng_init(&member->rng, options->seed);
     return member;
 }
@@ -174,6 +181,18 @@ static uint64_t wall_ms(int64_t now)
     return UINT64_C(1700000000000) + (uint64_t)(now / MILLISECOND);
 }
 
+static bool reclaim_raft(void *context)
+{
+    struct sim_member *member = context;
+    uint64_t one_in = member->options.long_one_in;
+    int64_t time = member->prolongs_next;
+    if (time == 0 && one_in != 0 && rng_chance(&member->rng, 1, one_in))
+        time = 1 + (int64_t)rng_below(&member->rng, (uint64_t)(3 * SECOND) >> rng_below(&member->rng, 6));
+    member->prolongs_next = 0;
+    if (time != 0) member->busy_until = member->now + time;
+    return member->busy_until != 0;
+}
+
 static void configure(struct sim_member *member, struct node_config *config)
 {
     static const char *const client_urls[] = {"http://127.0.0.1:2379"};
@@ -204,6 +223,8 @@ static void configure(struct sim_member *member, struct node_config *config)
         .seed = rng_next(&member->rng),
         .lease_checkpoint_interval = member->options.lease_checkpoint_interval,
         .logger = member->options.logger,
+        .reclaim_raft = reclaim_raft,
+        .stand_in_context = member,
     };
 }
 
@@ -376,7 +397,13 @@ struct error *sim_member_receive(struct sim_member *member, const struct raft_me
         error = snap_receive_database(&member->log.snap, directory, path, message->snapshot->index);
     if (error != NULL) error_free(fs_remove(fs, path));
     free(path);
-    if (error == NULL) error = node_message(member->node, message);
+    if (error == NULL && member->busy_until != 0) {
+        struct raft_message copy = {0};
+        raft_message_copy(&copy, message);
+        raft_messages_append(&member->held_snapshots, copy);
+    } else if (error == NULL) {
+        error = node_message(member->node, message);
+    }
     member->ready.more = true;
     return error;
 }
@@ -527,10 +554,79 @@ static struct error *collect(struct sim_member *member)
     return NULL;
 }
 
+/* ---- long runs ---- */
+
+static void submit_held(struct sim_member *member)
+{
+    struct node_request *request;
+    while ((request = TAILQ_FIRST(&member->held)) != NULL) {
+        TAILQ_REMOVE(&member->held, request, node.link);
+        node_submit(member->node, request);
+    }
+}
+
+static void refer_held(struct sim_member *member)
+{
+    struct node_request_queue requests = TAILQ_HEAD_INITIALIZER(requests);
+    struct node_request *request;
+    TAILQ_CONCAT(&requests, &member->held, node.link);
+    while ((request = TAILQ_FIRST(&requests)) != NULL) {
+        TAILQ_REMOVE(&requests, request, node.link);
+        if (node_stand_in_refers(member->node, request, member->now))
+            member->options.on_reply(member->options.context, request);
+        else
+            TAILQ_INSERT_TAIL(&member->held, request, node.link);
+    }
+}
+
+static struct error *stand_in(struct sim_member *member)
+{
+    struct node_ready ready;
+    member->ready.more = false;
+    node_stand_in_begin(member->node, member->now);
+    if (member->writes_done <= member->now) TRY(end_writing(member));
+    refer_held(member);
+    node_stand_in_end(member->node, &ready);
+    member->ready.wake_at = ready.wake_at;
+    member->ready.peer_messages = ready.peer_messages;
+    append_writes(member, ready.log_writes);
+    take_peer_messages(member, true);
+    begin_writing(member);
+    return end_readings(member);
+}
+
+/* The run returns, and the next one begins with what has waited. */
+static struct error *end_long_run(struct sim_member *member)
+{
+    member->busy_until = 0;
+    TRY(collect(member));
+    node_tick(member->node, member->now, wall_ms(member->now));
+    for (size_t i = 0; i < member->held_snapshots.count; i++)
+        error_free(node_message(member->node, &member->held_snapshots.items[i]));
+    raft_messages_deinit(&member->held_snapshots);
+    submit_held(member);
+    return NULL;
+}
+
+void sim_member_prolong_next(struct sim_member *member, int64_t time)
+{
+    member->prolongs_next = time;
+}
+
+bool sim_member_is_busy(const struct sim_member *member)
+{
+    return member->busy_until != 0;
+}
+
+/* ---- runs and requests ---- */
+
 /* Releases everything in memory. Unfinished writes are dropped: their data was never written. */
 static void fall(struct sim_member *member)
 {
+    member->busy_until = 0;
+    raft_messages_deinit(&member->held_snapshots);
     node_stop(member->node);
+    submit_held(member);
     node_collect(member->node, &member->ready);
     take_replies(member);
     take_peer_messages(member, false);
@@ -572,22 +668,30 @@ int64_t sim_member_next(const struct sim_member *member)
     if (member->ready.more) return member->now;
     int64_t next = member->ready.wake_at;
     if (member->writes_done < next) next = member->writes_done;
+    for (const struct reading *reading = member->readings; reading != NULL; reading = reading->next)
+        if (reading->done < next) next = reading->done;
+    if (member->busy_until != 0) return member->busy_until < next ? member->busy_until : next;
     if (member->batch_done < next) next = member->batch_done;
     if (member->fetch_done < next) next = member->fetch_done;
     if (member->install_step < next) next = member->install_step;
-    for (const struct reading *reading = member->readings; reading != NULL; reading = reading->next)
-        if (reading->done < next) next = reading->done;
     return next;
 }
 
 static struct error *run(struct sim_member *member)
 {
+    if (member->busy_until > member->now) return stand_in(member);
+    if (member->busy_until != 0)
+        TRY(end_long_run(member));
+    else
+        node_tick(member->node, member->now, wall_ms(member->now));
     if (member->writes_done <= member->now) TRY(end_writing(member));
     if (member->batch_done <= member->now) TRY(end_commit(member));
     if (member->fetch_done <= member->now) TRY(end_fetch(member));
     if (member->install_step <= member->now) TRY(continue_install(member));
     TRY(end_readings(member));
-    TRY(node_run(member->node));
+    bool is_brief = member->options.long_one_in != 0 && rng_chance(&member->rng, 1, 2);
+    TRY(is_brief ? node_run_briefly(member->node) : node_run(member->node));
+    if (member->busy_until != 0) return stand_in(member);
     TRY(collect(member));
     begin_writing(member);
     return NULL;
@@ -597,7 +701,6 @@ struct error *sim_member_run(struct sim_member *member, int64_t now)
 {
     assert(member->node != NULL && now >= member->now);
     member->now = now;
-    node_tick(member->node, now, wall_ms(now));
     struct error *error = run(member);
     if (error_is(error, ERROR_FENCED)) {
         struct error *reason = error;
@@ -622,7 +725,23 @@ struct error *sim_member_defragment(struct sim_member *member)
 
 void sim_member_submit(struct sim_member *member, struct node_request *request)
 {
-    node_submit(member->node, request);
+    if (member->busy_until != 0)
+        TAILQ_INSERT_TAIL(&member->held, request, node.link);
+    else
+        node_submit(member->node, request);
+    member->ready.more = true;
+}
+
+/* A request that is held is canceled as soon as it is submitted. */
+void sim_member_cancel(struct sim_member *member, struct node_request *request)
+{
+    struct node_request *held = TAILQ_FIRST(&member->held);
+    while (held != NULL && held != request) held = TAILQ_NEXT(held, node.link);
+    if (held != NULL) {
+        TAILQ_REMOVE(&member->held, request, node.link);
+        node_submit(member->node, request);
+    }
+    node_cancel(member->node, request);
     member->ready.more = true;
 }
 
@@ -721,8 +840,8 @@ void sim_member_begin_stop(struct sim_member *member)
 
 bool sim_member_is_settled(struct sim_member *member)
 {
-    return member->writing == NULL && member->writes.oldest == NULL && member->batch == NULL &&
-           backend_pending_operations(member->member.backend) == 0;
+    return member->busy_until == 0 && member->writing == NULL && member->writes.oldest == NULL &&
+           member->batch == NULL && backend_pending_operations(member->member.backend) == 0;
 }
 
 struct error *sim_member_stop(struct sim_member *member, int64_t now)

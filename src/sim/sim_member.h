@@ -9,6 +9,9 @@
  * those from others are passed to sim_member_message. The node itself holds back messages that must wait
  * for a log write.
  *
+ * Long work (node.h) is simulated, too. The run does its work at once, but its results are held back for a
+ * while. Meanwhile only the stand-in has turns, and requests and completions wait as they do in the server.
+ *
  * After a crash, pending requests are returned with API_ERROR_STOPPED. As after a lost connection, the client
  * does not know whether they were carried out.
  */
@@ -48,6 +51,9 @@ struct sim_member_options {
     int64_t read_time;    /* reading the database for another member */
     int64_t fetch_time;   /* reading pages that are not cached (fs_sim_evict) */
     int64_t install_time; /* each of the two steps of installing a database */
+    /* One in this many entries and reads makes its run long, by up to three seconds; 0: none. If it is set, half
+     * of all runs are brief ones. */
+    uint64_t long_one_in;
     const struct logger *logger;
     /* Receive returned requests and watch responses. Called inside sim_member_run, _crash and _stop. */
     void (*on_reply)(void *context, struct node_request *request);
@@ -101,6 +107,8 @@ struct error *sim_member_run(struct sim_member *member, int64_t now) __attribute
 struct error *sim_member_defragment(struct sim_member *member) __attribute__((warn_unused_result));
 /* Submits a request, which is handled in the next run. */
 void sim_member_submit(struct sim_member *member, struct node_request *request);
+/* The client gives up a request that has not come back. */
+void sim_member_cancel(struct sim_member *member, struct node_request *request);
 /* Passes on a message from another member, which is borrowed. Like the real transport, drops it if the
  * node refuses it. */
 void sim_member_message(struct sim_member *member, const struct raft_message *message);
@@ -123,6 +131,11 @@ void sim_member_wake(struct sim_member *member);
 void sim_member_set_safeguards(struct sim_member *member, bool pre_vote, bool check_quorum);
 /* Changes the average duration of writes, to simulate a slow disk. */
 void sim_member_set_write_time(struct sim_member *member, int64_t write_time);
+
+/* The next entry or read for which the node lends raft takes this long. */
+void sim_member_prolong_next(struct sim_member *member, int64_t time);
+/* Whether a long run has not ended yet. */
+bool sim_member_is_busy(const struct sim_member *member);
 
 /* Removes old files, as the server does every 30 seconds. */
 struct error *sim_member_purge(struct sim_member *member) __attribute__((warn_unused_result));

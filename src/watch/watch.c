@@ -70,6 +70,11 @@ int64_t watch_hub_wake_at(const struct watch_hub *hub)
     return first == NULL ? INT64_MAX : first->key;
 }
 
+bool watch_hub_is_behind(const struct watch_hub *hub)
+{
+    return !TAILQ_EMPTY(&hub->unsynced);
+}
+
 void watch_hub_stats(const struct watch_hub *hub, struct watch_stats *stats)
 {
     *stats = (struct watch_stats){

@@ -101,6 +101,8 @@ struct error *watch_hub_look_ahead(const struct watch_hub *hub, size_t max_rows)
 
 /* When watch_hub_run must be called even without any event; INT64_MAX: never. */
 int64_t watch_hub_wake_at(const struct watch_hub *hub);
+/* Whether watchers wait for watch_hub_run to catch up. */
+bool watch_hub_is_behind(const struct watch_hub *hub);
 
 /* Call this when a received snapshot has replaced the store. All watchers continue from their revision in
  * the new store. */

@@ -23,6 +23,7 @@ for round in $(seq "${TSAN_ROUNDS:-1}"); do
     ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/auth.py"
     ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/auth_cluster.py"
     ETCD_BIN=$build/etcd "$source/tests/process/rolling.py"
+    ETCD_BIN=$build/etcd "$source/tests/process/long_apply.py"
     ETCD_BIN=$build/etcd "$source/tests/process/catch_up.py"
     ETCD_BIN=$build/etcd "$source/tests/process/page_cache.py" || [ $? = 77 ] # skipped on some file systems
     ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/membership.py"

@@ -163,7 +163,6 @@ void actor_submit(struct actor *actor, size_t member, enum node_operation operat
     }
     sim_checker_begin(workload->checker, &actor->operation);
     sim_cluster_submit(workload->cluster, member, &actor->request);
-    actor->operation.id = writes ? actor->request.node.id : 0;
 }
 
 static void relies_on_lease(struct actor *actor)
@@ -254,6 +253,7 @@ static void take_write(struct actor *actor, const void *response)
     struct workload *workload = actor->workload;
     const struct node_request *request = &actor->request;
     bool is_grant = request->operation == NODE_LEASE_GRANT;
+    actor->operation.id = request->node.id;
     if (is_refusal(request)) {
         workload->counts.refused++;
         sim_checker_refused(workload->checker, &actor->operation);
@@ -391,8 +391,7 @@ static void give_up(struct actor *actor)
     struct sim_member *member = sim_cluster_member(workload->cluster, actor->member);
     world_tell(workload->world, "client %zu gives up", number_of(actor));
     actor->gives_up_at = INT64_MAX;
-    node_cancel(sim_member_node(member), &actor->request);
-    sim_member_wake(member);
+    sim_member_cancel(member, &actor->request);
 }
 
 static void act(struct workload *workload, size_t number)

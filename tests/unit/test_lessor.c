@@ -18,6 +18,11 @@ static struct lessor *open_lessor(struct backend *backend, const struct lessor_o
     return lessor;
 }
 
+static enum lessor_renewal renew(struct lessor *lessor, int64_t id, int64_t now, int64_t *ttl)
+{
+    return lessor_renew(lessor, id, now, now, ttl);
+}
+
 static struct lessor *open_primary(struct backend *backend, const struct lessor_options *options)
 {
     struct lessor *lessor = open_lessor(backend, options);
@@ -344,7 +349,7 @@ static void only_the_primary_lets_leases_expire(void **state)
     grant(lessor, 1, 10, 0);
     assert_int_equal(lessor_expired(lessor, 100 * SECOND, ids), 0);
     assert_true(lessor_wake_at(lessor) == INT64_MAX);
-    assert_int_equal(lessor_renew(lessor, 1, 0, &ttl), LESSOR_NOT_PRIMARY);
+    assert_int_equal(renew(lessor, 1, 0, &ttl), LESSOR_NOT_PRIMARY);
 
     lessor_promote(lessor, SECOND, 100 * SECOND);
     assert_int_equal(lessor_wake_at(lessor), 111 * SECOND); /* the whole TTL plus the extension */
@@ -402,10 +407,10 @@ static void a_renewal_starts_the_ttl_again(void **state)
     struct lessor *lessor = open_primary(backend, &plain);
     int64_t ids[LESSOR_EXPIRED_MAX], ttl = 0;
     grant(lessor, 1, 10, 0);
-    assert_int_equal(lessor_renew(lessor, 1, 9 * SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(renew(lessor, 1, 9 * SECOND, &ttl), LESSOR_RENEWED);
     assert_int_equal(ttl, 10);
     assert_int_equal(lessor_expired(lessor, 18 * SECOND, ids), 0);
-    assert_int_equal(lessor_renew(lessor, 99, 0, &ttl), LESSOR_NOT_FOUND);
+    assert_int_equal(renew(lessor, 99, 0, &ttl), LESSOR_NOT_FOUND);
     struct lessor_lease lease;
     assert_true(lessor_look_up(lessor, 1, 9 * SECOND + 1, &lease));
     assert_int_equal(lease.seconds_left, 9); /* rounded down */
@@ -424,15 +429,15 @@ static void a_renewal_of_an_expired_lease_waits_for_the_revoke(void **state)
     struct lessor *lessor = open_primary(backend, &plain);
     int64_t ids[LESSOR_EXPIRED_MAX], ttl;
     grant(lessor, 1, 10, 0);
-    assert_int_equal(lessor_renew(lessor, 1, 10 * SECOND, &ttl), LESSOR_EXPIRING);
+    assert_int_equal(renew(lessor, 1, 10 * SECOND, &ttl), LESSOR_EXPIRING);
     assert_int_equal(lessor_expired(lessor, 10 * SECOND, ids), 1);
-    assert_int_equal(lessor_renew(lessor, 1, 11 * SECOND, &ttl), LESSOR_EXPIRING);
+    assert_int_equal(renew(lessor, 1, 11 * SECOND, &ttl), LESSOR_EXPIRING);
     revoke(lessor, 1);
-    assert_int_equal(lessor_renew(lessor, 1, 11 * SECOND, &ttl), LESSOR_NOT_FOUND);
+    assert_int_equal(renew(lessor, 1, 11 * SECOND, &ttl), LESSOR_NOT_FOUND);
     grant(lessor, 2, 10, 0);
-    assert_int_equal(lessor_renew(lessor, 2, 11 * SECOND, &ttl), LESSOR_EXPIRING);
+    assert_int_equal(renew(lessor, 2, 11 * SECOND, &ttl), LESSOR_EXPIRING);
     lessor_demote(lessor);
-    assert_int_equal(lessor_renew(lessor, 2, 11 * SECOND, &ttl), LESSOR_NOT_PRIMARY);
+    assert_int_equal(renew(lessor, 2, 11 * SECOND, &ttl), LESSOR_NOT_PRIMARY);
     lessor_close(lessor);
     memory_backend_free(backend);
 }
@@ -446,7 +451,7 @@ static void promoting_again_never_shortens_a_lease(void **state)
     int64_t ttl;
     grant(lessor, 1, 10, 0);
     lessor_checkpoint(lessor, 1, 0, true, 0);
-    assert_int_equal(lessor_renew(lessor, 1, 5 * SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(renew(lessor, 1, 5 * SECOND, &ttl), LESSOR_RENEWED);
     lessor_checkpoint(lessor, 1, 4, true, 5 * SECOND);
     lessor_promote(lessor, SECOND, 6 * SECOND);
     assert_int_equal(expires_at(lessor, 1), 15 * SECOND);
@@ -508,10 +513,10 @@ static void a_new_primary_continues_from_the_checkpoint(void **state)
     assert_int_equal(expires_at(lessor, 1), 41 * SECOND);
 
     int64_t ttl = 0; /* the lease is only renewed after its checkpoint was reset on all members */
-    assert_int_equal(lessor_renew(lessor, 1, SECOND, &ttl), LESSOR_CHECKPOINTED);
+    assert_int_equal(renew(lessor, 1, SECOND, &ttl), LESSOR_CHECKPOINTED);
     assert_int_equal(expires_at(lessor, 1), 41 * SECOND);
     lessor_checkpoint(lessor, 1, 0, true, SECOND);
-    assert_int_equal(lessor_renew(lessor, 1, SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(renew(lessor, 1, SECOND, &ttl), LESSOR_RENEWED);
     assert_int_equal(ttl, 100);
     assert_int_equal(expires_at(lessor, 1), 101 * SECOND);
     assert_row(backend, 1, "\x08\x01\x10\x64", 4);
@@ -530,14 +535,14 @@ static void a_renewal_waits_for_a_pending_checkpoint(void **state)
     int64_t ttl;
     grant(lessor, 1, 1000, 0);
     assert_int_equal(lessor_checkpoints(lessor, 300 * SECOND, items), 1);
-    assert_int_equal(lessor_renew(lessor, 1, 301 * SECOND, &ttl), LESSOR_CHECKPOINTED);
-    assert_int_equal(lessor_renew(lessor, 1, 302 * SECOND, &ttl), LESSOR_RESETTING);
+    assert_int_equal(renew(lessor, 1, 301 * SECOND, &ttl), LESSOR_CHECKPOINTED);
+    assert_int_equal(renew(lessor, 1, 302 * SECOND, &ttl), LESSOR_RESETTING);
     /* the reset was lost, so it is requested again */
-    assert_int_equal(lessor_renew(lessor, 1, 308 * SECOND, &ttl), LESSOR_CHECKPOINTED);
+    assert_int_equal(renew(lessor, 1, 308 * SECOND, &ttl), LESSOR_CHECKPOINTED);
     lessor_checkpoint(lessor, 1, 700, true, 309 * SECOND);
-    assert_int_equal(lessor_renew(lessor, 1, 310 * SECOND, &ttl), LESSOR_RESETTING);
+    assert_int_equal(renew(lessor, 1, 310 * SECOND, &ttl), LESSOR_RESETTING);
     lessor_checkpoint(lessor, 1, 0, true, 311 * SECOND);
-    assert_int_equal(lessor_renew(lessor, 1, 312 * SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(renew(lessor, 1, 312 * SECOND, &ttl), LESSOR_RENEWED);
     assert_int_equal(expires_at(lessor, 1), 1312 * SECOND);
     lessor_close(lessor);
     memory_backend_free(backend);
@@ -553,15 +558,15 @@ static void no_checkpoint_is_taken_while_one_is_being_reset(void **state)
     int64_t ttl;
     grant(lessor, 1, 1000, 0);
     assert_int_equal(lessor_checkpoints(lessor, 10 * SECOND, items), 1);
-    assert_int_equal(lessor_renew(lessor, 1, 19 * SECOND, &ttl), LESSOR_CHECKPOINTED);
+    assert_int_equal(renew(lessor, 1, 19 * SECOND, &ttl), LESSOR_CHECKPOINTED);
     assert_int_equal(lessor_checkpoints(lessor, 20 * SECOND, items), 0);
     lessor_checkpoint(lessor, 1, 0, true, 21 * SECOND);
-    assert_int_equal(lessor_renew(lessor, 1, 22 * SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(renew(lessor, 1, 22 * SECOND, &ttl), LESSOR_RENEWED);
     assert_int_equal(lessor_checkpoints(lessor, 32 * SECOND, items), 1);
     /* A new term as primary forgets the checkpoints that were pending in the last one. */
     lessor_demote(lessor);
     lessor_promote(lessor, 0, 33 * SECOND);
-    assert_int_equal(lessor_renew(lessor, 1, 34 * SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(renew(lessor, 1, 34 * SECOND, &ttl), LESSOR_RENEWED);
     lessor_close(lessor);
     memory_backend_free(backend);
 }
@@ -579,7 +584,7 @@ static void checkpoints_are_for_long_leases_at_every_interval(void **state)
     grant(lessor, 3, 400, 0);
     assert_int_equal(lessor_checkpoints(lessor, 300 * SECOND - 1, items), 0);
     assert_int_equal(lessor_wake_at(lessor), 300 * SECOND);
-    assert_int_equal(lessor_renew(lessor, 3, 300 * SECOND, &ttl), LESSOR_RENEWED);
+    assert_int_equal(renew(lessor, 3, 300 * SECOND, &ttl), LESSOR_RENEWED);
     assert_int_equal(lessor_checkpoints(lessor, 301 * SECOND, items), 2);
     assert_int_equal(items[0].id, 3);
     assert_int_equal(items[0].remaining, 399);

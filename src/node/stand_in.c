@@ -1,0 +1,137 @@
+/* Keeps raft going while the node does long work on the applied state (node.h).
+ *
+ *     the node       ─ node_lend_raft ─▶ one entry, one read, watchers that catch up ─▶ node_reclaim_raft ─
+ *     the stand-in                         ticks, messages, log writes
+ *
+ * Both may read the cluster, and share nothing else. The stand-in has raft, the in-memory log, the queue of entries to apply, what is known
+ * about snapshots, and the outboxes for the log and for peers. The work has everything else. What raft reports
+ * for the rest of the node (a new leader, term or commit index, confirmed reads) is kept until the next
+ * node_tick. Until then no further entry is applied.
+ *
+ * While raft is lent, node->raft is NULL outside the turns of the stand-in. So work that uses it by mistake
+ * fails in every test, instead of racing once in a while.
+ */
+#include "node/node_internal.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct node_kept_ready {
+    struct raft_ready ready; /* without its messages */
+    STAILQ_ENTRY(node_kept_ready) link;
+};
+
+/* ---- the node's side ---- */
+
+void node_lend_raft(struct node *node)
+{
+    assert(node->stand_in.raft == NULL);
+    node->stand_in.raft = node->raft;
+    node->raft = NULL;
+    if (node->config.lend_raft != NULL) node->config.lend_raft(node->config.stand_in_context);
+}
+
+void node_reclaim_raft(struct node *node)
+{
+    if (node->config.reclaim_raft != NULL && node->config.reclaim_raft(node->config.stand_in_context))
+        node->run_is_long = node->more = true;
+    node->raft = node->stand_in.raft;
+    node->stand_in.raft = NULL;
+}
+
+/* Renewals that arrived during the run have waited outside the node. Others may wait at members that apply the
+ * same entries, or behind these on their streams. They get as much time again to arrive. If one long run
+ * follows the other, `since` still advances, so that leases end. */
+static void excuse_renewals(struct node *node, int64_t now)
+{
+    struct node_excuse *excuse = &node->excuse;
+    int64_t took = now - node->now;
+    int64_t until = now + (took < node->request_timeout ? took : node->request_timeout);
+    if (until > excuse->until) excuse->until = until;
+    if (node->now < excuse->since_until) return;
+    excuse->since = node->now;
+    excuse->since_until = until;
+}
+
+int64_t node_arrival(const struct node *node)
+{
+    return node->now < node->excuse.until ? node->excuse.since : node->now;
+}
+
+static void drop_first_kept(struct node *node)
+{
+    struct node_kept_ready *kept = STAILQ_FIRST(&node->stand_in.kept);
+    STAILQ_REMOVE_HEAD(&node->stand_in.kept, link);
+    raft_ready_deinit(&kept->ready);
+    free(kept);
+}
+
+void node_end_long_run(struct node *node, int64_t now)
+{
+    node->run_is_long = false;
+    excuse_renewals(node, now);
+    /* The stand-in has not advanced node->now, and has not recorded its heartbeats. */
+    if (node->log_progress_at == node->now) node->log_progress_at = now;
+    for (size_t i = 0; i < node->peer_count; i++) node->peers[i].heartbeat_at = 0;
+    node->now = now;
+    for (; !STAILQ_EMPTY(&node->stand_in.kept); drop_first_kept(node))
+        node_take_states(node, &STAILQ_FIRST(&node->stand_in.kept)->ready);
+}
+
+void node_drop_kept_readies(struct node *node)
+{
+    while (!STAILQ_EMPTY(&node->stand_in.kept)) drop_first_kept(node);
+}
+
+/* ---- the stand-in's side ---- */
+
+void node_stand_in_begin(struct node *node, int64_t now)
+{
+    if (node->stand_in.raft != NULL) node->raft = node->stand_in.raft;
+    node->stand_in.is_in_turn = true;
+    if (now < node->next_tick) return;
+    node->next_tick = now + node->config.tick;
+    if (node->fence.reason == NULL) raft_tick(node->raft);
+}
+
+/* Without the applied state, permissions cannot be checked here. The leader checks them if it gets a token. */
+bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now)
+{
+    struct raft_soft_state state = raft_status(node->raft).soft_state;
+    if (request->operation != NODE_LEASE_KEEP_ALIVE || state.role == RAFT_LEADER) return false;
+    if (metric_gauge_read(&node->metrics.auth_enabled) != 0 && request->identity.token.size == 0)
+        return false;
+    node_reset_request(request, now);
+    request->error = API_ERROR_NO_LEADER;
+    request->for_leader = true;
+    request->leader = state.lead;
+    return true;
+}
+
+static void take_ready(struct node *node)
+{
+    struct raft_ready ready;
+    raft_take_ready(node->raft, &ready);
+    node_route_messages(node, &ready.messages);
+    raft_messages_deinit(&ready.messages);
+    ready.messages = (struct raft_messages){0};
+    if (!ready.has_soft_state && !ready.has_hard_state && ready.read_states.count == 0) {
+        raft_ready_deinit(&ready);
+        return;
+    }
+    struct node_kept_ready *kept = mem_alloc(sizeof(*kept));
+    kept->ready = ready;
+    STAILQ_INSERT_TAIL(&node->stand_in.kept, kept, link);
+}
+
+void node_stand_in_end(struct node *node, struct node_ready *ready)
+{
+    *ready = (struct node_ready){.wake_at = node->next_tick};
+    if (node->fence.reason == NULL) {
+        while (raft_has_ready(node->raft)) take_ready(node);
+        ready->log_writes = node_outbox_take(&node->log_writes);
+        ready->peer_messages = node_outbox_take(&node->peer_messages);
+    }
+    node->stand_in.is_in_turn = false;
+    if (node->stand_in.raft != NULL) node->raft = NULL;
+}

@@ -1,0 +1,195 @@
+/* Long work on the applied state: raft goes on, leases do not end because of it, and a thread that raft needs
+ * never does it. */
+#include "api/message.h"
+#include "story.h"
+#include "tests/unit/expect.h"
+
+enum { MEMBERS = 3, TTL = 3, SNAPSHOT_NEVER = 1 << 30, KEEP_ALL = 1 << 20 };
+
+#define LONG (5 * SECOND) /* longer than an election timeout and TTL, but shorter than a request may take */
+
+static int begin(void **state)
+{
+    *state = story_new(1, MEMBERS, SNAPSHOT_NEVER, KEEP_ALL);
+    return 0;
+}
+
+static int end(void **state)
+{
+    story_free(*state);
+    return 0;
+}
+
+static struct sim_member *member_at(struct story *story, size_t member)
+{
+    return sim_cluster_member(story->cluster, member);
+}
+
+static struct raft_status raft_of(struct story *story, size_t member)
+{
+    return raft_status(node_raft(story_node(story, member)));
+}
+
+static bool is_busy(struct story *story, void *member)
+{
+    return sim_member_is_busy(member_at(story, *(size_t *)member));
+}
+
+/* Returns when the member has begun to apply a put that takes this long there. */
+static void keep_busy(struct story *story, size_t member, size_t through, int64_t time)
+{
+    static Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = message_binary(BYTES_LITERAL("long"));
+    sim_member_prolong_next(member_at(story, member), time);
+    story_submit_aside(story, through, NODE_PUT, &put.base);
+    story_until(story, is_busy, &member);
+}
+
+static int64_t grant(struct story *story, size_t leader)
+{
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    request.ttl = TTL;
+    const Etcdserverpb__LeaseGrantResponse *response =
+        story_ask(story, leader, NODE_LEASE_GRANT, &request.base);
+    assert_non_null(response);
+    return response->id;
+}
+
+static const Etcdserverpb__LeaseKeepAliveResponse *renew(struct story *story, size_t member, int64_t lease)
+{
+    Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    request.id = lease;
+    return story_ask(story, member, NODE_LEASE_KEEP_ALIVE, &request.base);
+}
+
+static void a_busy_leader_leads_on_and_commits(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story), follower = (leader + 1) % MEMBERS;
+    uint64_t term = raft_of(story, leader).hard_state.term;
+    keep_busy(story, leader, leader, LONG);
+    story_run(story, LONG / 2);
+    story_put(story, follower, "meanwhile", "v", 0);
+    assert_string_equal(story_get(story, follower, "meanwhile", false), "v");
+    assert_true(is_busy(story, &leader));
+    assert_string_equal(story_get(story, leader, "meanwhile", false), "v");
+    story_run(story, LONG);
+    assert_int_equal(story_leader(story), leader);
+    assert_int_equal(raft_of(story, leader).hard_state.term, term);
+}
+
+static void a_busy_follower_votes_and_appends(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story), busy = (leader + 1) % MEMBERS, other = (leader + 2) % MEMBERS;
+    keep_busy(story, busy, leader, 4 * LONG);
+    story_run(story, SECOND);
+    sim_cluster_crash(story->cluster, leader, FS_SIM_LOSE_ALL);
+    story_run(story, LONG);
+    story_put(story, other, "meanwhile", "v", 0);
+    assert_true(is_busy(story, &busy));
+    story_wait_equal(story, busy, other);
+    assert_string_equal(story_get(story, busy, "meanwhile", true), "v");
+}
+
+static void a_renewal_that_waits_for_the_leader_is_in_time(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story);
+    int64_t renewed = grant(story, leader);
+    grant(story, leader);
+    keep_busy(story, leader, leader, LONG);
+    assert_int_equal(renew(story, leader, renewed)->ttl, TTL);
+    for (int i = 0; i < 10; i++) {
+        story_run(story, SECOND);
+        assert_int_equal(renew(story, leader, renewed)->ttl, TTL);
+    }
+    assert_int_equal(story_status(story, leader).leases, 1);
+}
+
+static void leases_end_although_one_long_run_follows_the_other(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story);
+    grant(story, leader);
+    for (int i = 0; i < TTL + 5; i++) {
+        keep_busy(story, leader, leader, SECOND);
+        story_run(story, SECOND);
+    }
+    assert_int_equal(story_status(story, leader).leases, 0);
+    story_run(story, SECOND);
+}
+
+static void a_busy_follower_refers_renewals_to_the_leader(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story), busy = (leader + 1) % MEMBERS;
+    int64_t lease = grant(story, leader);
+    story_wait_equal(story, leader, busy);
+    keep_busy(story, busy, leader, LONG);
+    assert_null(renew(story, busy, lease));
+    assert_true(story->request.for_leader && is_busy(story, &busy));
+    assert_int_equal(story->request.leader, raft_of(story, leader).id);
+    story_run(story, LONG);
+}
+
+/* Commits the transaction, and returns whether node_run_briefly applies it. */
+static bool is_applied_briefly(struct story *story, const Etcdserverpb__TxnRequest *txn)
+{
+    size_t leader = story_leader(story), busy = (leader + 1) % MEMBERS;
+    struct node *node = story_node(story, busy);
+    keep_busy(story, busy, leader, LONG);
+    assert_non_null(story_ask(story, leader, NODE_TXN, &txn->base));
+    story_run(story, SECOND);
+    uint64_t before = story_status(story, busy).applied;
+    node_tick(node, sim_member_now(member_at(story, busy)), 0);
+    must(node_run_briefly(node));
+    bool is_applied = story_status(story, busy).applied > before;
+    sim_cluster_kill(story->cluster, busy);
+    story_start(story, busy);
+    story_wait_equal(story, leader, busy);
+    return is_applied;
+}
+
+static void a_brief_run_swaps_a_key_but_leaves_ranges(void **state)
+{
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares[] = {&compare};
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RequestOp write = ETCDSERVERPB__REQUEST_OP__INIT, read = ETCDSERVERPB__REQUEST_OP__INIT;
+    Etcdserverpb__RequestOp *success[] = {&write}, *failure[] = {&read};
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT, inner = ETCDSERVERPB__TXN_REQUEST__INIT;
+    const ProtobufCBinaryData far = message_binary(BYTES_LITERAL("z"));
+    compare.key = put.key = get.key = message_binary(BYTES_LITERAL("k"));
+    write.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    write.request_put = &put;
+    read.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    read.request_range = &get;
+    txn.n_compare = txn.n_success = txn.n_failure = 1;
+    txn.compare = compares;
+    txn.success = success;
+    txn.failure = failure;
+    story_run(*state, 10 * SECOND); /* until the members have agreed on a version */
+    assert_true(is_applied_briefly(*state, &txn));
+    compare.range_end = far;
+    assert_false(is_applied_briefly(*state, &txn));
+    compare.range_end.len = 0;
+    get.range_end = far;
+    assert_false(is_applied_briefly(*state, &txn));
+    read.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
+    read.request_txn = &inner;
+    assert_false(is_applied_briefly(*state, &txn));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_busy_leader_leads_on_and_commits, begin, end),
+        cmocka_unit_test_setup_teardown(a_busy_follower_votes_and_appends, begin, end),
+        cmocka_unit_test_setup_teardown(a_renewal_that_waits_for_the_leader_is_in_time, begin, end),
+        cmocka_unit_test_setup_teardown(leases_end_although_one_long_run_follows_the_other, begin, end),
+        cmocka_unit_test_setup_teardown(a_busy_follower_refers_renewals_to_the_leader, begin, end),
+        cmocka_unit_test_setup_teardown(a_brief_run_swaps_a_key_but_leaves_ranges, begin, end),
+    };
+    return cmocka_run_group_tests_name("long work", tests, NULL, NULL);
+}
