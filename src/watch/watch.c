@@ -19,6 +19,10 @@ static const struct watch_options defaults = {
     .progress_interval = 10 * MINUTE,
 };
 
+enum { FREED_AT_ONCE = 100 }; /* watchers of a closed stream */
+
+static void free_some(struct watch_stream *stream);
+
 /* ---- the hub ---- */
 
 static struct watch_options with_defaults(const struct watch_options *given)
@@ -42,6 +46,7 @@ struct watch_hub *watch_hub_new(struct mvcc_store *store, const struct watch_opt
     rng_init(&hub->rng, options->seed);
     watch_index_init(&hub->index, rng_next(&hub->rng));
     TAILQ_INIT(&hub->streams);
+    TAILQ_INIT(&hub->closed);
     TAILQ_INIT(&hub->ready);
     TAILQ_INIT(&hub->unsynced);
     return hub;
@@ -51,6 +56,7 @@ void watch_hub_free(struct watch_hub *hub)
 {
     if (hub == NULL) return;
     while (!TAILQ_EMPTY(&hub->streams)) watch_stream_close(TAILQ_FIRST(&hub->streams));
+    while (!TAILQ_EMPTY(&hub->closed)) free_some(TAILQ_FIRST(&hub->closed));
     assert(hub->watcher_count == 0 && hub->slow_count == 0 && hub->unsent_bytes == 0);
     watch_index_deinit(&hub->index);
     heap_deinit(&hub->progress);
@@ -72,7 +78,7 @@ int64_t watch_hub_wake_at(const struct watch_hub *hub)
 
 bool watch_hub_is_behind(const struct watch_hub *hub)
 {
-    return !TAILQ_EMPTY(&hub->unsynced);
+    return !TAILQ_EMPTY(&hub->unsynced) || !TAILQ_EMPTY(&hub->closed);
 }
 
 void watch_hub_stats(const struct watch_hub *hub, struct watch_stats *stats)
@@ -541,7 +547,8 @@ struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows,
         progress_tick(stream);
     }
     if (max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced)) TRY(watch_catch_up(hub, max_rows));
-    *more = max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced);
+    if (!TAILQ_EMPTY(&hub->closed)) free_some(TAILQ_FIRST(&hub->closed));
+    *more = (max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced)) || !TAILQ_EMPTY(&hub->closed);
     return NULL;
 }
 
@@ -580,11 +587,19 @@ struct watch_stream *watch_stream_open(struct watch_hub *hub, void *owner, int64
     return stream;
 }
 
+/* Frees a portion of a closed stream's watchers, and the stream with the last one. */
+static void free_some(struct watch_stream *stream)
+{
+    for (int i = 0; i < FREED_AT_ONCE && stream->watchers != NULL; i++) watcher_free(stream->watchers);
+    if (stream->watchers != NULL) return;
+    TAILQ_REMOVE(&stream->hub->closed, stream, link);
+    free(stream);
+}
+
 void watch_stream_close(struct watch_stream *stream)
 {
     struct watch_hub *hub = stream->hub;
-    struct watcher *watcher, *next_watcher;
-    HASH_ITER (hh, stream->watchers, watcher, next_watcher) watcher_free(watcher);
+    stream->overflowed = true; /* so nothing more is queued for it */
     struct mail *next;
     for (struct mail *mail = dequeue_all(stream); mail != NULL; mail = next) {
         next = mail->next;
@@ -594,7 +609,8 @@ void watch_stream_close(struct watch_stream *stream)
     uncount_unsent(stream, stream->unsent_bytes);
     TAILQ_REMOVE(&hub->streams, stream, link);
     hub->stream_count--;
-    free(stream);
+    TAILQ_INSERT_TAIL(&hub->closed, stream, link);
+    free_some(stream);
 }
 
 void watch_delivered(struct watch_stream *stream, size_t bytes)

@@ -101,7 +101,7 @@ struct error *watch_hub_look_ahead(const struct watch_hub *hub, size_t max_rows)
 
 /* When watch_hub_run must be called even without any event; INT64_MAX: never. */
 int64_t watch_hub_wake_at(const struct watch_hub *hub);
-/* Whether watchers wait for watch_hub_run to catch up. */
+/* Whether watchers wait for watch_hub_run, to catch up or to be freed. */
 bool watch_hub_is_behind(const struct watch_hub *hub);
 
 /* Call this when a received snapshot has replaced the store. All watchers continue from their revision in
@@ -126,7 +126,8 @@ void watch_hub_stats(const struct watch_hub *hub, struct watch_stats *stats);
 
 struct watch_stream *watch_stream_open(struct watch_hub *hub, void *owner, int64_t now)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Ends the stream's watchers and drops responses that were not taken. */
+/* Ends the stream's watchers and drops responses that were not taken. If they are many, watch_hub_run
+ * frees them in portions, and they count in the statistics until then. */
 void watch_stream_close(struct watch_stream *stream);
 
 /* `bytes` (watch_message.size) of messages taken earlier were sent to the client. */

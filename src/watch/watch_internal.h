@@ -93,6 +93,7 @@ struct watch_hub {
     int64_t revision; /* the store's revision at the last notification */
     struct watch_index index;
     struct watch_stream_list streams;
+    struct watch_stream_list closed; /* their watchers are still being freed */
     struct watch_stream_list ready;
     struct watcher_list unsynced;
     struct heap progress;

@@ -606,6 +606,29 @@ static void the_index_finds_exactly_the_spans_that_contain_a_key(void **state)
     watch_index_deinit(&index);
 }
 
+static void a_stream_with_many_watchers_is_freed_in_portions(void **state)
+{
+    enum { WATCHERS = 1000 };
+    struct world world;
+    struct watch_stats stats;
+    (void)state;
+    struct client *client = one_client(&world, &plain);
+    put_one(&world, "k", "1");
+    for (int i = 0; i < WATCHERS; i++) watch(client, "k", "", i % 2); /* half of them are behind */
+    watch_stream_close(client->stream);
+    client->stream = NULL;
+    watch_hub_stats(world.hub, &stats);
+    assert_int_equal(stats.streams, 0);
+    assert_in_range(stats.watchers, WATCHERS / 2, WATCHERS - 1);
+    put_one(&world, "k", "2");
+    run(&world);
+    watch_hub_stats(world.hub, &stats);
+    assert_int_equal(stats.watchers + stats.slow_watchers + stats.events + stats.unsent_bytes, 0);
+    expect_nothing(client);
+    client_free(client);
+    world_deinit(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -633,6 +656,7 @@ int main(void)
         cmocka_unit_test(large_responses_are_split_when_asked),
         cmocka_unit_test(responses_are_not_split_if_not_asked_or_small_or_single),
         cmocka_unit_test(the_index_finds_exactly_the_spans_that_contain_a_key),
+        cmocka_unit_test(a_stream_with_many_watchers_is_freed_in_portions),
     };
     return cmocka_run_group_tests_name("watch", tests, NULL, NULL);
 }
