@@ -12,6 +12,7 @@ from wire import read_fields
 
 ETCD = ("3.5", "3.6")
 ALL = (*ETCD, "last")
+HASH_OF_NOTHING = 1084519789
 _entries = []
 
 
@@ -113,6 +114,12 @@ def _(request, mine):
     return request.method == "HashKV" and request.fields.get("revision", 0) < 0 and mine.status[1].endswith("compacted")
 
 
+@tolerated(*ETCD)
+def _(request, mine, other):
+    """After a compaction at revision 0, etcd takes the hash of that compaction, which is of nothing, for the current one."""
+    return request.method == "HashKV" and not request.fields.get("revision") and other.fields.get("hash") == HASH_OF_NOTHING
+
+
 @splitting(*ETCD)
 def _(request, generator, to_ours):
     """Of etcd's members, only the one that answers a transaction refuses it for the revision of a range (etcd #18667)."""
@@ -151,6 +158,12 @@ def _(request, generator):
 def _(request, generator):
     """It forgets that a member is a learner when its URLs change."""
     return request.method == "MemberUpdate" and request.fields["ID"] == LEARNER
+
+
+@tolerated("3.5")
+def _(request, mine, other):
+    """It checks all puts of a transaction before its ranges."""
+    return request.method == "Txn" and "required revision" in mine.status[1] and other.status[1].endswith("not found")
 
 
 @withheld("3.5")
