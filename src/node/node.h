@@ -123,7 +123,7 @@ struct node_request {
 
     enum node_operation operation;
     const void *message; /* the decoded protobuf-c message */
-    struct bytes raw;    /* the message as received, copied into the log entry without encoding it again */
+    struct bytes raw;    /* its canonical encoding (api/canonical.h), which is copied into the log entry */
     bool internal;       /* from the server itself (health checks); has root's permissions */
     struct node_identity identity; /* borrowed, like the message */
     struct node_share *share;      /* borrowed; NULL: the client is not limited */
