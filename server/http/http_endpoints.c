@@ -46,9 +46,10 @@ static void serve_metrics(struct http_exchange *exchange)
 
 static bool is_listed(const char *list, struct bytes item)
 {
-    if (strcmp(list, "*") == 0) return true;
-    for (; *list != '\0'; list += strcspn(list, ","), list += *list == ',')
-        if (bytes_equal(bytes_of(list, strcspn(list, ",")), item)) return true;
+    for (; *list != '\0'; list += strcspn(list, ","), list += *list == ',') {
+        struct bytes listed = bytes_of(list, strcspn(list, ","));
+        if (bytes_equal(listed, item) || bytes_equal(listed, BYTES_LITERAL("*"))) return true;
+    }
     return false;
 }
 

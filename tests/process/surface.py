@@ -267,6 +267,12 @@ def check_notification(scratch):
 
 # ---- HTTP and limits ----
 
+def check_star_among_hosts(scratch):
+    server = scratch.server("star", flags=["--host-whitelist=a.example,*"]).start()
+    expect(get(server.port, "/version", headers={"Host": "b.example"})[0] == 200, "* in a list does not stand for all hosts")
+    server.stop()
+
+
 def check_http(scratch):
     metrics_port, = etcd.free_ports(1)
     server = scratch.server("http", flags=[f"--listen-metrics-urls=http://127.0.0.1:{metrics_port}", "--cors=http://a.com:1",
@@ -611,7 +617,7 @@ def run(scratch):
     check_version_and_help()
     check_refusals(scratch)
     checks = [check_life, check_fields, check_signals, check_console_and_files, check_config_file, check_ports_and_locks, check_notification, check_http,
-              check_metrics, check_no_space, check_slow_requests, check_http_alone, check_auto_compaction]
+              check_metrics, check_no_space, check_slow_requests, check_http_alone, check_auto_compaction, check_star_among_hosts]
     # The checks spend most of their time waiting, so they run side by side.
     etcd.side_by_side([(check.__name__, lambda check=check: check(scratch)) for check in checks])
 
