@@ -285,7 +285,7 @@ static struct error *peer_side(struct security *security, struct side *side)
     if (secure != NULL && is_empty(side))
         error =
             error_new(ERROR_INVALID, "cannot listen on TLS for %s: KeyFile and CertFile are not presented",
-                      secure + strlen("https:") + strspn(secure + strlen("https:"), "/"));
+                      secure + strlen("https:") + (strncmp(secure + strlen("https:"), "//", 2) == 0 ? 2 : 0));
     if (error == NULL && (secure != NULL || !is_empty(side))) error = check_side(side);
     if (error == NULL && secure != NULL) error = make_server(side, TLS_ALPN_NONE, true, &security->peer);
     if (error == NULL) error = peer_dial(security, side);

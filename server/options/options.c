@@ -522,6 +522,22 @@ static struct error *check_advertised(struct option_parser *parser, bool from_fi
                      "--advertise-client-urls is required when --listen-client-urls is set explicitly");
 }
 
+/* A script whose variable is unset leaves such a flag empty. etcd 3.6 then lets nobody in, which gets noticed. */
+static void warn_of_empty_limits(struct option_parser *parser)
+{
+    static const char *const names[] = {"client-cert-allowed-cn", "client-cert-allowed-hostname",
+                                        "peer-cert-allowed-cn", "peer-cert-allowed-hostname",
+                                        "host-whitelist"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        const struct option_given *given = option_given(parser, option_find(bytes_from_string(names[i])));
+        if (given->source == OPTION_FROM_FLAG && *given->text == '\0')
+            warn(parser->parsed,
+                 arena_printf(parser->parsed->memory,
+                              "--%s is empty and keeps nobody out; list the names, or remove the flag",
+                              names[i]));
+    }
+}
+
 /* Refuses options for features that this release does not have. */
 static struct error *check_refused(struct option_parser *parser)
 {
@@ -548,6 +564,7 @@ static struct error *parse(struct option_parser *parser, int argc, char **argv, 
     TRY(take_earlier_names(parser));
     set_fields(parser);
     keep_texts(parser);
+    warn_of_empty_limits(parser);
     TRY(check_refused(parser));
     return check_advertised(parser, path != NULL);
 }

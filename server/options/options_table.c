@@ -83,7 +83,8 @@ const struct option option_table[] = {
          "URLs to listen on for other members."),
     LIVE("listen-client-urls", OPTION_URLS, listen_client_urls, "http://localhost:2379",
          "URLs to listen on for clients. They serve gRPC, and also HTTP unless --listen-client-http-urls is "
-         "set."),
+         "set. With unix or unixs, a URL names a socket file: unix:///PATH, or unix://NAME:PORT in the "
+         "working directory."),
     LIVE("listen-client-http-urls", OPTION_OPTIONAL_URLS, listen_client_http_urls, "",
          "URLs to listen on for HTTP only. The --listen-client-urls then serve gRPC only."),
     LIVE("listen-metrics-urls", OPTION_OPTIONAL_URLS, listen_metrics_urls, "",
@@ -261,7 +262,7 @@ const struct option option_table[] = {
     LIVE_IN("key-file", OPTION_STRING, client_tls.key_file, CLIENT_TLS "key-file", "",
             "Private key for --cert-file."),
     LIVE_IN("client-cert-file", OPTION_STRING, client_tls.client_cert_file, CLIENT_TLS "client-cert-file", "",
-            "Accepted for compatibility; checked but not used."),
+            "Accepted for compatibility; not used."),
     LIVE_IN("client-key-file", OPTION_STRING, client_tls.client_key_file, CLIENT_TLS "client-key-file", "",
             "Private key for --client-cert-file."),
     LIVE_IN("client-cert-auth", OPTION_BOOL, client_tls.client_cert_auth, CLIENT_TLS "client-cert-auth",
@@ -277,7 +278,7 @@ const struct option option_table[] = {
             CLIENT_TLS "allowed-hostname", "",
             "Host names that are accepted in client certificates, separated by commas; empty: any."),
     LIVE_IN("trusted-ca-file", OPTION_STRING, client_tls.trusted_ca_file, CLIENT_TLS "trusted-ca-file", "",
-            "CA certificates (PEM) that verify clients; read once at startup."),
+            "CA certificates (PEM) that verify clients; reloaded like --cert-file."),
     LIVE_IN("skip-client-san-verification", OPTION_BOOL, client_tls.skip_san_verification,
             CLIENT_TLS "skip-client-san-verification", "false",
             "On --listen-metrics-urls, do not compare the client's address with the names in its "
@@ -298,7 +299,7 @@ const struct option option_table[] = {
             "Require a certificate from other members that is signed by a CA in --peer-trusted-ca-file or, "
             "if that is empty, by a CA of the system."),
     LIVE_IN("peer-trusted-ca-file", OPTION_STRING, peer_tls.trusted_ca_file, PEER_TLS "trusted-ca-file", "",
-            "CA certificates (PEM) that verify other members; read once at startup."),
+            "CA certificates (PEM) that verify other members; reloaded like --cert-file."),
     LIVE_IN("peer-crl-file", OPTION_STRING, peer_tls.crl_file, PEER_TLS "crl-file", "",
             "Revocation list (PEM or DER) for members' certificates; reloaded like --client-crl-file."),
     LIVE_IN("peer-cert-allowed-cn", OPTION_LIST, peer_tls.allowed_cn, PEER_TLS "allowed-cn", "",
@@ -314,7 +315,8 @@ const struct option option_table[] = {
     LIVE("self-signed-cert-validity", OPTION_UINT, self_signed_cert_validity, "1",
          "Years for which generated certificates are valid."),
     LIVE("cipher-suites", OPTION_LIST, cipher_suites, "",
-         "Cipher suites for TLS 1.2, by their names in Go; empty: Go's defaults."),
+         "Cipher suites for TLS 1.2, by their names in Go; empty: Go's defaults. If all are suites of TLS "
+         "1.3, TLS 1.2 is off."),
     LIVE("tls-min-version", OPTION_STRING, tls_min_version, "TLS1.2",
          "Minimum TLS version: TLS1.2 or TLS1.3."),
     LIVE("tls-max-version", OPTION_STRING, tls_max_version, "",

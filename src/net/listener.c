@@ -172,9 +172,10 @@ static struct error *bind_address(struct listener *listener, const struct listen
                                   const struct sockaddr_storage *address, socklen_t size, bool dual_stack)
 {
     const char *network = address->ss_family == AF_UNIX ? "unix" : "tcp";
+    const char *name = address->ss_family == AF_UNIX ? address_unix_path(config->address) : config->address;
     int on = 1, only_v6 = dual_stack ? 0 : 1;
     listener->descriptor = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (listener->descriptor < 0) return bind_failed(network, config->address, "socket", errno);
+    if (listener->descriptor < 0) return bind_failed(network, name, "socket", errno);
     if (address->ss_family != AF_UNIX) {
         (void)!setsockopt(listener->descriptor, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
         if (config->reuse_port)
@@ -194,7 +195,7 @@ static struct error *bind_address(struct listener *listener, const struct listen
     if (system == 0) return NULL;
     close(listener->descriptor);
     listener->descriptor = -1;
-    return bind_failed(network, config->address, call, system);
+    return bind_failed(network, name, call, system);
 }
 
 /* Blocks on DNS. That is acceptable because listening starts before anything is served. */

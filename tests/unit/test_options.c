@@ -383,6 +383,9 @@ static void tls_options_must_fit(void **state)
 {
     (void)state;
     struct parse p;
+    accepts(&p, "--peer-cert-allowed-cn=", "");
+    assert_true(has_note(&p, "--peer-cert-allowed-cn is empty and keeps nobody out"));
+    done(&p);
     refuses("--tls-min-version=TLS1.1", "", OPTIONS_REFUSED,
             "unexpected TLS version \"TLS1.1\" (must be one of: TLS1.2, TLS1.3)");
     refuses("--tls-min-version=TLS1.3 --tls-max-version=TLS1.2", "", OPTIONS_REFUSED,
