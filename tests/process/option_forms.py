@@ -78,10 +78,9 @@ class Invocation(NamedTuple):
 # ---- values ----
 
 SUITES_1_3 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"]
-SUITES_1_2 = ["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_RSA_WITH_AES_256_GCM_SHA384",
-              *("TLS_ECDHE_ECDSA_WITH_" + rest for rest in ("AES_128_GCM_SHA256", "AES_256_GCM_SHA384", "CHACHA20_POLY1305",
-                                                            "CHACHA20_POLY1305_SHA256", "AES_128_CBC_SHA", "AES_256_CBC_SHA",
-                                                            "AES_128_CBC_SHA256"))]
+SUITES_1_2 = ["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "TLS_RSA_WITH_AES_256_GCM_SHA384",
+              *("TLS_ECDHE_ECDSA_WITH_" + rest for rest in ("AES_256_GCM_SHA384", "CHACHA20_POLY1305", "CHACHA20_POLY1305_SHA256",
+                                                            "AES_128_CBC_SHA", "AES_256_CBC_SHA", "AES_128_CBC_SHA256"))]
 CERTIFICATES = (["$C/server.pem"], ["$C/missing.pem", "$C/server.key", "$C/alice.pem", ""])
 KEYS = (["$C/server.key"], ["$C/missing.key", "$C/server.pem", ""])
 AUTHORITIES = (["$C/good.pem", "$C/both.pem"], ["$C/missing.pem", "$C/server.key", ""])
@@ -127,7 +126,8 @@ VALUES = {
     "cert-allowed-hostname": (["alice.test", "alice.test,bob.test", "ALICE.test", "127.0.0.1"], ["", ",", "*.test", "alice"]),
     "tls-min-version": (["TLS1.2", "TLS1.2", "TLS1.3", ""], ["TLS1.1", "1.2", "tls1.3", "VersionTLS12"]),
     "tls-max-version": (["TLS1.3", "TLS1.2", ""], ["TLS1.1", "1.3", "TLSv1.3"]),
-    "cors": (["*", "http://a.test:80", "https://b.test:443,http://a.test:80", ""], ["http://a.test", "a.test", "*,http://a.test:80"]),
+    "cors": (["*", "http://a.test:80", "https://b.test:443,http://a.test:80"],
+             ["", "http://a.test", "a.test", "*,http://a.test:80"]),
     "host-whitelist": (["*", "a.test", "b.test,localhost", "b.test,a.test,b.test"], ["", "b.test, a.test", "A.test", "b.test,*"]),
     "auth-token": (["simple", "jwt,sign-method=ES256,priv-key=$C/server.key,ttl=10m", ""],
                    ["jwt", "Simple", "jwt,sign-method=none", "jwt,sign-method=ES256,priv-key=$C/missing.key", "simple,ttl"]),
@@ -180,6 +180,8 @@ class Drawing:
     def suites(self):
         pool = self.pick([SUITES_1_3, SUITES_1_2, SUITES_1_3 + SUITES_1_2])
         names = self.random.sample(pool, self.random.randint(1, min(len(pool), 5)))
+        if pool != SUITES_1_3 and self.chance(0.8):  # without one of these, etcd serves no clients
+            names.append(self.pick(SUITES_1_2[:2]))
         return self.pick([",".join(names)], [", ".join(names), ",".join(names) + ",", "ECDHE-RSA-AES128-GCM-SHA256", ""])
 
     def add(self, name):
@@ -190,7 +192,8 @@ class Drawing:
         if name == "cipher-suites":
             self.values[name] = self.suites()
         elif name in DISCOVERY:
-            self.values[name] = self.pick([""], [DISCOVERY[name]]) if "initial-cluster" in self.values else ""
+            if self.chance(0.2):
+                self.values[name] = self.pick([DISCOVERY[name], ""])
         else:
             self.values[name] = self.pick(*(VALUES.get(bare) or BY_TYPE[self.type_of(name)]))
 
@@ -201,7 +204,7 @@ class Drawing:
         if self.chance(0.3):
             url = self.pick([f"unix{s}://localhost:{port}"] * 3 + [f"unix{s}://127.0.0.1:{port}", f"unix{s}://etcd.sock:{port}"],
                             [f"unix{s}://[::1]:{port}", f"unix{s}://localhost:x", f"unix{s}://missing/s:{port}"])
-            url = self.pick([url] * 6 + [f"unix{s}://$D/s{port}", f"unix{s}:///$D/s{port}", f"unix{s}:$D/s{port}", f"unix{s}://s{port}"])
+            url = self.pick([url] * 12 + [f"unix{s}://$D/s{port}", f"unix{s}:///$D/s{port}", f"unix{s}:$D/s{port}", f"unix{s}://s{port}"])
         else:
             host = self.pick(["127.0.0.1"] * 3 + ["localhost", "0.0.0.0", "127.0.0.2", "[::]"], ["", "::1", "127.1", "LOCALHOST"])
             url = self.pick([f"http{s}://{host}:{port}"], [f"http{s}://{host}", f"http{s}://{host}:{port}/", f"{host}:{port}",
@@ -264,7 +267,7 @@ class Drawing:
         words = [f"{seconds}s", f"{int(seconds * 1000)}ms", f"{seconds // 60:.0f}m{seconds % 60}s", f"{seconds / 3600:.6f}h"]
         if not self.in_file:
             return self.pick(words + ["0"] * (seconds == 0))
-        return self.spell_number(int(seconds * 1e9)) if self.chance(0.9) else self.pick(words)
+        return self.spell_number(int(seconds * 1e9)) if self.chance(0.97) else self.pick(words)
 
     def spell_bool(self, value):
         words = ["true", "True", "TRUE"] if value else ["false", "False", "FALSE"]
@@ -310,5 +313,7 @@ def draw(rows, seed):
     for name in (*in_turn, *drawing.random.sample(names, 3), "heartbeat-interval", "election-timeout"):
         drawing.add(name)
     settings = [setting for name, value in drawing.values.items() for setting in drawing.settings_of(name, value)]
+    if not any(setting.row.name == "initial-cluster" and "=" in setting.text for setting in settings):
+        settings = [setting for setting in settings if setting.row.name not in DISCOVERY]
     drawing.random.shuffle(settings)
     return settings

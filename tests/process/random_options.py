@@ -53,6 +53,7 @@ class Known(NamedTuple):
 
 
 LENIENT = r"start: starts  <> refused .*"
+EMPTY = r"""(?:=(?:'')?|:? ''|: ""|: ~?)(?:\s|$)"""
 KNOWN = [
     # We protect more.
     Known("etcd", r"admits at|start: refused .*(mutually exclusive|no such file|PEM|both be present)", r"(?i)auto.tls",
@@ -60,31 +61,44 @@ KNOWN = [
     Known("etcd", r"plain at \S+: False|TLS at \S+: True|admits at \S+: .* <> \[\]", r"(?i)(peer|metrics).urls\W+([^,\n]*, ?)?unixs",
           "etcd serves unixs in plain text to peers and for metrics"),
     Known("etcd", "admits at", r"\n  crl-file:", "etcd's file has no key for a revocation list"),
+    Known("", "start: refused .*has only commas", "", "etcd starts and lets nobody in; the last release let everybody in"),
     # We take more.
-    Known("etcd", r"listens on: .* <> .*'@'|" + LENIENT + "(missing port in address|non-empty. authority)", r"(?i)unixs?:/*(\$D|s4)",
+    Known("etcd", r"listens on: .* <> .*('@'|'missing')|refused .*missing/.* <> starts|" + LENIENT + "(missing port|non-empty. authority)",
+          r"(?i)unixs?:/*(\$D|s4|peer|missing)",
           "etcd takes the path of a socket only to listen for clients, and only behind three slashes"),
     Known("etcd", LENIENT + "cannot unmarshal", "", "the file may have a number in quotes, 5s for a duration, and a list for a string"),
     Known("etcd", LENIENT + "HTTP/2-required", "", "Go's HTTP/2 insists on one of two cipher suites; we serve those that are listed"),
     Known("etcd", r"TLS 1.2 at .*-SHA'.* <> (?!.*-SHA')", r"(?i)client.http.urls",
           "on a port for gRPC alone, Go leaves CBC out of the default suites; we have one default for all ports"),
-    Known("etcd", LENIENT + "(--discovery-token|multiple discovery|-cors)", r"(?i)(endpoints|cors)(='? |='?$| '')",
-          "an empty value means the default"),
+    Known("etcd", LENIENT + r"(--discovery-token|multiple discovery|-cors|local name|undefined auto-compaction-mode)",
+          r"(?i)(endpoints|cors|name|mode|cluster)" + EMPTY, "an empty value is no mistake"),
+    Known("etcd", LENIENT + "cannot specify both flags", "AllAlpha", "AllAlpha sets only the gates that nothing else sets"),
+    Known("etcd", r"admits at \S+ ?\d*: .* <> \[\]|host-whitelist|<> 421", r"(?i)(allowed.\w+|whitelist)" + EMPTY,
+          "an empty flag limits nothing, as up to etcd 3.4, and we warn of it; later ones let nobody in"),
+    Known("etcd", LENIENT + "(invalid value|unknown log format|unexpected clusterState)", "NEW|JSON", "choices may be in any case"),
+    Known("etcd", LENIENT + "(v2 proxy|logger|invalid auth options)", "proxy|capnslog|simple,ttl", "what etcd 3.4 took still works"),
+    Known("etcd", r"admits at .* <> \[\]", r"bob\.crl", "a revocation list may be PEM"),
+    Known("etcd", LENIENT + r'unexpected TLS cipher suite .."?( T|\W)', "", "a list may have blanks, end in a comma, or be empty"),
+    Known("etcd", LENIENT + "(no such file|PEM|does not match)", r"(?i)(?<!peer.)client.(cert|key).file",
+          "etcd presents this certificate to itself; we need none"),
+    Known("etcd", LENIENT + "panic: ", "", "etcd crashes"),
     Known("etcd", LENIENT + "address already in use", "", "a URL that is listed twice is bound once"),
     Known("etcd", LENIENT + "too many learner", r"(?i)max.learners\W+-", "a negative limit means none are allowed"),
     Known("etcd", "value of snapshot-catchup-entries", "experimental-snapshot-catchup-entries:", "etcd misspells this key of the file"),
     # Only the log differs.
-    Known("etcd", r"value of (snapshot-.*|downgrade-check-interval): \w+ <> (0|0s|-1s)$", "", "etcd logs 0 where it uses the default"),
+    Known("etcd", r"value of \S+: \w+ <> (0|0s|-\w+)$", "", "etcd logs 0 or less where it uses the default"),
     Known("etcd", r"value of auto-compaction-retention: \d+ <>", "revision", "etcd logs a number of revisions as nanoseconds"),
     Known("etcd 3.6", "value of initial-corrupt-check: True", "", "etcd 3.6 logs a field that its feature gate does not set"),
     # We follow etcd 3.6.
     Known("etcd 3.5", "value of snapshot-count: 10000 <> 100000$|value of auto-compaction-mode: periodic <> $", "",
           "the defaults have changed"),
+    Known("etcd 3.5", "start: .*v2-deprecation", "not-yet|skip-check", "the choices have changed"),
     # Mended since the last release.
     Known("last release", "listens on|" + LENIENT + "(bind|socket path)", r"(?i)unixs?:(//localhost|//\[|///\$D)",
           "it took unix://localhost:PORT for a TCP port, and changed the names of some other sockets"),
     Known("last release", r"TLS 1.2 at .*: \[\] <>|start: refused .*all cipher suites are of TLS 1.3", r"(?i)cipher.suites",
           "it enabled all suites of TLS 1.2 if the list had none"),
-    Known("last release", "start: refused .*has only commas", "", "it admitted everybody"),
+    Known("last release", "<> 421", r"b\.test,\*|\"\*\"", "it took * in a list of hosts for a name"),
 ]
 
 
@@ -201,8 +215,8 @@ def meaning_of(key, value):
 
 
 def logged_values(output):
-    """The fields of the start-up line, in either format of the log."""
-    line = next((line for line in output.splitlines() if "starting an etcd server" in line and "{" in line), None)
+    """The fields of the start-up line, if the log has them as JSON."""
+    line = next((line for line in output.splitlines() if "starting an etcd server" in line and line.endswith("}")), None)
     fields = json.loads(line[line.index("{"):]) if line else {}
     about_program = re.compile(r"level|ts|caller|msg|etcd-version|git-sha|go-.*|max-cpu-.*")
     values = {f"value of {key}": meaning_of(key, value) for key, value in fields.items() if not about_program.fullmatch(key)}
