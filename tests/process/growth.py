@@ -49,9 +49,10 @@ ELECTION = 500   # ms
 ROUND = 5 * ELECTION / 1000  # seconds; the leader asks this often who should back up
 SLOW_RATE, SLOW_TIME = 20_000, 1.6 * ROUND  # bytes per second and seconds: a member is asked to back up before it has its data
 STEADY_LEASE = 1
-FLAGS = [f"--election-timeout={ELECTION}", "--heartbeat-interval=100", "--snapshot-count=40", "--max-snapshots=2", "--max-wals=2"]
-OUR_FLAGS = ["--snapshot-catchup-entries=20", "--backup-interval=2s", "--backup-keep=8", "--corrupt-check-time=3s",
-             "--feature-gates=InitialCorruptCheck=true"]
+FLAGS = [f"--election-timeout={ELECTION}", "--heartbeat-interval=100", "--max-snapshots=2", "--max-wals=2"]
+REAL_FLAGS = ["--snapshot-count=1000"]  # it applies nothing while it saves a snapshot
+OUR_FLAGS = ["--snapshot-count=40", "--snapshot-catchup-entries=20", "--backup-interval=2s", "--backup-keep=8",
+             "--corrupt-check-time=3s", "--feature-gates=InitialCorruptCheck=true"]
 
 UNHEALTHY = "etcdserver: unhealthy cluster"
 NOT_STARTED = "etcdserver: re-configuration failed due to not enough started members"
@@ -224,7 +225,7 @@ class Story:
     def new_member(self, is_learner=False):
         name = f"m{len(self.scratch.servers) + 1}"
         is_real = self.is_mixed and self.askable() and self.random.random() < 0.4
-        flags = FLAGS if is_real else [*FLAGS, *OUR_FLAGS, f"--backup-dir={self.backups.directory}"]
+        flags = [*FLAGS, *REAL_FLAGS] if is_real else [*FLAGS, *OUR_FLAGS, f"--backup-dir={self.backups.directory}"]
         server = self.scratch.server(f"{name}-3.5" if is_real else name, program=REAL if is_real else etcd.OURS, flags=flags,
                                      environment=etcd.STAYS_AT_35 if self.is_mixed else None)
         return Member(server, self.address_for(server), is_learner)
@@ -439,19 +440,19 @@ class Story:
         """Rows of description, call and refusal."""
         model, nobody, nowhere = self.model, 12345, "http://127.0.0.1:9"
         one, other = model.members[0], model.members[-1]
+        ours_leads = all(voter.is_ours for voter in model.voters())  # the leader judges promotions, and etcd 3.5 differently
         rows = [
             ("add a voter", lambda client: client.member_add(nowhere), model.add(False)),
             ("add a learner", lambda client: client.member_add(nowhere, True), model.add(True)),
             (f"add the URL of {other}", lambda client: client.member_add(other.relay.url), model.add(False, other.relay.url)),
             ("remove a stranger", lambda client: client.member_remove(ID=nobody), NOT_FOUND),
-            ("promote a stranger", lambda client: client.member_promote(nobody), NOT_FOUND),
+            ("promote a stranger", lambda client: client.member_promote(nobody), NOT_FOUND if ours_leads else None),
             (f"give {one} the URL of {other}", lambda client: client.member_update(ID=one.id, peerURLs=[other.relay.url]),
              URL_EXISTS if one is not other else None),
         ]
         for member in model.members:
             rows.append((f"remove {member}", lambda client, id=member.id: client.member_remove(ID=id), model.remove(member)))
-            # etcd 3.5 as leader would promote a dead learner.
-            if member.is_learner and all(voter.is_ours for voter in model.voters()):
+            if member.is_learner and ours_leads:
                 rows.append((f"promote {member}", lambda client, id=member.id: client.member_promote(id), model.promote(member)))
         return [row for row in rows if row[2] is not None]
 
