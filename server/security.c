@@ -264,7 +264,7 @@ static struct error *client_side(struct security *security, struct side *side)
 static struct error *peer_dial(struct security *security, const struct side *side)
 {
     struct tls_config config = config_of(side, TLS_CLIENT);
-    if (is_given(side->tls->client_cert_file)) {
+    if (is_given(side->tls->client_cert_file) && is_given(side->tls->client_key_file)) {
         config.certificate_file = side->tls->client_cert_file;
         config.key_file = side->tls->client_key_file;
     }

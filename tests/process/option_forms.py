@@ -224,13 +224,13 @@ class Drawing:
             self.add(prefix + "key-file")
         side = prefix or "client-"
         for name, share in ((prefix + "trusted-ca-file", 0.6), (prefix + "client-cert-auth", 0.3), (side + "crl-file", 0.2),
-                            (side + self.pick(["cert-allowed-cn", "cert-allowed-hostname"]), 0.25), ("cipher-suites", 0.4),
+                            (side + self.pick(["cert-allowed-cn", "cert-allowed-hostname"]), 0.25), ("cipher-suites", 0.5),
                             ("tls-min-version", 0.15), ("tls-max-version", 0.15)):
             if self.chance(share):
                 self.add(name)
 
     def add_addresses(self):
-        values, clients, peers = self.values, self.chance(0.45), self.chance(0.3)
+        values, clients, peers = self.values, self.chance(0.4), self.chance(0.4)
         if self.chance(0.9):
             values["listen-client-urls"] = self.urls(clients)
             if not self.chance(MISTAKES):

@@ -62,6 +62,8 @@ KNOWN = [
           "etcd serves unixs in plain text to peers and for metrics"),
     Known("etcd", "admits at", r"\n  crl-file:", "etcd's file has no key for a revocation list"),
     Known("", "start: refused .*has only commas", "", "etcd starts and lets nobody in; the last release let everybody in"),
+    Known("etcd", "start: refused .*(no such file|PEM|does not match|usable private key)", r"(?i)peer.client.cert.file|\n  client-cert-file",
+          "etcd ignores the certificate for connections to members unless there is one to serve them"),
     # We take more.
     Known("etcd", r"listens on: .* <> .*('@'|'missing')|refused .*missing/.* <> starts|" + LENIENT + "(missing port|non-empty. authority)",
           r"(?i)unixs?:/*(\$D|s4|peer|missing)",
@@ -98,6 +100,7 @@ KNOWN = [
           "it took unix://localhost:PORT for a TCP port, and changed the names of some other sockets"),
     Known("last release", r"TLS 1.2 at .*: \[\] <>|start: refused .*all cipher suites are of TLS 1.3", r"(?i)cipher.suites",
           "it enabled all suites of TLS 1.2 if the list had none"),
+    Known("last release", LENIENT + "must both be present", r"(?i)client.cert.file", "it refused half a pair that nothing uses"),
     Known("last release", "<> 421", r"b\.test,\*|\"\*\"", "it took * in a list of hosts for a name"),
 ]
 
