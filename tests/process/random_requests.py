@@ -30,7 +30,7 @@ from auth_client import BAD_TOKEN, DENIED, OK, USER_EMPTY, User
 from clusters import LIMIT, RETRIED, Cluster, wait_for
 from etcd import expect, grpc
 from request_encodings import Encoder, decode
-from request_generator import LEARNER, LEARNER_URL, LONG_TTL, OTHER_URL, ROOT_PASSWORD, SELF, Generator, Request
+from request_generator import LEARNER, LONG_TTL, NEW_URL, PEER_URL, ROOT_PASSWORD, SELF, Generator, Request
 
 SEED = etcd.setting("REQUESTS_SEED", 1)
 SECONDS = etcd.setting("REQUESTS_SECONDS", 0)
@@ -68,15 +68,21 @@ class Side:
         self.channel = User(server).channel
         self.token = None
         self.sent = b""
-        self.own = {SELF: 0, LEARNER: 2}
-        self.own.update(zip((LEARNER_URL, OTHER_URL), (b"http://127.0.0.1:%d" % port for port in etcd.free_ports(2)), strict=True))
-        self.own[SELF] = self.ask("Cluster/MemberList")["members"][0]["ID"]
+        self.own = {LEARNER: 2}  # until there is one: no member's id
+        self.names = {server.endpoint.encode(): "client URL"}
+        self.call_it(PEER_URL, server.peer_url.encode())
+        self.call_it(SELF, self.ask("Maintenance/Status")["header"]["member_id"])
+
+    def call_it(self, name, value):
+        self.own[name], self.names[value] = value, name
 
     def localize(self, value):
         if isinstance(value, dict):
             return {name: self.localize(inner) for name, inner in value.items()}
         if isinstance(value, list):
             return [self.localize(inner) for inner in value]
+        if value is NEW_URL:
+            self.call_it(NEW_URL, b"http://127.0.0.1:%d" % etcd.free_ports(1)[0])
         return self.own[value] if isinstance(value, str) else value
 
     def generalize(self, value):
@@ -84,8 +90,7 @@ class Side:
             return {name: self.generalize(inner) for name, inner in value.items() if name not in ("cluster_id", "member_id", "raft_term")}
         if isinstance(value, list):
             return [self.generalize(inner) for inner in value]
-        addresses = {self.server.endpoint.encode(): "client URL", self.server.peer_url.encode(): "peer URL"}
-        return addresses.get(value) or next((name for name, own in self.own.items() if own == value and own not in (0, 2)), value)
+        return self.names.get(value, value)
 
     def encode(self, request):
         self.sent = request.encode(self.localize(request.fields), differences.never_empty(request))
@@ -126,7 +131,7 @@ class Side:
         if answer.status == OK and method == "Authenticate":
             self.token = fields["token"].decode()
         if answer.status == OK and method == "MemberAdd":
-            self.own[LEARNER] = fields["member"]["ID"]
+            self.call_it(LEARNER, fields["member"]["ID"])
         if answer.status == OK and method == "LeaseGrant" and (fields["TTL"] < LONG_TTL or not request.fields["ID"]):
             self.exchange(Request("Lease/LeaseRevoke", {"ID": fields.pop("ID")}))  # it would expire, or has an id of its own
         if method == "LeaseTimeToLive" and fields.get("TTL", 0) > 0:
@@ -297,6 +302,7 @@ class Together(Round):
         cluster = Cluster(scratch, {"ours": etcd.OURS, self.reference: self.program}, flags=FLAGS)
         cluster.start()
         self.sides = [Side(server.name, server) for server in cluster.servers]
+        self.sides[1].own, self.sides[1].names = self.sides[0].own, self.sides[0].names  # the ids are the same here
 
     def states(self):
         """On a busy machine the leader may change, and a request that has timed out may take effect later."""

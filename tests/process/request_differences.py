@@ -108,6 +108,13 @@ def _(request, generator):
     return request.method == "Alarm" and request.fields["action"] not in (0, 1, 2)
 
 
+@never_sent(*ETCD)
+def _(request, generator):
+    """etcd panics if a put reuses the value or lease of a key that the same transaction has deleted with an open end."""
+    return _has(request, "ignore_value", "ignore_lease") and any(
+        part.get("request_delete_range", {}).get("range_end") == b"\0" for part in parts(request.fields))
+
+
 @withheld(*ETCD)
 def _(request, mine):
     """For a negative revision, which we may call compacted, etcd returns the hash of nothing."""

@@ -19,8 +19,9 @@ ROOT_PASSWORD = b"pw"  # never changes, so that the state can always be read
 LEASES = [1, 2, -1, INT64_MAX]
 LONG_TTL = 100000  # no round lasts as long
 
-# Ids and addresses differ between the servers. Each puts its own in the place of these.
-SELF, LEARNER, LEARNER_URL, OTHER_URL = "self", "learner", "learner's URL", "other URL"
+# Ids and addresses differ between the servers. Each puts its own in the place of these. No new URL is used twice: etcd
+# makes a member's id of its URL and the current second.
+SELF, LEARNER, PEER_URL, NEW_URL = "self", "learner", "peer URL", "new URL"
 BAD_URLS = [b"", b"127.0.0.1", b"http://127.0.0.1", b"ftp://127.0.0.1:1", b"http://127.0.0.1:1/path", b"http://\x01:1"]
 
 
@@ -183,7 +184,7 @@ class Generator:
     def member_add(self):
         """A voter would cost the quorum, so it only comes with addresses that are refused."""
         if self.chance(0.5):
-            return {"peerURLs": [self.pick([LEARNER_URL, OTHER_URL])], "isLearner": 1}
+            return {"peerURLs": [self.pick([NEW_URL, NEW_URL, PEER_URL])], "isLearner": 1}
         return {"peerURLs": [self.pick(BAD_URLS) for _ in range(self.pick([0, 1, 2]))], **self.some(0.5, isLearner=1)}
 
     def calls(self):
@@ -220,7 +221,7 @@ class Generator:
             (2, "Auth/RoleRevokePermission", self.revoke_permission),
             (0.5, "Cluster/MemberList", lambda: self.some(0.5, linearizable=1)),
             (0.7, "Cluster/MemberAdd", self.member_add),
-            (0.4, "Cluster/MemberUpdate", lambda: {"ID": self.member(), "peerURLs": [self.pick([LEARNER_URL, OTHER_URL], BAD_URLS, 0.4)]}),
+            (0.4, "Cluster/MemberUpdate", lambda: {"ID": self.member(), "peerURLs": [self.pick([NEW_URL, NEW_URL, PEER_URL], BAD_URLS, 0.4)]}),
             (0.3, "Cluster/MemberPromote", lambda: {"ID": self.pick([self.member(), SELF])}),
             (0.4, "Cluster/MemberRemove", lambda: {"ID": self.member()}),
             (20 if self.alarms else 1, "Maintenance/Alarm", self.alarm),
