@@ -38,6 +38,7 @@ import network
 from option_forms import Invocation, draw, read_rows, variable_of
 from ports import listening
 
+FIRST_SEED = 65  # the next 32 have every option, unix://localhost, and members with only the cipher suites of TLS 1.3
 LIMIT = 30  # seconds for a start or an answer
 # Without these, a reduced configuration would wait longer for its election, or look for other members.
 NEEDED = ("heartbeat-interval", "election-timeout", "initial-cluster")
@@ -61,7 +62,8 @@ KNOWN = [
     Known("etcd", r"plain at \S+: False|TLS at \S+: True|admits at \S+: .* <> \[\]", r"(?i)(peer|metrics).urls\W+([^,\n]*, ?)?unixs",
           "etcd serves unixs in plain text to peers and for metrics"),
     Known("etcd", "admits at", r"\n  crl-file:", "etcd's file has no key for a revocation list"),
-    Known("", "start: refused .*has only commas", "", "etcd starts and lets nobody in; the last release let everybody in"),
+    Known("", "start: refused .*(has only commas|all cipher suites are of TLS 1.3)", "",
+          "etcd starts and lets nobody in; the last release let everybody in"),
     Known("etcd", "start: refused .*(no such file|PEM|does not match|usable private key)", r"(?i)peer.client.cert.file|\n  client-cert-file",
           "etcd ignores the certificate for connections to members unless there is one to serve them"),
     # We take more.
@@ -98,8 +100,7 @@ KNOWN = [
     # Mended since the last release.
     Known("last release", "listens on|" + LENIENT + "(bind|socket path)", r"(?i)unixs?:(//localhost|//\[|///\$D)",
           "it took unix://localhost:PORT for a TCP port, and changed the names of some other sockets"),
-    Known("last release", r"TLS 1.2 at .*: \[\] <>|start: refused .*all cipher suites are of TLS 1.3", r"(?i)cipher.suites",
-          "it enabled all suites of TLS 1.2 if the list had none"),
+    Known("last release", r"TLS 1.2 at .*: \[\] <>", r"(?i)cipher.suites", "it enabled all suites of TLS 1.2 if the list had none"),
     Known("last release", LENIENT + "must both be present", r"(?i)client.cert.file", "it refused half a pair that nothing uses"),
     Known("last release", "<> 421", r"b\.test,\*|\"\*\"", "it took * in a list of hosts for a name"),
 ]
@@ -380,7 +381,7 @@ def run(scratch):
     comparison = Comparison(scratch)
     if not comparison.references:
         etcd.skip("nothing to compare with (ETCD35_BIN, ETCD36_BIN, LAST_RELEASE_BIN)")
-    first, seconds = etcd.setting("OPTIONS_SEED", 1), etcd.setting("OPTIONS_SECONDS", 0)
+    first, seconds = etcd.setting("OPTIONS_SEED", FIRST_SEED), etcd.setting("OPTIONS_SECONDS", 0)
     seeds = itertools.count(first) if seconds else iter(range(first, first + etcd.setting("OPTIONS_SEEDS", 32)))
     deadline, findings, tried = time.monotonic() + seconds, [], []
 
