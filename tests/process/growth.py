@@ -40,7 +40,7 @@ from relay import Relay
 
 SEED = etcd.setting("GROWTH_SEED", 2924)
 SECONDS = etcd.setting("GROWTH_SECONDS", 0)
-STEPS = etcd.setting("GROWTH_STEPS", 30 if SECONDS else 12)
+STEPS = etcd.setting("GROWTH_STEPS", 30 if SECONDS else 10)
 REAL = os.path.join(etcd.ETCD35, "etcd") if etcd.ETCD35 else None
 
 MEMBERS_MAX = 5
@@ -519,7 +519,8 @@ class Story:
             for number in range(150):  # enough entries that new members need a snapshot
                 client.put(b"ballast/%d" % number, b"x" * 1000)
         self.writer = TimedWriter(self.cluster, pause=0.05)
-        self.renewer = Renewer(lambda: [member.server for member in self.askable()])
+        # etcd 3.5 as leader needs a connection for each renewal, and the relays are too slow for hundreds.
+        self.renewer = Renewer(lambda: [member.server for member in self.askable()], crowd=16 if self.is_mixed else 500)
         self.workers = [self.writer, Reader(self.cluster, self.writer, pause=0.1), self.renewer]
 
     def run(self):

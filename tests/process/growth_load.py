@@ -77,13 +77,13 @@ class Renewer(threading.Thread):
     A busy machine or a lost quorum may end any lease. So one more lease, the canary, has a stream of its own and a much shorter
     life. While the canary lives, no lease of the crowd may end."""
 
-    CROWD, TTL, PERIOD = 500, 8, 2
+    TTL, PERIOD = 8, 2
     CANARY_TTL, PAUSE, SILENCE = 2, 0.25, 2
 
-    def __init__(self, servers):
+    def __init__(self, servers, crowd):
         super().__init__(daemon=True)
         self.servers = servers
-        self.crowd = range(1000, 1000 + self.CROWD)
+        self.crowd = range(1000, 1000 + crowd)
         self.missing = set(self.crowd)  # to be granted
         self.ended = queue.SimpleQueue()
         self.seen_beside = {}  # by lease: the canary that lived when it was last renewed
@@ -155,7 +155,7 @@ class Renewer(threading.Thread):
 
     def grant_some(self, client):
         """A part at a time, which also spreads the renewals over the period."""
-        some = sorted(self.missing)[:int(self.CROWD * self.PAUSE / self.PERIOD)]
+        some = sorted(self.missing)[:int(len(self.crowd) * self.PAUSE / self.PERIOD)]
         for lease, grant in [(lease, later(client, "grant_", timeout=1, ID=lease, TTL=self.TTL)) for lease in some]:
             if grant.exception() is None or "already exists" in grant.exception().details():
                 self.missing.discard(lease)
