@@ -267,7 +267,6 @@ class Apart(Round):
 
     def compare(self, request, mine, other):
         if not differences.is_tolerated(self.reference, request, mine, other) and mine != other:
-            del self.recent[:-1]
             raise etcd.Failure(f"the answers to {request.path} {request.fields} differ\n  ours: {mine}\n  {self.reference}: {other}")
 
     def step(self, request):

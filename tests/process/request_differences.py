@@ -173,6 +173,12 @@ def _(request, mine, other):
     return request.method == "Txn" and "required revision" in mine.status[1] and other.status[1].endswith("not found")
 
 
+@never_sent("3.5")
+def _(request, generator):
+    """Once an alarm is raised, and until it is cleared, it applies requests without checking permissions."""
+    return generator.alarms and (generator.has_auth or request.method == "AuthEnable") and request.method not in ("Alarm", "Authenticate")
+
+
 @withheld("3.5")
 def _(request, mine):
     """It lacks permission checks that ATTACKS.md lists."""

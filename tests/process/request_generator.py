@@ -60,12 +60,15 @@ class Generator:
         self.random = random.Random(seed)
         self.revision = 1
         self.alarms = []  # those that are active
+        self.has_auth = False
         self.passwords = {}
         self.permissions = collections.defaultdict(list)  # by role; the ranges that it may have
 
     def learn(self, request, answer):
         """Notes a successful answer."""
         self.revision = max(self.revision, answer.get("header", {}).get("revision", 0))
+        if request.method in ("AuthEnable", "AuthDisable"):
+            self.has_auth = request.method == "AuthEnable"
         if request.method in ("UserAdd", "UserChangePassword"):
             self.passwords[request.fields["name"]] = request.fields["password"]
         if request.method == "RoleGrantPermission":
