@@ -149,15 +149,16 @@ const struct option option_table[] = {
 
     /* Expensive requests */
     OURS("max-range-keys", OPTION_UINT, max_range_keys, "0",
-         "Maximum number of keys in the answer to a range or a read-only transaction; larger requests are "
-         "refused. 0: no limit."),
+         "Maximum number of keys in the answer to a range, a transaction or a deletion, and in a list of "
+         "leases, users or roles; larger requests are refused. 0: no limit."),
     OURS("max-range-bytes", OPTION_UINT, max_range_bytes, "0",
-         "Maximum number of bytes in the answer to a range or a read-only transaction; larger requests are "
-         "refused. 0: no limit."),
+         "Maximum number of bytes in the answer to a range, a transaction or a deletion, and in a list of "
+         "leases, users or roles; larger requests are refused. 0: no limit."),
     OURS("max-client-bytes-per-second", OPTION_UINT, max_client_bytes_per_second, "0",
          "Bytes of keys and values per second that this member reads and writes for one client, identified "
          "by user, certificate or address. Each request and each key examined counts as at least 1024 bytes. "
-         "Once the budget is used up, requests are refused until it has recovered. 0: no limit."),
+         "Once the budget is used up, requests are refused until it has recovered; snapshots and past events "
+         "are slowed. 0: no limit."),
 
     /* Automatic maintenance */
     OURS("auto-defrag-threshold", OPTION_UINT, auto_defrag_threshold, "0",
