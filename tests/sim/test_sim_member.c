@@ -259,8 +259,13 @@ static void plan_end(struct world *world, enum ending ending)
 /* Returns whether the member stopped by itself. */
 static bool work(struct world *world, uint64_t rounds, bool until_it_fails)
 {
-    enum { ROUNDS_MAX = 100000 };
+    enum { ROUNDS_MAX = 100000, ROUNDS_AFTER_FAULT = 400 };
     for (uint64_t i = 0; i < rounds || (until_it_fails && i < ROUNDS_MAX); i++) {
+        /* A member survives a fault that strikes a defragmentation, and no second one comes. */
+        if (until_it_fails && fs_sim_faults_struck(world->disk) > world->faults_before) {
+            until_it_fails = false;
+            rounds = i + ROUNDS_AFTER_FAULT;
+        }
         while (world->under_way < UNDER_WAY_MAX && rng_chance(&world->rng, 2, 3)) start_write(world);
         int64_t next = sim_member_next(world->member);
         if (next > world->now) world->now = next;
