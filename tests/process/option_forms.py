@@ -246,7 +246,7 @@ class Drawing:
             own = self.pick(["http://127.0.0.1:2380", "https://localhost:2380,http://127.0.0.2:1", "unix://localhost:2380"],
                             ["http://:2380", "localhost:2380", "unix:///peer"])
             values["initial-advertise-peer-urls"] = own
-            if self.chance(0.8):
+            if self.chance(0.9):
                 whole = ",".join(f"{values['name']}={url}" for url in own.split(","))
                 values["initial-cluster"] = self.pick([whole], [whole + ",", own, "other=http://127.0.0.1:2380", ""])
         for prefix, is_secure in (("", clients), ("peer-", peers)):
@@ -312,6 +312,10 @@ def draw(rows, seed):
     in_turn = [names[(seed * PER_SEED + step) % len(names)] for step in range(PER_SEED)]
     for name in (*in_turn, *drawing.random.sample(names, 3), "heartbeat-interval", "election-timeout"):
         drawing.add(name)
+    for name in list(drawing.values):  # a certificate mostly comes with its key
+        for half, other in (("cert-file", "key-file"), ("key-file", "cert-file")):
+            if name.endswith(half) and drawing.chance(0.9):
+                drawing.add(name.replace(half, other))
     settings = [setting for name, value in drawing.values.items() for setting in drawing.settings_of(name, value)]
     if not any(setting.row.name == "initial-cluster" and "=" in setting.text for setting in settings):
         settings = [setting for setting in settings if setting.row.name not in DISCOVERY]

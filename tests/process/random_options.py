@@ -38,7 +38,7 @@ import network
 from option_forms import Invocation, draw, read_rows, variable_of
 from ports import listening
 
-FIRST_SEED = 65  # the next 32 have every option, unix://localhost, and members with only the cipher suites of TLS 1.3
+FIRST_SEED = 250  # the next 32 have every option, unix://localhost, and members with only the cipher suites of TLS 1.3
 LIMIT = 30  # seconds for a start or an answer
 # Without these, a reduced configuration would wait longer for its election, or look for other members.
 NEEDED = ("heartbeat-interval", "election-timeout", "initial-cluster")
@@ -97,6 +97,7 @@ KNOWN = [
     Known("etcd 3.5", "value of snapshot-count: 10000 <> 100000$|value of auto-compaction-mode: periodic <> $", "",
           "the defaults have changed"),
     Known("etcd 3.5", "start: .*v2-deprecation", "not-yet|skip-check", "the choices have changed"),
+    Known("etcd 3.5", LENIENT + "proxyFlag", "\nproxy: off", "YAML reads off as false, which etcd 3.5 does not know"),
     # Mended since the last release.
     Known("last release", "listens on|" + LENIENT + "(bind|socket path)", r"(?i)unixs?:(//localhost|//\[|///\$D)",
           "it took unix://localhost:PORT for a TCP port, and changed the names of some other sockets"),
