@@ -319,13 +319,13 @@ class Gate(relay.Relay):
     """A relay that can be closed, as when a network fails silently."""
 
     def __init__(self, port):
-        self.open = threading.Event()
-        self.open.set()
+        self.is_open = threading.Event()
+        self.is_open.set()
         super().__init__(port)
 
     def read(self, source):
         data = source.recv(65536)
-        self.open.wait()
+        self.is_open.wait()
         return data
 
 
@@ -352,7 +352,7 @@ def check_silence(scratch, name, begin, end):
 
 
 def check_cut_off(scratch):
-    check_silence(scratch, "cut-off", lambda gate, owner: gate.open.clear(), lambda gate, owner: gate.open.set())
+    check_silence(scratch, "cut-off", lambda gate, owner: gate.is_open.clear(), lambda gate, owner: gate.is_open.set())
 
 
 def check_asleep(scratch):
