@@ -186,6 +186,13 @@ def _(request, mine):
     return mine.status in (DENIED, USER_EMPTY, BAD_TOKEN) and (unchecked or _is_nested(request) or _has(request, "prev_kv", "lease"))
 
 
+@tolerated("3.5")
+def _(request, mine, other):
+    """For a watch with an open end, it checks the permission for the first key only."""
+    is_denied = request.method == "Watch" and mine.fields.get("created", {}).get("cancel_reason", b"").endswith(b"denied")
+    return is_denied and request.fields["create_request"].get("range_end") == b"\0"
+
+
 @splitting("3.5")
 def _(request, generator, to_ours):
     """Members make some of those checks when they apply a request, so only root logs in."""

@@ -190,6 +190,9 @@ class Generator:
             return {"peerURLs": [self.pick([NEW_URL, NEW_URL, PEER_URL])], "isLearner": 1}
         return {"peerURLs": [self.pick(BAD_URLS) for _ in range(self.pick([0, 1, 2]))], **self.some(0.5, isLearner=1)}
 
+    def member_update(self):
+        return {"ID": self.member(), "peerURLs": [self.pick([NEW_URL, NEW_URL, PEER_URL], BAD_URLS, 0.4)]}
+
     def calls(self):
         """(weight, path, function that draws the fields)"""
         return [
@@ -224,7 +227,7 @@ class Generator:
             (2, "Auth/RoleRevokePermission", self.revoke_permission),
             (0.5, "Cluster/MemberList", lambda: self.some(0.5, linearizable=1)),
             (0.7, "Cluster/MemberAdd", self.member_add),
-            (0.4, "Cluster/MemberUpdate", lambda: {"ID": self.member(), "peerURLs": [self.pick([NEW_URL, NEW_URL, PEER_URL], BAD_URLS, 0.4)]}),
+            (0.4, "Cluster/MemberUpdate", self.member_update),
             (0.3, "Cluster/MemberPromote", lambda: {"ID": self.pick([self.member(), SELF])}),
             (0.4, "Cluster/MemberRemove", lambda: {"ID": self.member()}),
             (20 if self.alarms else 1, "Maintenance/Alarm", self.alarm),
