@@ -59,8 +59,8 @@ KNOWN = [
     # We protect more.
     Known("etcd", r"admits at|start: refused .*(mutually exclusive|no such file|PEM|both be present)", r"(?i)auto.tls",
           "with a generated certificate, etcd forgets the trusted CAs and all other TLS files and checks; we keep them"),
-    Known("etcd", r"plain at \S+: False|TLS at \S+: True|admits at \S+: .* <> \[\]", r"(?i)(peer|metrics).urls\W+([^,\n]*, ?)?unixs",
-          "etcd serves unixs in plain text to peers and for metrics"),
+    Known("etcd", r"plain at \S+: False|TLS at \S+: True|admits at \S+: .* <> \[\]|start: refused .*(CertFile|PEM|no such file|key|exclusive)",
+          r"(?i)(peer|metrics).urls\W+([^,\n]*, ?)?unixs", "etcd serves unixs in plain text to peers and for metrics"),
     Known("etcd", "admits at", r"\n  crl-file:", "etcd's file has no key for a revocation list"),
     Known("", "start: refused .*(has only commas|all cipher suites are of TLS 1.3)", "",
           "etcd starts and lets nobody in; the last release let everybody in"),
@@ -93,6 +93,7 @@ KNOWN = [
     Known("etcd", r"value of \S+: \w+ <> (0|0s|-\w+)$", "", "etcd logs 0 or less where it uses the default"),
     Known("etcd", r"value of auto-compaction-retention: \d+ <>", "revision", "etcd logs a number of revisions as nanoseconds"),
     Known("etcd 3.6", "value of initial-corrupt-check: True", "", "etcd 3.6 logs a field that its feature gate does not set"),
+    Known("etcd 3.6", "value of feature-gates", "AllAlpha", "etcd lists the gates that this one sets"),
     # We follow etcd 3.6.
     Known("etcd 3.5", "value of snapshot-count: 10000 <> 100000$|value of auto-compaction-mode: periodic <> $", "",
           "the defaults have changed"),
