@@ -94,6 +94,7 @@ KNOWN = [
     Known("etcd", r"value of auto-compaction-retention: \d+ <>", "revision", "etcd logs a number of revisions as nanoseconds"),
     Known("etcd 3.6", "value of initial-corrupt-check: True", "", "etcd 3.6 logs a field that its feature gate does not set"),
     Known("etcd 3.6", "value of feature-gates", "AllAlpha", "etcd lists the gates that this one sets"),
+    Known("etcd", r"value of election-timeout: (100ms <> 99|200ms <> 198)ms", "", "etcd logs it rounded to whole heartbeats"),
     # We follow etcd 3.6.
     Known("etcd 3.5", "value of snapshot-count: 10000 <> 100000$|value of auto-compaction-mode: periodic <> $", "",
           "the defaults have changed"),
