@@ -36,7 +36,8 @@ static int stem_size(const char *path)
     return (int)((size_t)(name - path) + strnlen(name, STEM_MAX));
 }
 
-/* If locks do not reach its writer, that fails to rename the file. No file is ever damaged. */
+/* On a file system without locks, this may remove the file of a living writer. That writer then fails to rename
+ * it, and no file is damaged. */
 static void remove_unless_locked(const char *part)
 {
     int descriptor = open(part, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -105,10 +106,10 @@ static int open_part(struct replacement *file, const struct stat *earlier)
 /* Names such as /dev/stdout stand for a file that is already open, and a renamed one would be another. */
 static bool names_descriptor(const char *path)
 {
-    struct bytes name = bytes_from_string(path);
-    return bytes_starts_with(name, BYTES_LITERAL("/dev/std")) ||
-           bytes_starts_with(name, BYTES_LITERAL("/dev/fd/")) ||
-           bytes_starts_with(name, BYTES_LITERAL("/proc/"));
+    static const char *const patterns[] = {"/dev/std*", "/dev/fd/*", "/proc/*/fd/*", "/proc/*/task/*/fd/*"};
+    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+        if (fnmatch(patterns[i], path, FNM_PATHNAME) == 0) return true;
+    return false;
 }
 
 /* To open the standard output again would empty a file that it appends to. */

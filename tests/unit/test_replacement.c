@@ -126,6 +126,33 @@ static void a_pipe_is_written_directly(void **state)
     assert_int_equal(fclose(reader), 0);
 }
 
+/* Such as /proc/1/root/backups, the way from a debugging container to the files of its host. */
+static void a_folder_below_proc_is_a_folder(void **state)
+{
+    (void)state;
+    struct replacement file;
+    must(replacement_write("/proc/self/cwd/file", REPLACEMENT_OF_NAME, BYTES_LITERAL("good")));
+    must(replacement_open(&file, "/proc/self/cwd/file", REPLACEMENT_OF_NAME));
+    must_be(replacement_close(&file, error_new(ERROR_IO, "the download fails")), ERROR_IO);
+    must_hold("file", "good");
+}
+
+static void an_open_file_is_written_directly(void **state)
+{
+    (void)state;
+    const char *folders[] = {"/dev/fd", "/proc/self/fd"};
+    for (size_t i = 0; i < 2; i++) {
+        char name[32], received[32] = "";
+        FILE *opened = fopen("file", "w+e");
+        assert_non_null(opened);
+        (void)snprintf(name, sizeof(name), "%s/%d", folders[i], fileno(opened));
+        must(replacement_write(name, 0, bytes_from_string(name)));
+        assert_non_null(fgets(received, sizeof(received), opened));
+        assert_string_equal(received, name);
+        assert_int_equal(fclose(opened), 0);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, enter_folder, leave_folder)
 
 int main(void)
@@ -137,6 +164,8 @@ int main(void)
         TEST(links_are_followed_or_replaced),
         TEST(a_first_file_replaces_none),
         TEST(a_pipe_is_written_directly),
+        TEST(a_folder_below_proc_is_a_folder),
+        TEST(an_open_file_is_written_directly),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
