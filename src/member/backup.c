@@ -160,7 +160,7 @@ struct making {
     const struct snapshot_source *source;
     struct backup_made *made;
     char *path, *part;
-    struct fs_file *file; /* `part`, locked */
+    struct fs_file *file; /* `part`, locked; NULL after an error */
 };
 
 static bool goes_on(const struct making *making)
@@ -178,9 +178,9 @@ static void note_untidy(const struct making *making, struct error *error)
 }
 
 /* Returns false if another process is using the file. Not every file system has locks. */
-static bool lock(struct fs_file *file)
+static bool lock(struct fs_file *file, enum fs_lock kind)
 {
-    struct error *error = fs_file_lock(file, FS_LOCK_EXCLUSIVE);
+    struct error *error = fs_file_lock(file, kind);
     bool is_used = error_is(error, ERROR_LOCKED);
     error_free(error);
     return !is_used;
@@ -194,7 +194,7 @@ static void remove_file(const struct making *making, const char *name, const cha
     error_free(fs_open(fs, path, FS_WRITE, &file));
     if (file == NULL)
         note_untidy(making, fs_remove(fs, path));
-    else if (is_part(name) && !lock(file))
+    else if (is_part(name) && !lock(file, FS_LOCK_EXCLUSIVE))
         error_free(fs_file_close(file));
     else
         note_untidy(making, fs_remove_large(fs, path, file));
@@ -274,7 +274,7 @@ static struct error *take_name(struct making *making, time_t seconds)
     making->path = mem_printf("%s/%s", making->place->directory, making->made->name);
     making->part = mem_printf("%s" PART, making->path);
     TRY(fs_open(fs, making->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, &making->file));
-    bool is_ours = lock(making->file);
+    bool is_ours = lock(making->file, FS_LOCK_EXCLUSIVE);
     struct error *error = fs_exists(fs, making->path, &exists);
     if (error == NULL && is_ours && !exists) return NULL;
     if (is_ours) error_free(fs_remove(fs, making->part));
@@ -283,11 +283,23 @@ static struct error *take_name(struct making *making, time_t seconds)
     return error != NULL ? error : error_new(ERROR_EXISTS, "%s exists", making->path);
 }
 
-static struct error *fill_and_rename(const struct making *making)
+/* Trades the exclusive lock for a shared one. On SMB, the exclusive one would keep out the verification. */
+static struct error *reopen_for_reading(struct making *making)
+{
+    struct fs_file *written = making->file;
+    making->file = NULL;
+    TRY(fs_file_close(written));
+    TRY(fs_open(making->place->fs, making->part, FS_READ, &making->file));
+    if (lock(making->file, FS_LOCK_SHARED)) return NULL;
+    return error_new(ERROR_LOCKED, "another process is removing %s", making->part);
+}
+
+static struct error *fill_and_rename(struct making *making)
 {
     struct fs *fs = making->place->fs;
     uint8_t digest[SNAPSHOT_DIGEST_SIZE];
     TRY(snapshot_file_save(making->file, making->source, digest));
+    TRY(reopen_for_reading(making));
     if (goes_on(making)) TRY(snapshot_file_verify(fs, making->part, false));
     /* A backup must not keep the place of the database in the page cache. */
     fs_file_advise(making->file, 0, INT64_MAX, FS_DONT_NEED);
@@ -309,12 +321,9 @@ static struct error *make(struct making *making, int64_t now)
     }
     if (error != NULL) return error;
     error = fill_and_rename(making);
-    if (error != NULL) {
-        error_free(fs_remove(place->fs, making->part));
-        error_free(fs_file_close(making->file));
-        return error;
-    }
-    TRY(fs_file_close(making->file));
+    if (error != NULL) error_free(fs_remove(place->fs, making->part));
+    if (making->file != NULL) error_free(fs_file_close(making->file));
+    if (error != NULL) return error;
     TRY(fs_sync_directory(place->fs, place->directory));
     making->made->at = at;
     return NULL;

@@ -15,9 +15,11 @@ struct past {
     int64_t revision, compacted;  /* 0: none */
 };
 
+/* Directories of backups are often shares of SMB. */
 static int set_up(void **state)
 {
-    *state = fs_sim_new(&(const struct fs_sim_options){.seed = 1, .file_size = FILE_SIZE});
+    *state = fs_sim_new(
+        &(const struct fs_sim_options){.seed = 1, .file_size = FILE_SIZE, .locks_bar_reads = true});
     must(fs_make_directory(fs_sim_fs(*state), DIRECTORY));
     return 0;
 }
