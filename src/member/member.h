@@ -71,6 +71,7 @@ struct member {
     uint64_t id;
     uint64_t cluster_id;
     bool is_new;
+    bool is_joining;  /* its log is empty */
     bool is_founding; /* its log has the entries that add the founders, and no others */
     struct datadir directory;
     struct wal_options wal_options; /* borrowed by the log */

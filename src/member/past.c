@@ -52,7 +52,10 @@ struct error *past_load_origin(struct member *member)
 {
     int64_t *origin = &member->recovery.origin;
     struct buf content = {0};
-    member->is_founding = raft_memory_storage_last_term(member->recovery.log) == CLUSTER_FIRST_TERM;
+    uint64_t last_term = raft_memory_storage_last_term(member->recovery.log);
+    member->is_joining = last_term == 0;
+    member->is_founding = last_term == CLUSTER_FIRST_TERM;
+    if (member->is_joining) return NULL;
     if (member->is_founding) return member_newest_revision(member->backend, origin);
     struct error *error = load(member, "origin", &content);
     if (error == NULL && bytes_starts_with(buf_bytes(&content), BYTES_LITERAL(ORIGIN_HEAD)))
@@ -117,10 +120,10 @@ struct error *past_check_fence(const struct member *member)
 
 /* ---- starting ---- */
 
-static struct error *lift_fence(const struct member *member)
+static struct error *forget(const struct member *member, const char *name)
 {
     struct fs *fs = member->wal_options.fs;
-    char *path = path_of(member, "fenced");
+    char *path = path_of(member, name);
     bool exists = false;
     struct error *error = fs_exists(fs, path, &exists);
     if (error == NULL && exists) error = fs_remove(fs, path);
@@ -131,7 +134,8 @@ static struct error *lift_fence(const struct member *member)
 
 struct error *past_begin(const struct member *member)
 {
-    TRY(lift_fence(member));
+    TRY(forget(member, "fenced"));
+    if (member->is_joining) return forget(member, "origin");
     if (!member->is_founding) return NULL;
     return save(member, "origin", mem_printf(ORIGIN_HEAD "%" PRId64 "\n", member->recovery.origin));
 }

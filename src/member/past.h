@@ -15,11 +15,11 @@
 #include "member/member.h"
 
 /* Sets member->recovery.origin, once log and backend are open. A founder whose log has no entry from a leader yet
- * takes it from the backend. */
+ * takes it from the backend. A member that joins has none. */
 struct error *past_load_origin(struct member *member) __attribute__((warn_unused_result));
 /* Returns ERROR_FENCED, with reason and advice, if this member was fenced. Its ids must be known. */
 struct error *past_check_fence(const struct member *member) __attribute__((warn_unused_result));
-/* The member starts: saves a founder's origin, and removes a fence that does not hold for it. */
+/* The member starts: saves a founder's origin, and removes the files that an earlier member has left. */
 struct error *past_begin(const struct member *member) __attribute__((warn_unused_result));
 
 /* Saves the reason durably, and returns the ERROR_FENCED to report, with the advice. If the file cannot be

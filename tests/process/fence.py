@@ -158,7 +158,7 @@ def not_all_restored(scratch):
         client.put(b"k", b"v")
     file = snapshot(scratch, source, "some.db")
     source.kill()
-    cluster = Cluster(scratch, {f"some{number}": etcd.OURS for number in range(3)})
+    cluster = Cluster(scratch, {f"some{number}": etcd.OURS for number in range(3)}, flags=FLAGS)
     for server in cluster.servers[:2]:
         restore(server, file)
         server.spawn()
@@ -166,7 +166,21 @@ def not_all_restored(scratch):
     restore(cluster.servers[2], file)
     cluster.servers[2].start(timeout=LIMIT)
     put(cluster, b"mended")
+    rejoins_with_old_origin(cluster, source)
     end(cluster)
+
+
+def rejoins_with_old_origin(cluster, former):
+    """Only snap and wal were removed from the directory of a member of another cluster."""
+    newcomer = cluster.servers[2]
+    member = cluster.id_of(newcomer)
+    newcomer.kill()
+    cluster.change(lambda client: client.member_remove(ID=member))
+    cluster.add(newcomer.peer_url)
+    shutil.rmtree(newcomer.data)
+    shutil.copytree(former.data, newcomer.data, ignore=shutil.ignore_patterns("snap", "wal"))
+    newcomer.start(["--initial-cluster-state=existing"], timeout=LIMIT)
+    expect(not os.path.exists(f"{newcomer.data}/member/origin"), "it keeps the origin of another cluster")
 
 
 def run(scratch):
