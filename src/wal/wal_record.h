@@ -22,8 +22,9 @@
  *   blank sectors plus 2^31. etcd skips the field. Without a note, as in etcd's records, every blank sector
  *   counts as lost.
  *
- * Only damage that makes a sector blank cannot be told from a torn write here. The member notices it by the
- * entries that its database has and the log lacks (member/member.h).
+ * Two kinds of damage cannot be told from a torn write here: one that makes a sector blank, and any in a record
+ * that has blank sectors but no note. The member notices them if its database has entries that the log then lacks
+ * (member/member.c).
  *
  * The type of a record is not covered by the CRC, so wal_files.c checks that each record is in a valid place
  * and has the content of its type.
