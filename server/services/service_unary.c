@@ -156,7 +156,16 @@ static bool needs_trial(const struct unary *unary)
                                 context_of(unary)->max_range_bytes));
 }
 
-/* Errors of the request itself are left to the write, which finds them in etcd's order. */
+/* No trial sees the values that the write itself puts. It may always read them back once. */
+static bool reads_back_too_much(const struct unary *unary)
+{
+    const struct node_request *request = &unary->rpc.request;
+    uint64_t bytes = answer_read_back(unary->method, request->message);
+    return bytes > request->raw.size && exceeds(bytes, context_of(unary)->max_range_bytes);
+}
+
+/* Errors of the request itself are left to the write, which finds them in etcd's order. A wrong revision is
+ * not: it may stand in a nested branch that the write does not take, whose answer would then be unmeasured. */
 static void on_trial(struct rpc *trial)
 {
     struct unary *unary = trial->context;
@@ -166,7 +175,9 @@ static void on_trial(struct rpc *trial)
     unary->trial_work = request->read_work;
     drop_response(request);
     if (request->error == API_ERROR_RANGE_TOO_LARGE) request->error = API_ERROR_WRITE_ANSWER_TOO_LARGE;
-    if (grpc_call_is_live(unary->call) && code != GRPC_RESOURCE_EXHAUSTED && code != GRPC_UNAVAILABLE) {
+    bool is_refused =
+        code == GRPC_RESOURCE_EXHAUSTED || code == GRPC_UNAVAILABLE || code == GRPC_OUT_OF_RANGE;
+    if (grpc_call_is_live(unary->call) && !is_refused) {
         ask(unary, &unary->rpc, on_answer);
     } else {
         if (request->error != API_ERROR_SHARE_USED_UP) share_pay_request(unary->share, request, SHARE_ALWAYS);
@@ -193,10 +204,15 @@ void service_unary_begin(struct grpc_call *call)
 {
     struct unary *unary = grpc_call_context(call);
     unary->rpc.request.read_work = 0;
-    if (needs_trial(unary))
-        begin_trial(unary);
-    else
+    if (!needs_trial(unary)) {
         ask(unary, &unary->rpc, on_answer);
+    } else if (reads_back_too_much(unary)) {
+        unary->rpc.request.error = API_ERROR_WRITE_ANSWER_TOO_LARGE;
+        share_pay_request(unary->share, &unary->rpc.request, SHARE_ALWAYS);
+        fail(unary, &unary->rpc.request);
+    } else {
+        begin_trial(unary);
+    }
 }
 
 void service_unary_start(struct grpc_call *call, const void *message, struct bytes raw)

@@ -60,7 +60,31 @@ struct reads {
     uint64_t most_keys;
     struct arena *arena; /* NULL: they are only counted */
     Etcdserverpb__RequestOp **operations;
+    /* The puts so far, and what later ranges may read of them. */
+    struct bytes first_put, last_put; /* the lowest and the highest key */
+    uint64_t put_bytes, largest_put, read_back;
 };
+
+static void note_put(struct reads *reads, const Etcdserverpb__PutRequest *put)
+{
+    struct bytes key = bytes_of(put->key.data, put->key.len);
+    uint64_t size = put->key.len + put->value.len;
+    if (reads->put_bytes == 0 || bytes_compare(key, reads->first_put) < 0) reads->first_put = key;
+    if (bytes_compare(key, reads->last_put) > 0) reads->last_put = key;
+    if (size > reads->largest_put) reads->largest_put = size;
+    reads->put_bytes += size;
+}
+
+static void note_read_back(struct reads *reads, const Etcdserverpb__RangeRequest *range)
+{
+    struct bytes key = bytes_of(range->key.data, range->key.len);
+    struct bytes end = bytes_of(range->range_end.data, range->range_end.len);
+    if (range->count_only || bytes_compare(key, reads->last_put) > 0) return;
+    if (end.size == 0)
+        reads->read_back += bytes_compare(key, reads->first_put) >= 0 ? reads->largest_put : 0;
+    else if (bytes_compare(end, reads->first_put) > 0 || (end.size == 1 && end.data[0] == 0))
+        reads->read_back += reads->put_bytes;
+}
 
 static void add_range(struct reads *reads, const Etcdserverpb__RangeRequest *range)
 {
@@ -93,6 +117,7 @@ static void add_previous(struct reads *reads, ProtobufCBinaryData key, ProtobufC
 static void add_put(struct reads *reads, const Etcdserverpb__PutRequest *put)
 {
     if (put->prev_kv) add_previous(reads, put->key, (ProtobufCBinaryData){0});
+    note_put(reads, put);
 }
 
 static void add_delete(struct reads *reads, const Etcdserverpb__DeleteRangeRequest *deletion)
@@ -108,6 +133,7 @@ static void add_branch(struct reads *reads, Etcdserverpb__RequestOp *const *oper
         switch (operation->request_case) {
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
             add_range(reads, operation->request_range);
+            note_read_back(reads, operation->request_range);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
             add_put(reads, operation->request_put);
@@ -145,6 +171,13 @@ uint64_t answer_most_keys(enum api_method_id method, const void *request)
     struct reads success = {0}, failure = {0};
     add_write(&success, &failure, method, request);
     return success.most_keys > failure.most_keys ? success.most_keys : failure.most_keys;
+}
+
+uint64_t answer_read_back(enum api_method_id method, const void *request)
+{
+    struct reads success = {0}, failure = {0};
+    add_write(&success, &failure, method, request);
+    return success.read_back > failure.read_back ? success.read_back : failure.read_back;
 }
 
 size_t answer_reserve(enum api_method_id method, const void *request)

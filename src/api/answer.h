@@ -36,6 +36,8 @@ uint64_t answer_list_length(enum api_method_id method, struct bytes answer);
 
 /* The most keys that the answer can contain; at least UINT32_MAX if the request does not limit them. */
 uint64_t answer_most_keys(enum api_method_id method, const void *request);
+/* An upper bound of the bytes that the ranges of a transaction return of its own puts. */
+uint64_t answer_read_back(enum api_method_id method, const void *request);
 /* The bytes to set aside for the answer before the write is made. A guess; 0 if it has no keys. */
 size_t answer_reserve(enum api_method_id method, const void *request);
 /* A transaction that only reads the keys that the write would return, from the data before the write. It has

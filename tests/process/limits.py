@@ -89,7 +89,16 @@ def large_answers_of_writes(client, everything):
     refused("a deletion", lambda: client.delete(**everything, prev_kv=True), "nothing was written")
     for name, operations in {"a range": [put, read_all], "previous values": each[:100], "nested transactions": halves}.items():
         refused(name, functools.partial(client.txn, compare=holds, success=operations), "nothing was written")
+    future = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"z", revision=revision + 100))
+    try:
+        client.txn(success=[put, read_all, rpc.RequestOp(request_txn=rpc.TxnRequest(failure=[future]))])
+    except grpc.RpcError as error:
+        expect("future revision" in error.details(), f"an answer that cannot be measured: {error}")
+    large, read_back = rpc.RequestOp(request_put=rpc.PutRequest(key=b"own", value=VALUE * 70)), rpc.RequestOp(request_range=rpc.RangeRequest(key=b"own"))
+    refused("its own value many times", lambda: client.txn(success=[large] + [read_back] * 50), "nothing was written")
     expect(client.revision() == revision, "a refused write was made")
+    others = [rpc.RequestOp(request_range=rpc.RangeRequest(key=key)) for key in (b"a", b"z")] * 20
+    expect(client.txn(success=[read_back, large, read_back, *others]).succeeded, "its own value once")
     expect(client.txn(compare=holds, success=[put], failure=[read_all]).succeeded, "the branch that is not taken counts")
     expect(len(client.delete(b"many/00", range_end=b"many/01", prev_kv=True).prev_kvs) == 10, "a small deletion")
     expect(client.delete(**everything).deleted == KEYS - 10, "a deletion without previous values")
