@@ -82,6 +82,12 @@ def _(request, mine, other):
         _drop([kv for answer in (mine, other) for part in parts(answer.fields) for kv in part.get("kvs", ()) if "value" not in kv], "lease")
 
 
+@tolerated(*ETCD)
+def _(request, mine, other):
+    """The two servers have different member ids, so a request that names one gets different damage."""
+    return isinstance(request.fields.get("ID"), str) and all("error unmarshalling" in answer.status[1] for answer in (mine, other))
+
+
 @withheld(*ALL)
 def _(request, mine):
     """etcd 3.5 panics when it applies the activation of an alarm that it does not know, so we do not log one."""
