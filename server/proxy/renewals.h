@@ -2,8 +2,8 @@
  * stream per token, because a member reads the token when a stream opens.
  *
  * When several clients renew the same lease at the same time the proxy sends one request, and each client
- * receives the response, in the order of its own requests. When the stream breaks the proxy opens a new one, to any member that is up, and
- * repeats the requests that have no response yet.
+ * receives the response, in the order of its own requests. When the stream breaks the proxy opens a new one,
+ * to any member that is up, and repeats the requests that have no response yet.
  */
 #ifndef SERVER_PROXY_RENEWALS_H
 #define SERVER_PROXY_RENEWALS_H

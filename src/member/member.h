@@ -30,7 +30,8 @@ struct member_bootstrap {
     /* In a new cluster: returns ERROR_FENCED if another member reports that `id` has run before. */
     struct error *(*check_new)(void *context, const struct cluster_initial *initial, const char *name,
                                uint64_t id);
-    /* In a running cluster: finds its id and the ids of its members, in the order of `initial`. They are set with ERROR_FENCED, too. */
+    /* In a running cluster: finds its id and the ids of its members, in the order of `initial`. If this member
+     * has run before, sets them too, but returns ERROR_FENCED. */
     struct error *(*find_running)(void *context, const struct cluster_initial *initial, const char *name,
                                   uint64_t *cluster_id, uint64_t *ids);
     /* Whether two different lists of URLs mean the same addresses. */

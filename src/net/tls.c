@@ -313,7 +313,8 @@ static void trust_system_once(struct tls *tls)
     pthread_mutex_unlock(&tls->system_lock);
 }
 
-/* A list with only suites of TLS 1.3 allows none of TLS 1.2. OpenSSL refuses an empty list, so the version is switched off. */
+/* A list with only suites of TLS 1.3 allows none of TLS 1.2. OpenSSL refuses an empty list, so the version
+ * is switched off. */
 static struct error *leave_out_1_2(struct tls *tls)
 {
     if (tls->maximum == TLS_VERSION_1_2)

@@ -2,9 +2,9 @@
  * time.
  *
  * etcd reads the certificate and its key at every handshake, so they can be renewed without a restart. This
- * module does the same, and also for the trusted authorities. It reads a file again if its device,
- * inode, size or timestamps have changed, or are so recent that they could hide a change. A reload that fails is tried again at
- * every handshake. Any thread; all handshakes share one cache.
+ * module does the same, and also for the trusted authorities. It reads a file again if its device, inode, size
+ * or timestamps have changed, or if the timestamps are so recent that they could hide a change. A reload that
+ * fails is tried again at every handshake. Any thread; all handshakes share one cache.
  */
 #ifndef NET_TLS_FILES_H
 #define NET_TLS_FILES_H
