@@ -10,6 +10,8 @@
  *
  * Entries that are not applied yet cannot be dropped. Once the log holds log_backlog_bytes more than the table
  * allows, the member takes no new ones, neither from clients nor from the leader, until it has caught up.
+ * A leader cannot refuse what other members propose without making the whole cluster as slow as itself. So at
+ * twice that amount it lets another member lead.
  */
 #include "node/node_internal.h"
 
@@ -105,11 +107,28 @@ static bool drop_some(struct node *node, struct retention usual, struct retentio
     return is_enough;
 }
 
+static bool backlog_exceeds(const struct node *node, uint64_t bytes)
+{
+    uint64_t payload = node->log->payload;
+    if (payload <= bytes || node->log_has_surplus) return false;
+    return payload - bytes > retention_for_members(node, 0).bytes;
+}
+
 bool node_log_is_full(const struct node *node)
 {
-    uint64_t payload = node->log->payload, backlog = node->config.limits.log_backlog_bytes;
-    if (payload <= backlog || node->log_has_surplus) return false;
-    return payload - backlog > retention_for_members(node, 0).bytes;
+    return backlog_exceeds(node, node->config.limits.log_backlog_bytes);
+}
+
+void node_leave_overfull_log(struct node *node)
+{
+    if (!backlog_exceeds(node, 2 * node->config.limits.log_backlog_bytes)) return;
+    uint64_t unapplied = node->committed - node->applied;
+    bool others_are_slow = raft_status(node->raft).last_index - node->committed >= unapplied;
+    if (others_are_slow || node->now < node->leave_again_at) return;
+    if (node_hand_over(node) == NODE_HANDING_OVER)
+        log_warn(node->logger, "this member applies entries more slowly than the others; another should lead",
+                 LOG_UINT("unapplied-entries", unapplied));
+    node->leave_again_at = node->now + node->request_timeout;
 }
 
 /* Raft sends the entries again. If nothing can be applied, they may be what a commit is waiting for. During

@@ -486,6 +486,7 @@ struct error *node_run(struct node *node)
         maintain_leases(node);
         node_agree_on_version(node);
         node_leave_hung_disk(node);
+        node_leave_overfull_log(node);
     }
     node_publish(node);
     node_release_member_changes(node);

@@ -509,6 +509,8 @@ void node_keep_log(struct node *node);
 bool node_log_is_full(const struct node *node);
 /* Whether the message must be dropped, because it brings more entries than this member can hold. */
 bool node_log_refuses(const struct node *node, const struct raft_message *message);
+/* Hands over the leadership if other members go on proposing although the log is full. */
+void node_leave_overfull_log(struct node *node);
 
 /* ---- snapshot.c ---- */
 /* Saves a snapshot if enough entries were applied since the last one. */

@@ -890,26 +890,40 @@ static void a_restart_loads_only_the_end_of_a_long_log(void **state)
     end(&absence);
 }
 
-static void a_member_that_applies_slowly_takes_no_more_than_it_can_hold(void **state)
+enum { HELD = 20 };
+
+/* Clients write through another member. Returns the most entries that the slow one has held. */
+static uint64_t write_past_slow_member(bool it_leads)
 {
-    (void)state;
-    enum { VALUE = 32 << 10, HELD = 20, PUTS = 400 };
+    enum { VALUE = 32 << 10, PUTS = 400 };
     static char value[VALUE];
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     struct node_limits limits = node_limits_default();
     limits.log_backlog_bytes = HELD * VALUE;
     limits.log_memory_bytes = HELD * VALUE;
     limits.backend_memory_bytes = 2 * VALUE; /* applying waits for the commits */
     struct absence absence = begin_with_limits(53, &limits);
     uint64_t most = 0;
-    memset(value, 'v', VALUE - 1);
+    put.key = message_binary(BYTES_LITERAL("key"));
+    put.value = message_binary(bytes_of(value, VALUE));
+    if (it_leads) move_leader(&absence);
     sim_member_set_write_time(member_away(&absence), 20 * MILLISECOND);
     for (unsigned i = 0; i < PUTS; i++) {
-        story_put(absence.story, absence.leader, "key", value, 0);
+        bool is_done = story_ask(absence.story, absence.leader, NODE_PUT, &put.base) != NULL;
+        assert_true(is_done || it_leads); /* a leader that hands over drops proposals */
         if (entries_held(&absence) > most) most = entries_held(&absence);
     }
-    assert_in_range(most, 2 * HELD, 5 * HELD); /* with those that its disk is still writing */
     wait_equal(&absence);
     end(&absence);
+    return most;
+}
+
+static void a_member_that_applies_slowly_takes_no_more_than_it_can_hold(void **state)
+{
+    (void)state;
+    assert_in_range(write_past_slow_member(false), 2 * HELD,
+                    5 * HELD); /* with those that it is still writing */
+    assert_in_range(write_past_slow_member(true), 3 * HELD, 6 * HELD);
 }
 
 int main(void)
