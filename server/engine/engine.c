@@ -539,7 +539,8 @@ static int64_t take_stand_in_turn(struct engine *engine)
         if (task->stand_in == NULL || !task->stand_in(engine, engine->node, task))
             hold(&engine->stand_in, &task->mail);
     }
-    node_stand_in_end(engine->node, &ready);
+    struct error *error = node_stand_in_end(engine->node, &ready);
+    if (error != NULL) engine_fail(engine, error);
     hand_out_log_writes(engine, ready.log_writes);
     hand_out_peer_messages(engine, ready.peer_messages);
     return ready.wake_at;

@@ -7,7 +7,7 @@
  * - A leader that knows more of this member's log than is there (raft/history.c).
  * - A leader at all, if this member is the only voter: it has founded its cluster a second time.
  *
- * A fenced node does nothing more, and node_run returns the reason.
+ * A fenced node does nothing more, and node_run or node_stand_in_end returns the reason.
  */
 #include "node/node_internal.h"
 
@@ -21,7 +21,11 @@ enum { HELD_MAX = 64 }; /* further messages are dropped, and sent again by raft 
 static void fence(struct node *node, struct error *reason)
 {
     node->fence.reason = reason;
-    node->more = true;
+}
+
+struct error *node_check_fence(const struct node *node)
+{
+    return node->fence.reason == NULL ? NULL : error_new(ERROR_FENCED, "%s", node->fence.reason->text);
 }
 
 bool node_has_past(const struct node *node)

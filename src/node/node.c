@@ -478,7 +478,7 @@ static struct error *serve(struct node *node)
 
 struct error *node_run(struct node *node)
 {
-    if (node->fence.reason != NULL) return error_new(ERROR_FENCED, "%s", node->fence.reason->text);
+    TRY(node_check_fence(node));
     node->more = false;
     node_compact_log(node); /* only entries of earlier runs, which observers have already seen */
     node_expire_proposals(node);

@@ -47,7 +47,7 @@
  *     the node       node_run ─▶ lend_raft ─▶ the work ───────────────────────────────▶ reclaim_raft ─▶ returns
  *     the stand-in                 node_stand_in_begin ─▶ inputs for raft ─▶ node_stand_in_end, repeatedly
  *
- * The stand-in and the work share no data, so the result is the same as if one had come after the other. That
+ * Neither changes what the other uses, so the result is the same as if one had come after the other. That
  * is how the simulator runs them.
  */
 #ifndef NODE_NODE_H
@@ -440,10 +440,13 @@ void node_collect(struct node *node, struct node_ready *ready);
  * node_log_persisted and node_stand_in_refers may be called. Other inputs wait for the next node_tick. */
 void node_stand_in_begin(struct node *node, int64_t now);
 /* Returns true if the request renews a lease, and is answered with for_leader. The leader may not have this
- * long work, and would let the lease expire. Otherwise the request is unchanged. */
+ * long work, and would let the lease expire. Otherwise, and always while authentication is enabled, the request is
+ * unchanged. */
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now);
-/* Sets only log_writes, peer_messages and wake_at, which is the time for the next turn. */
-void node_stand_in_end(struct node *node, struct node_ready *ready);
+/* Sets only log_writes, peer_messages and wake_at, which is the time for the next turn. Returns ERROR_FENCED as
+ * node_run does, and then has no outputs. */
+struct error *node_stand_in_end(struct node *node, struct node_ready *ready)
+    __attribute__((warn_unused_result));
 
 /* ---- inspection: status RPC, metrics, laboratory, tests ---- */
 

@@ -549,6 +549,8 @@ int64_t node_request_timeout(const struct node_config *config);
 /* Call this once raft exists. */
 void node_fence_init(struct node *node, int64_t origin);
 void node_fence_deinit(struct node *node);
+/* Returns ERROR_FENCED, with the reason, if the member must take no part. */
+struct error *node_check_fence(const struct node *node) __attribute__((warn_unused_result));
 /* Whether an entry from a leader is durable here. */
 bool node_has_past(const struct node *node);
 

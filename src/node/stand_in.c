@@ -3,10 +3,12 @@
  *     the node       ─ node_lend_raft ─▶ one entry, one read, watchers that catch up ─▶ node_reclaim_raft ─
  *     the stand-in                         ticks, messages, log writes
  *
- * Both may read the cluster, and share nothing else. The stand-in has raft, the in-memory log, the queue of entries to apply, what is known
- * about snapshots, and the outboxes for the log and for peers. The work has everything else. What raft reports
- * for the rest of the node (a new leader, term or commit index, confirmed reads) is kept until the next
- * node_tick. Until then no further entry is applied.
+ * The stand-in has raft, the fence, the in-memory log, the queue of entries to apply, what is known about
+ * snapshots, and the outboxes for the log and for peers. The work has everything else. Both may read what only
+ * changes while raft is not lent: the cluster, the time, the applied index and the size of the backend.
+ *
+ * What raft reports for the rest of the node (a new leader, term or commit index, confirmed reads) is kept
+ * until the next node_tick. Until then no further entry is applied.
  *
  * While raft is lent, node->raft is NULL outside the turns of the stand-in. So work that uses it by mistake
  * fails in every test, instead of racing once in a while.
@@ -91,16 +93,15 @@ void node_stand_in_begin(struct node *node, int64_t now)
     node->stand_in.is_in_turn = true;
     if (now < node->next_tick) return;
     node->next_tick = now + node->config.tick;
-    if (node->fence.reason == NULL) raft_tick(node->raft);
+    raft_tick(node->raft);
 }
 
-/* Without the applied state, permissions cannot be checked here. The leader checks them if it gets a token. */
+/* The leader relies on this member to check permissions, which takes the applied state. */
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now)
 {
     struct raft_soft_state state = raft_status(node->raft).soft_state;
     if (request->operation != NODE_LEASE_KEEP_ALIVE || state.role == RAFT_LEADER) return false;
-    if (metric_gauge_read(&node->metrics.auth_enabled) != 0 && request->identity.token.size == 0)
-        return false;
+    if (metric_gauge_read(&node->metrics.auth_enabled) != 0) return false;
     node_reset_request(request, now);
     request->error = API_ERROR_NO_LEADER;
     request->for_leader = true;
@@ -124,14 +125,18 @@ static void take_ready(struct node *node)
     STAILQ_INSERT_TAIL(&node->stand_in.kept, kept, link);
 }
 
-void node_stand_in_end(struct node *node, struct node_ready *ready)
+struct error *node_stand_in_end(struct node *node, struct node_ready *ready)
 {
+    struct error *error = node_check_fence(node);
     *ready = (struct node_ready){.wake_at = node->next_tick};
-    if (node->fence.reason == NULL) {
+    if (error == NULL) {
+        /* Renewals are forwarded to the leader that is shown here. */
+        metric_set(&node->metrics.leader, (int64_t)raft_status(node->raft).soft_state.lead);
         while (raft_has_ready(node->raft)) take_ready(node);
         ready->log_writes = node_outbox_take(&node->log_writes);
         ready->peer_messages = node_outbox_take(&node->peer_messages);
     }
     node->stand_in.is_in_turn = false;
     if (node->stand_in.raft != NULL) node->raft = NULL;
+    return error;
 }

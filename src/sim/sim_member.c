@@ -586,7 +586,7 @@ static struct error *stand_in(struct sim_member *member)
     node_stand_in_begin(member->node, member->now);
     if (member->writes_done <= member->now) TRY(end_writing(member));
     refer_held(member);
-    node_stand_in_end(member->node, &ready);
+    TRY(node_stand_in_end(member->node, &ready));
     member->ready.wake_at = ready.wake_at;
     member->ready.peer_messages = ready.peer_messages;
     append_writes(member, ready.log_writes);

@@ -45,6 +45,12 @@ static const ProtobufCMessageDescriptor *answer_to(enum node_operation operation
         return &etcdserverpb__alarm_response__descriptor;
     case NODE_MOVE_LEADER:
         return &etcdserverpb__move_leader_response__descriptor;
+    case NODE_AUTH_ENABLE:
+        return &etcdserverpb__auth_enable_response__descriptor;
+    case NODE_USER_ADD:
+        return &etcdserverpb__auth_user_add_response__descriptor;
+    case NODE_USER_GRANT_ROLE:
+        return &etcdserverpb__auth_user_grant_role_response__descriptor;
     case NODE_ROLE_ADD:
         return &etcdserverpb__auth_role_add_response__descriptor;
     case NODE_ROLE_GET:

@@ -133,6 +133,75 @@ static void a_busy_follower_refers_renewals_to_the_leader(void **state)
     story_run(story, LONG);
 }
 
+static void enable_authentication(struct story *story, size_t leader)
+{
+    static char root[] = "root";
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest role = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Etcdserverpb__AuthEnableRequest enable = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    options.no_password = true;
+    add.options = &options;
+    add.name = role.user = role.role = root;
+    assert_non_null(story_ask(story, leader, NODE_USER_ADD, &add.base));
+    assert_non_null(story_ask(story, leader, NODE_USER_GRANT_ROLE, &role.base));
+    assert_non_null(story_ask(story, leader, NODE_AUTH_ENABLE, &enable.base));
+}
+
+/* The leader renews whatever a member forwards. */
+static void a_busy_follower_refers_no_renewal_that_it_cannot_check(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story), busy = (leader + 1) % MEMBERS;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    put.key = message_binary(BYTES_LITERAL("denied"));
+    request.id = grant(story, leader);
+    enable_authentication(story, leader);
+    story_wait_equal(story, leader, busy);
+    sim_member_prolong_next(member_at(story, busy), SECOND);
+    assert_null(story_ask(story, leader, NODE_PUT, &put.base));
+    story_until(story, is_busy, &busy);
+    story_submit(story, busy, NODE_LEASE_KEEP_ALIVE, &request.base);
+    const struct bytes token = BYTES_LITERAL("unknown.1");
+    story->request.identity =
+        (struct node_identity){.kind = NODE_IDENTITY_TOKEN, .text = token, .token = token};
+    assert_null(story_answer(story));
+    assert_int_equal(story->request.error, API_ERROR_INVALID_AUTH_TOKEN);
+}
+
+/* Otherwise it would go on serving after the work, or be killed before it has noted the fence. */
+static void a_busy_follower_stops_as_soon_as_it_is_fenced(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story), busy = (leader + 1) % MEMBERS;
+    keep_busy(story, busy, leader, LONG);
+    struct raft_status status = raft_of(story, busy);
+    sim_member_message(member_at(story, busy), &(const struct raft_message){.type = RAFT_HEARTBEAT,
+                                                                            .from = status.soft_state.lead,
+                                                                            .to = status.id,
+                                                                            .term = status.hard_state.term,
+                                                                            .commit = status.last_index + 1});
+    struct error *error = sim_member_run(member_at(story, busy), sim_member_now(member_at(story, busy)));
+    assert_true(error_is(error, ERROR_FENCED));
+    error_free(error);
+    story_run(story, SECOND);
+}
+
+/* Renewals are forwarded to the leader that the metrics name. */
+static void a_busy_follower_shows_a_new_leader(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story), busy = (leader + 1) % MEMBERS, other = (leader + 2) % MEMBERS;
+    Etcdserverpb__MoveLeaderRequest move = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
+    move.targetid = raft_of(story, other).id;
+    keep_busy(story, busy, leader, LONG);
+    assert_non_null(story_ask(story, leader, NODE_MOVE_LEADER, &move.base));
+    story_run(story, SECOND);
+    assert_true(is_busy(story, &busy));
+    assert_int_equal(metric_gauge_read(&node_metrics(story_node(story, busy))->leader), move.targetid);
+}
+
 /* Commits the transaction, and returns whether node_run_briefly applies it. */
 static bool is_applied_briefly(struct story *story, const Etcdserverpb__TxnRequest *txn)
 {
@@ -189,6 +258,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_renewal_that_waits_for_the_leader_is_in_time, begin, end),
         cmocka_unit_test_setup_teardown(leases_end_although_one_long_run_follows_the_other, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_refers_renewals_to_the_leader, begin, end),
+        cmocka_unit_test_setup_teardown(a_busy_follower_refers_no_renewal_that_it_cannot_check, begin, end),
+        cmocka_unit_test_setup_teardown(a_busy_follower_stops_as_soon_as_it_is_fenced, begin, end),
+        cmocka_unit_test_setup_teardown(a_busy_follower_shows_a_new_leader, begin, end),
         cmocka_unit_test_setup_teardown(a_brief_run_swaps_a_key_but_leaves_ranges, begin, end),
     };
     return cmocka_run_group_tests_name("long work", tests, NULL, NULL);
