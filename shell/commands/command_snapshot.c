@@ -8,6 +8,7 @@
 #include "shell/offline/etcdutl.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 
@@ -124,7 +125,8 @@ static int save(struct shell *shell, const char *path, const struct client_call_
 {
     struct error *error = replacement_open(&download->file, path, REPLACEMENT_PRIVATE | REPLACEMENT_OF_NAME);
     if (error != NULL) {
-        const char *part = arena_printf(shell->arena, "%s.part", path); /* as etcd names it */
+        /* etcd names its temporary file. */
+        const char *part = error->system == EISDIR ? path : arena_printf(shell->arena, "%s.part", path);
         const char *why = strerror(error->system);
         error_free(error);
         return shell_fail(shell, SHELL_INTERRUPTED, "could not open %s (open %s: %c%s)", part, part,

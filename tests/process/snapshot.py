@@ -250,6 +250,8 @@ def save_of_36(scratch):
             expect(time.monotonic() < deadline, "the storage version does not become 3.6")
             time.sleep(0.2)
         before = state(client)
+    said = run_tool(OUR_TOOLS, "etcdctl", f"--endpoints={server.endpoint}", "snapshot", "save", server.data, code=5)
+    expect(f"open {server.data}: is a directory" in said, said)
     server.stop()
     target = restore(scratch, OUR_TOOLS, file, "at-3.6-target").start()
     with etcd.Client(target) as client:
