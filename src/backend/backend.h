@@ -219,10 +219,10 @@ struct error *backend_install(struct backend *backend, const char *path, uint64_
  * takes long, so call it on a thread of its own; further calls wait for the first. After a crash at any
  * point, either the old or the new file is in place, complete.
  *
- * It returns ERROR_NO_SPACE at once if the disk has no room for the copy. It needs memory for what is
- * committed meanwhile; if that exceeds a limit, it gives up with ERROR_LIMIT. After an error nothing has
- * changed, unless *is_fatal is set: then it is unknown which file would remain after a power failure, so stop
- * the process.
+ * If the disk has no room for the copy, it writes nothing and returns ERROR_NO_SPACE. It needs memory for
+ * what is committed meanwhile; if that exceeds a limit, it gives up with ERROR_LIMIT. After an error nothing
+ * has changed, unless *is_fatal is set: then it is unknown which file would remain after a power failure, so
+ * stop the process.
  *
  * The node side keeps reading the old file and reporting its size until backend_refresh or the next
  * backend_committed. */

@@ -200,14 +200,30 @@ static void stats_of(struct backend *backend, struct bolt_stats *stats)
     pthread_mutex_unlock(&backend->file_lock);
 }
 
-/* To fill the disk would stop the member, whose next write would fail. */
-static struct error *require_space(const struct backend *backend, const char *path, uint64_t in_use)
+static struct error *measure_copy(struct backend *backend, uint64_t *size)
+{
+    struct backend_reader reader;
+    TRY(backend_read_begin(backend, &reader));
+    struct error *error = bolt_compact_size(reader.tx, size);
+    backend_read_end(&reader);
+    return error;
+}
+
+/* To fill the disk would stop the member, whose next write would fail. The pages in use may be mostly empty, so
+ * the copy is measured before it is refused. */
+static struct error *require_space(struct backend *backend, const char *path, uint64_t in_use)
 {
     bool is_left = false;
     TRY(fs_exists(backend->fs, path, &is_left));
     if (is_left) TRY(fs_remove(backend->fs, path));
     char *directory = fs_parent(path);
     struct error *error = space_require(backend->fs, directory, in_use, in_use / RESERVE_PART);
+    if (error != NULL) {
+        uint64_t size = 0;
+        error_free(error);
+        error = measure_copy(backend, &size);
+        if (error == NULL) error = space_require(backend->fs, directory, size, size / RESERVE_PART);
+    }
     free(directory);
     return error;
 }

@@ -251,6 +251,8 @@ struct error *bolt_write_to(const struct bolt_tx *tx,
 struct error *bolt_compact_to(const struct bolt_tx *tx, struct fs *fs, const char *path,
                               bool (*progress)(void *context, uint64_t written), void *context)
     __attribute__((warn_unused_result));
+/* The size that this copy would have. Reads all pages of the tree. */
+struct error *bolt_compact_size(const struct bolt_tx *tx, uint64_t *size) __attribute__((warn_unused_result));
 
 /* ---- Checking ----
  *

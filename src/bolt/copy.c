@@ -82,8 +82,8 @@ struct error *bolt_write_to(const struct bolt_tx *tx,
  */
 struct output {
     const struct bolt_tx *tx;
-    struct fs_output file;
-    struct arena *arena; /* for the values of bucket rows */
+    struct fs_output file; /* without a file, the pages are only counted */
+    struct arena *arena;   /* for the values of bucket rows */
     struct buf staging;
     uint64_t next_page;
     bool (*progress)(void *context, uint64_t written);
@@ -110,15 +110,16 @@ static struct error *write_node(struct output *output, const struct tree_node *n
     uint32_t page_size = output->tx->meta.page_size;
     uint64_t pages = tree_node_pages(node, page_size);
     size_t size = (size_t)(pages * page_size), used = (size_t)node->bytes;
-    uint8_t *at = buf_reserve(&output->staging, size);
     /* The copy can only be this large if the file is damaged and a bucket contains itself. */
     if (output->next_page > output->tx->meta.high_water * 2 + COPY_SLACK)
         return error_new(ERROR_CORRUPT, "the copy is larger than the original");
     *id = output->next_page;
+    output->next_page += pages;
+    if (output->file.file == NULL) return NULL;
+    uint8_t *at = buf_reserve(&output->staging, size);
     tree_node_encode(node, *id, (uint32_t)(pages - 1), at);
     memset(at + used, 0, size - used);
     output->staging.size += size;
-    output->next_page += pages;
     return output->staging.size >= CHUNK ? flush(output) : NULL;
 }
 
@@ -291,4 +292,14 @@ struct error *bolt_compact_to(const struct bolt_tx *tx, struct fs *fs, const cha
     if (error == NULL) return NULL;
     error_free(fs_remove(fs, path));
     return error_wrap(error, "copy to %s", path);
+}
+
+struct error *bolt_compact_size(const struct bolt_tx *tx, uint64_t *size)
+{
+    struct output output = {.tx = tx, .arena = arena_new(), .next_page = 2};
+    uint64_t root;
+    struct error *error = copy_root(&output, &root);
+    arena_free(output.arena);
+    *size = output.next_page * tx->meta.page_size;
+    return error;
 }

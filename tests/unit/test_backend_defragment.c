@@ -329,6 +329,27 @@ static void nothing_is_written_to_a_disk_without_room(void **state)
     fs_sim_free(disk);
 }
 
+/* A compaction leaves pages that are in use but mostly empty. */
+static void room_for_the_copy_is_enough(void **state)
+{
+    (void)state;
+    enum { MANY = 10 * ROWS };
+    struct fs_sim *disk = new_disk(1);
+    struct backend *backend;
+    bool fatal;
+    must(backend_open(fs_sim_fs(disk), path, &small_map, &backend));
+    for (uint64_t i = 1; i <= MANY; i++) put_row(backend, i);
+    commit(backend);
+    for (uint64_t i = 1; i <= MANY; i += 2) delete_row(backend, i);
+    commit(backend);
+    fs_sim_set_capacity(disk, fs_sim_used(disk) + backend_size_in_use(backend) * 3 / 4);
+    must(backend_defragment(backend, &fatal));
+    must(backend_refresh(backend));
+    assert_int_equal(count_rows(backend).rows, MANY / 2);
+    must(backend_close(backend));
+    fs_sim_free(disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -339,6 +360,7 @@ int main(void)
         cmocka_unit_test(a_power_cut_leaves_the_old_or_the_new_file),
         cmocka_unit_test(a_failing_disk_leaves_the_old_file_in_use),
         cmocka_unit_test(nothing_is_written_to_a_disk_without_room),
+        cmocka_unit_test(room_for_the_copy_is_enough),
     };
     return cmocka_run_group_tests_name("backend_defragment", tests, NULL, NULL);
 }

@@ -638,6 +638,8 @@ static void a_compact_copy_has_all_rows_and_no_free_pages(void **state)
     for (unsigned i = 3000; i < 10000; i++) must(bolt_delete(&bucket, revision_key(i, key), NULL));
     must(bolt_commit(tx));
     must(bolt_begin_read(db, &tx));
+    uint64_t measured;
+    must(bolt_compact_size(tx, &measured));
     must(bolt_compact_to(tx, fs_sim_fs(*state), "/db.tmp.1", NULL, NULL));
     bolt_end_read(tx);
     must(bolt_close(db));
@@ -646,6 +648,7 @@ static void a_compact_copy_has_all_rows_and_no_free_pages(void **state)
     bolt_stats(copy, &stats);
     assert_int_equal(stats.free_pages, 0);
     assert_int_equal(stats.file_size, stats.size);
+    assert_int_equal(stats.size, measured);
     assert_true(stats.size < 3000 * 233 * 5 / 4);
     must(bolt_close(copy));
     expect_rows(fs_sim_fs(*state), "/db.tmp.1", 3000, 200);
