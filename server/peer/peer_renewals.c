@@ -63,10 +63,15 @@ static void cancel_rest(struct renewals *renewals)
     }
 }
 
+/* A renewal that waits for its lease to be revoked must not hold up the answers to the others. But if all wait,
+ * the node is slow, and they keep their leases from ending only while they stay with it. */
 static void on_patience(struct loop *loop, struct loop_timer *timer)
 {
-    (void)loop;
-    cancel_rest(CONTAINER(timer, struct renewals, patience));
+    struct renewals *renewals = CONTAINER(timer, struct renewals, patience);
+    if (renewals->done > 0)
+        cancel_rest(renewals);
+    else
+        loop_timer_set(loop, timer, clock_monotonic() + PEER_LEASE_PATIENCE);
 }
 
 static void on_close(struct http_exchange *exchange)

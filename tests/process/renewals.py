@@ -205,6 +205,27 @@ def ours(scratch):
     cluster.stop()
 
 
+def a_slow_round_is_waited_for(scratch):
+    """A renewal that the leader gave back would no longer keep its lease from ending."""
+    cluster = Cluster(scratch, {f"slow{number}": etcd.OURS for number in range(3)}, flags=["--election-timeout=5000"])
+    cluster.start()
+    leader, _ = cluster.wait_for_leader()
+    others = [server for server in cluster.servers if server is not leader]
+    with etcd.Client(leader) as client:
+        client.grant(TTL, 1)
+    shared, single = (http.client.HTTPConnection("127.0.0.1", leader.peer_port, timeout=60) for _ in range(2))
+    for server in others:
+        cluster.freeze(server)
+    shared.request("POST", "/leases/renewals", struct.pack(">q", 1))
+    single.request("POST", "/leases", request(1))
+    expect(single.getresponse().status == 408, "etcd's POST is not given back")
+    for server in others:
+        cluster.thaw(server)
+    expect(shared.getresponse().read() == struct.pack(">q", TTL), "the renewal was given back")
+    for server in cluster.servers:
+        server.kill()
+
+
 def other_leader(scratch, name, folder):
     cluster, relay = cluster_led_by(scratch, name, os.path.join(folder, "etcd"))
     followers_forward(cluster, relay, is_ours=False)
@@ -246,7 +267,7 @@ def run(scratch):
     if ROUND_TRIP:
         measure(scratch)
         return
-    checks = [("a leader of ours", lambda: ours(scratch))]
+    checks = [("a leader of ours", lambda: ours(scratch)), ("a slow round", lambda: a_slow_round_is_waited_for(scratch))]
     for variable in "ETCD35_BIN", "OLD_RELEASE_BIN":
         if os.environ.get(variable):
             checks.append((f"a leader in {variable}", functools.partial(other_leader, scratch, variable, os.environ[variable])))
