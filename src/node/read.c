@@ -237,6 +237,8 @@ static void serve_time_to_live(struct node *node, struct node_request *request)
     struct lessor_lease lease;
     if (is_for_leader(node, request)) return;
     bool found = lessor_look_up(node->lessor, asked->id, node->now, &lease);
+    /* An overdue lease may still be renewed (node_renewed_until), and a negative TTL says that it is gone. */
+    if (found && lease.seconds_left < 0) lease.seconds_left = 0;
     node_begin_response(node);
     wire_uint_field_nonzero(&node->scratch, 2, (uint64_t)asked->id);
     wire_uint_field_nonzero(&node->scratch, 3, found ? (uint64_t)lease.seconds_left : UINT64_MAX);

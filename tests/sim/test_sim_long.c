@@ -107,6 +107,20 @@ static void a_renewal_that_waits_for_the_leader_is_in_time(void **state)
     assert_int_equal(story_status(story, leader).leases, 1);
 }
 
+/* Clients take a negative TTL for a lease that is gone. */
+static void an_overdue_lease_that_can_be_renewed_has_no_negative_ttl(void **state)
+{
+    struct story *story = *state;
+    size_t leader = story_leader(story);
+    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    request.id = grant(story, leader);
+    keep_busy(story, leader, leader, LONG);
+    const Etcdserverpb__LeaseTimeToLiveResponse *response =
+        story_ask(story, leader, NODE_LEASE_TIME_TO_LIVE, &request.base);
+    assert_int_equal(response->ttl, 0);
+    assert_int_equal(renew(story, leader, request.id)->ttl, TTL);
+}
+
 static void leases_end_although_one_long_run_follows_the_other(void **state)
 {
     struct story *story = *state;
@@ -256,6 +270,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_busy_leader_leads_on_and_commits, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_votes_and_appends, begin, end),
         cmocka_unit_test_setup_teardown(a_renewal_that_waits_for_the_leader_is_in_time, begin, end),
+        cmocka_unit_test_setup_teardown(an_overdue_lease_that_can_be_renewed_has_no_negative_ttl, begin, end),
         cmocka_unit_test_setup_teardown(leases_end_although_one_long_run_follows_the_other, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_refers_renewals_to_the_leader, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_refers_no_renewal_that_it_cannot_check, begin, end),
