@@ -39,8 +39,8 @@ static void fail(struct peer *peer, const char *why)
 {
     if (!peer->closing)
         log_warn(peer->peers->logger,
-                 "failed to ask a member whether this one has run before; its messages are ignored until it "
-                 "answers at its peer URL",
+                 "failed to ask a member about this one's past; while the log is new, its messages are "
+                 "ignored until it answers at its peer URL",
                  LOG_HEX("remote-peer-id", peer->id), LOG_STRING("error", why));
     peer->witness.url++;
     report(peer, true, false);

@@ -7,6 +7,9 @@
  * - A leader that knows more of this member's log than is there (raft/history.c).
  * - A leader at all, if this member is the only voter: it has founded its cluster a second time.
  *
+ * A member that was restored asks at every start with which data its peers began. One that was left out of the
+ * restore has the same ids and a higher term: it would be elected, and undo the restore.
+ *
  * A fenced node does nothing more, and node_run or node_stand_in_end returns the reason.
  */
 #include "node/node_internal.h"
@@ -151,7 +154,8 @@ struct error *node_message(struct node *node, const struct raft_message *message
 
 bool node_needs_witness(const struct node *node, uint64_t id)
 {
-    return node->config.asks_witnesses && !node_has_past(node) &&
+    bool was_restored = node->fence.origin > 1;
+    return node->config.asks_witnesses && (was_restored || !node_has_past(node)) &&
            !raft_ids_contain(&node->fence.witnesses, id);
 }
 
@@ -160,16 +164,17 @@ static bool has_other_origin(const struct node *node, const struct node_testimon
     return testimony->origin != 0 && node->fence.origin != 0 && testimony->origin != node->fence.origin;
 }
 
-/* Either of the two may be the odd one. A leader is not: a majority agrees with it. */
+/* Either of the two may be the odd one. A leader is not, and neither is a member with a past: a majority has
+ * agreed with them. */
 static void meet_other_origin(struct node *node, const struct raft_message *message, int64_t origin)
 {
-    if (raft_message_type_is_from_leader(message->type))
+    if (raft_message_type_is_from_leader(message->type) && !node_has_past(node))
         fence(node, error_new(ERROR_FENCED,
                               "it begins with the data of revision %" PRId64 ", but the leader %" PRIx64
                               " began with those of revision %" PRId64
                               ": the members were not all restored from the same snapshot",
                               node->fence.origin, message->from, origin));
-    else
+    else if (!raft_message_type_is_response(message->type)) /* there is one for each heartbeat */
         log_warn(node->logger,
                  "ignored a member that began with other data; restore all members from the same snapshot",
                  LOG_HEX("remote-member-id", message->from), LOG_INT("remote-first-revision", origin),
@@ -191,6 +196,9 @@ void node_witness(struct node *node, uint64_t id, const struct node_testimony *t
 {
     struct raft_messages held = node->fence.held;
     node->fence.held = (struct raft_messages){0};
+    /* The peer may have moved, which only its messages can tell. */
+    static const struct node_testimony nothing_against_it = {0};
+    if (testimony == NULL && node_has_past(node)) testimony = &nothing_against_it;
     /* With a past, it may have published itself since the question was sent. */
     if (testimony != NULL && testimony->has_started && !node_has_past(node) && node->fence.reason == NULL)
         fence(node, cluster_refuse_published(node->config.member_id));

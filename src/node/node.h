@@ -324,9 +324,10 @@ struct node_testimony {
     int64_t origin;   /* its own node_recovery.origin */
 };
 /* Whether messages from this member wait until it has been asked. That is so while this member's log has no
- * entry from a leader: its directory may have been emptied (fence.c). Look after passing in its messages. */
+ * entry from a leader: its directory may have been emptied. It is also so if it was restored from a snapshot
+ * (fence.c). Call this after passing in that member's messages. */
 bool node_needs_witness(const struct node *node, uint64_t id);
-/* Its answer; NULL: there was none, so its waiting messages are dropped. */
+/* Its answer; NULL: there was none. Without an entry from a leader, its waiting messages are then dropped. */
 void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony);
 
 /* A message to this member was not delivered. Entries are sent to it one message at a

@@ -183,12 +183,45 @@ def rejoins_with_old_origin(cluster, former):
     expect(not os.path.exists(f"{newcomer.data}/member/origin"), "it keeps the origin of another cluster")
 
 
+def old_member_returns(scratch):
+    """It was down when the others were restored. Its term is higher, and only a snapshot has its entries."""
+    flags = [*FLAGS, "--snapshot-count=10", "--snapshot-catchup-entries=1"]
+    cluster = Cluster(scratch, {f"returns{number}": etcd.OURS for number in range(3)}, flags=flags)
+    cluster.start()
+    put(cluster, b"saved")
+    *restored, old = cluster.servers
+    file = snapshot(scratch, old, "returns.db")
+    for server in cluster.servers * 2:
+        cluster.move_leader(server)
+    with etcd.Client(old) as client:
+        for _ in range(150):
+            client.put(b"unwanted", b"v")
+    end(cluster)
+    for server in restored:
+        restore(server, file)
+        server.spawn()
+    cluster.change(lambda client: client.put(b"since", b"v"))
+    for server in restored:  # they know of it from their directories alone
+        server.kill()
+    for server in cluster.servers:
+        server.spawn()
+
+    def has_met_it(server):
+        with etcd.Client(server) as client:
+            expect(client.get(b"since").count == 1, f"{server.name} has lost a write to the member that was not restored")
+        return "began with other data" in server.log_tail()
+    for server in restored:
+        wait_for(f"{server.name} ignores it", lambda server=server: has_met_it(server))
+    end(cluster)
+
+
 def run(scratch):
     emptied(scratch)
     rolled_back(scratch)
     restored_alone(scratch, [etcd.OURS] * 3)
     founder_emptied(scratch)
     not_all_restored(scratch)
+    old_member_returns(scratch)
     if not etcd.ETCD35:
         etcd.skip("the rest passed, but there is no etcd 3.5 to ask (ETCD35_BIN)")
     restored_alone(scratch, [os.path.join(etcd.ETCD35, "etcd")] * 2 + [etcd.OURS])
