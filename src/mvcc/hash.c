@@ -109,8 +109,8 @@ static struct mvcc_hash_job *job_new(struct mvcc_store *store)
 enum mvcc_status mvcc_hash_begin(struct mvcc_store *store, int64_t revision, struct mvcc_hash_job **job)
 {
     assert(!store->in_txn);
-    if (revision == 0) revision = store->revision;
-    for (size_t i = 0; i < store->hash_count; i++) {
+    /* As in etcd, only a revision that is named gets the hash of its compaction, which a restart forgets. */
+    for (size_t i = 0; i < store->hash_count && revision != 0; i++) {
         if (store->hashes[i].revision != revision) continue;
         *job = job_new(store);
         (*job)->done = true;
@@ -118,6 +118,7 @@ enum mvcc_status mvcc_hash_begin(struct mvcc_store *store, int64_t revision, str
         (*job)->result.current_revision = store->revision;
         return MVCC_OK;
     }
+    if (revision == 0) revision = store->revision;
     if (revision < store->compact_revision) return MVCC_COMPACTED;
     if (revision > store->revision) return MVCC_FUTURE_REVISION;
     *job = job_new(store);

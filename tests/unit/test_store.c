@@ -277,6 +277,9 @@ static void the_hashes_of_the_last_compactions_are_remembered(void **state)
     assert_int_equal(mvcc_stored_hashes(fixture->store, hashes), MVCC_STORED_HASHES_MAX);
     assert_int_equal(hashes[0].revision, 20);
     assert_int_equal(hashes[9].revision, 29);
+    struct mvcc_hash current; /* a member that has restarted must report the same */
+    assert_int_equal(hash_at(fixture->store, 0, 100, &current), MVCC_OK);
+    assert_int_equal(current.compact_revision, 29);
 }
 
 /* A hash must be the same before and after a running compaction removes a row. */
