@@ -323,6 +323,7 @@ static struct error *open_member(struct server *server)
     const struct member_bootstrap bootstrap = {
         .check_new = bootstrap_check_new,
         .find_running = bootstrap_find_running,
+        .check_force = bootstrap_check_force,
         .same_urls = bootstrap_same_urls,
         .context = &server->bootstrap,
     };

@@ -273,20 +273,32 @@ static bool is_downgrade(void *context, const struct answer *answer)
            (*enabled || bytes_equal(buf_bytes(&answer->body), BYTES_LITERAL("false")));
 }
 
+static void append_urls(struct cluster_urls *urls, const struct cluster_member *member)
+{
+    for (size_t i = 0; i < member->peer_urls.count; i++)
+        cluster_urls_append(urls, bytes_from_string(member->peer_urls.items[i]));
+}
+
+/* Returns the URL that has answered, or NULL. A member does so only after a linearizable read. */
+static const char *ask_for_downgrade(const struct bootstrap *bootstrap, const struct cluster_urls *urls,
+                                     int64_t timeout, bool *enabled)
+{
+    struct asking asking;
+    asking_init(&asking, bootstrap, urls);
+    const struct answer *answer =
+        ask_all(&asking, bootstrap, "/downgrade/enabled", timeout, is_downgrade, enabled);
+    const char *url = answer == NULL ? NULL : answer->url;
+    asking_deinit(&asking);
+    return url;
+}
+
 static bool is_downgrading(const struct bootstrap *bootstrap, uint64_t own)
 {
     struct cluster_urls urls = {0};
-    struct asking asking;
     bool enabled = false;
-    for (size_t i = 0; i < bootstrap->remote_count; i++) {
-        const struct cluster_member *member = &bootstrap->remotes[i];
-        for (size_t k = 0; k < member->peer_urls.count && member->id != own; k++)
-            cluster_urls_append(&urls, bytes_from_string(member->peer_urls.items[k]));
-    }
-    asking_init(&asking, bootstrap, &urls);
-    bool known =
-        ask_all(&asking, bootstrap, "/downgrade/enabled", DOWNGRADE_TIMEOUT, is_downgrade, &enabled) != NULL;
-    asking_deinit(&asking);
+    for (size_t i = 0; i < bootstrap->remote_count; i++)
+        if (bootstrap->remotes[i].id != own) append_urls(&urls, &bootstrap->remotes[i]);
+    bool known = ask_for_downgrade(bootstrap, &urls, DOWNGRADE_TIMEOUT, &enabled) != NULL;
     cluster_urls_deinit(&urls);
     return known && enabled;
 }
@@ -419,6 +431,55 @@ void bootstrap_deinit(struct bootstrap *bootstrap)
     members_free(bootstrap->remotes, bootstrap->remote_count);
     bootstrap->remotes = NULL;
     bootstrap->remote_count = 0;
+}
+
+/* ---- forcing ---- */
+
+static bool lists_member(struct members *members)
+{
+    for (size_t i = 0; i < members->count; i++)
+        if (members->items[i].id == members->id) return true;
+    return false;
+}
+
+/* The address may belong to another cluster by now, or to one that has removed this member. */
+static bool counts_on(struct bootstrap *bootstrap, const char *url, uint64_t cluster_id, uint64_t id)
+{
+    struct members members = {.bootstrap = bootstrap, .is_final = lists_member, .id = id};
+    struct cluster_urls urls = {0};
+    struct asking asking;
+    cluster_urls_append(&urls, bytes_from_string(url));
+    asking_init(&asking, bootstrap, &urls);
+    bool is_listed = ask_all(&asking, bootstrap, "/members", bootstrap->request_timeout, take_member_list,
+                             &members) != NULL;
+    asking_deinit(&asking);
+    members_free(members.items, members.count);
+    cluster_urls_deinit(&urls);
+    return is_listed && members.cluster_id == cluster_id;
+}
+
+/* If this member was the leader, the others need an election before they can answer. */
+struct error *bootstrap_check_force(void *context, const struct cluster *cluster, uint64_t cluster_id,
+                                    uint64_t id)
+{
+    struct bootstrap *bootstrap = context;
+    struct cluster_urls urls = {0};
+    struct error *error = NULL;
+    bool enabled = false;
+    for (size_t i = 0; i < cluster_member_count(cluster); i++)
+        if (cluster_member_at(cluster, i)->id != id) append_urls(&urls, cluster_member_at(cluster, i));
+    const char *alive = ask_for_downgrade(bootstrap, &urls, bootstrap->request_timeout, &enabled);
+    /* A change of the leader ends the reads that wait. */
+    if (alive == NULL) alive = ask_for_downgrade(bootstrap, &urls, DOWNGRADE_TIMEOUT, &enabled);
+    if (alive != NULL && counts_on(bootstrap, alive, cluster_id, id))
+        error =
+            error_new(ERROR_INVALID,
+                      "--force-new-cluster: this member's cluster has a quorum without it (asked at %s), and "
+                      "may have newer data. Start without this flag; or, to give up that cluster, stop its "
+                      "members first",
+                      alive);
+    cluster_urls_deinit(&urls);
+    return error;
 }
 
 /* ---- resolving host names ---- */

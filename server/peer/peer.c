@@ -325,7 +325,10 @@ void peers_were_removed(struct peers *peers, uint64_t by)
     if (peers->told_removed || peers->closed) return;
     peers->told_removed = true;
     log_error(peers->logger, "the member has been permanently removed from the cluster",
-              LOG_HEX("local-member-id", peers->config.member_id), LOG_HEX("told-by", by));
+              LOG_HEX("local-member-id", peers->config.member_id), LOG_HEX("told-by", by),
+              LOG_STRING("hint",
+                         "if nobody has removed it, that member was started with --force-new-cluster: keep "
+                         "this data directory, which may have newer writes"));
     peers->config.on_removed(peers->config.context);
 }
 

@@ -81,17 +81,22 @@ static void append_removals(struct wal_content *content, const struct raft_ids *
     }
 }
 
-static void drop_uncommitted(struct wal_content *content, uint64_t commit, const struct logger *logger)
+/* A change of the members could remove this one, and the others are removed anyway. It becomes an empty entry. */
+static void commit_rest(struct wal_content *content, const struct logger *logger)
 {
-    struct raft_entries *entries = &content->entries;
-    size_t kept = entries->count;
-    while (kept > 0 && entries->items[kept - 1].index > commit) kept--;
-    if (kept < entries->count)
-        log_info(logger, "discarding uncommitted WAL entries",
-                 LOG_UINT("entry-index", entries->items[kept].index),
-                 LOG_UINT("current-commit-index", commit),
-                 LOG_UINT("number-of-discarded-entries", entries->count - kept));
-    raft_entries_truncate(entries, kept);
+    uint64_t *commit = &content->hard_state.commit, before = *commit;
+    for (size_t i = 0; i < content->entries.count; i++) {
+        struct raft_entry *entry = &content->entries.items[i];
+        if (entry->index <= before) continue;
+        *commit = entry->index;
+        if (entry->type == RAFT_ENTRY_NORMAL) continue;
+        blob_unref(entry->data);
+        entry->type = RAFT_ENTRY_NORMAL;
+        entry->data = NULL;
+    }
+    if (*commit > before)
+        log_info(logger, "keeping WAL entries that were not known as committed",
+                 LOG_UINT("current-commit-index", before), LOG_UINT("number-of-entries", *commit - before));
 }
 
 struct error *member_force_alone(uint64_t id, uint64_t applied, const struct raft_snapshot *snapshot,
@@ -101,8 +106,8 @@ struct error *member_force_alone(uint64_t id, uint64_t applied, const struct raf
     uint64_t *commit = &content->hard_state.commit;
     if (*commit < applied) *commit = applied;
     if (*commit < snapshot->index) *commit = snapshot->index;
-    drop_uncommitted(content, *commit, logger);
     *first = *commit + 1;
+    commit_rest(content, logger);
     struct error *error = find_others(&others, snapshot, &content->entries);
     if (error == NULL) {
         if (!raft_ids_contain(&others.voters, id)) append_self(content, &others, id);

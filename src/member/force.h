@@ -1,9 +1,9 @@
 /* force: makes a member the only one of its cluster (--force-new-cluster) after the others were
  * lost for good.
  *
- * Committed entries are kept. Uncommitted ones are dropped, because nobody can tell any more whether they
- * were committed. New entries that remove all other members are added and are committed from the start, so
- * raft begins with this member alone. The other members' ids can never be used again.
+ * The whole log is kept. etcd drops the entries that are not known as committed, but a follower learns that only
+ * after their clients were answered. New entries that remove all other members are added and are committed from the
+ * start, so raft begins with this member alone. The other members' ids can never be used again.
  */
 #ifndef MEMBER_FORCE_H
 #define MEMBER_FORCE_H
@@ -13,7 +13,7 @@
 #include "wal/wal.h"
 
 /* Changes the hard state and the entries that were read from the log. `applied` is the backend's consistent
- * index, and `snapshot` the one that the log follows. The entries from index *first on are new and must be
+ * index, and `snapshot` the one that the log follows. The entries from index *first on must be
  * saved, together with the hard state. Returns ERROR_CORRUPT if a configuration change is invalid. */
 struct error *member_force_alone(uint64_t id, uint64_t applied, const struct raft_snapshot *snapshot,
                                  struct wal_content *content, uint64_t *first, const struct logger *logger)

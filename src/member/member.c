@@ -227,11 +227,29 @@ static struct error *load_snapshot(const struct member_options *options, struct 
     return error;
 }
 
+/* A copy that is forced at another address is a clone, which the others never meet. */
+static struct error *check_may_force(const struct member_options *options, const struct member *member)
+{
+    const struct member_bootstrap *bootstrap = options->bootstrap;
+    if (bootstrap == NULL || bootstrap->check_force == NULL) return NULL;
+    struct cluster *cluster = cluster_new(&(const struct cluster_options){.logger = NULL});
+    struct cluster_urls advertised = {0};
+    struct error *error = cluster_load(cluster, member->backend);
+    if (error == NULL) error = cluster_urls_parse(options->initial_advertise_peer_urls, &advertised);
+    const struct cluster_member *own = cluster_member(cluster, member->id);
+    if (error == NULL && own != NULL && cluster_urls_equal(&own->peer_urls, &advertised))
+        error = bootstrap->check_force(bootstrap->context, cluster, member->cluster_id, member->id);
+    cluster_urls_deinit(&advertised);
+    cluster_free(cluster);
+    return error;
+}
+
 /* Makes this member the only one (--force-new-cluster). member_begin saves the entries that do it. */
 static struct error *force_alone(const struct member_options *options, struct member *member,
                                  const struct raft_snapshot *snapshot, struct wal_content *content)
 {
     uint64_t first;
+    TRY(check_may_force(options, member));
     TRY(member_force_alone(member->id, applied_index(member), snapshot, content, &first, options->logger));
     member->unsaved.hard_state = content->hard_state;
     for (size_t i = 0; i < content->entries.count; i++) {

@@ -24,7 +24,7 @@
 #include "node/node.h"
 #include "wal/wal.h"
 
-/* Questions to other members on a first start. The caller provides these functions, which may wait for
+/* Questions to other members on a first or forced start. The caller provides these functions, which may wait for
  * the network. */
 struct member_bootstrap {
     /* In a new cluster: returns ERROR_FENCED if another member reports that `id` has run before. */
@@ -34,6 +34,9 @@ struct member_bootstrap {
      * has run before, sets them too, but returns ERROR_FENCED. */
     struct error *(*find_running)(void *context, const struct cluster_initial *initial, const char *name,
                                   uint64_t *cluster_id, uint64_t *ids);
+    /* Before --force-new-cluster: fails if the other members of `cluster` work without `id`. May be NULL. */
+    struct error *(*check_force)(void *context, const struct cluster *cluster, uint64_t cluster_id,
+                                 uint64_t id);
     /* Whether two different lists of URLs mean the same addresses. */
     cluster_same_urls *same_urls;
     void *context;

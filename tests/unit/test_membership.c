@@ -6,6 +6,7 @@
 #include "backend/backend.h"
 #include "base/wire.h"
 #include "fs/fs_sim.h"
+#include "member/force.h"
 #include "raft/codec.h"
 #include "tests/unit/cluster_fixture.h"
 #include "wal/wal.h"
@@ -305,6 +306,34 @@ static void remaining_v2_keys_refuse_the_start(void **state)
     end(scene);
 }
 
+/* A follower learns that an entry is committed only after its client has been answered. */
+static void a_forced_member_keeps_the_writes_in_its_log_and_is_not_removed_by_it(void **state)
+{
+    (void)state;
+    struct scene *scene = begin();
+    struct buf removal = {0};
+    uint64_t first = 0;
+    raft_ids_append(&scene->snapshot.conf_state.voters, 1);
+    raft_ids_append(&scene->snapshot.conf_state.voters, 2);
+    raft_encode_conf_change(&removal, &(const struct raft_conf_change){.type = RAFT_CONF_CHANGE_REMOVE_NODE,
+                                                                       .node_id = 1});
+    add_entry(scene, RAFT_ENTRY_NORMAL, BYTES_LITERAL("committed"));
+    add_entry(scene, RAFT_ENTRY_CONF_CHANGE, buf_bytes(&removal));
+    add_entry(scene, RAFT_ENTRY_NORMAL, BYTES_LITERAL("acknowledged"));
+    struct wal_content content = {.hard_state = {.term = 1, .commit = 1}, .entries = scene->entries};
+    must(member_force_alone(1, 0, &scene->snapshot, &content, &first, &log_discard));
+    scene->entries = content.entries;
+    const struct raft_entry *entries = content.entries.items;
+    assert_int_equal(first, 2);
+    assert_int_equal(content.entries.count, 4);
+    assert_int_equal(content.hard_state.commit, 4);
+    assert_true(entries[1].type == RAFT_ENTRY_NORMAL && entries[1].data == NULL);
+    assert_true(bytes_equal(blob_bytes(entries[2].data), BYTES_LITERAL("acknowledged")));
+    assert_int_equal(entries[3].type, RAFT_ENTRY_CONF_CHANGE);
+    buf_deinit(&removal);
+    end(scene);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -316,6 +345,7 @@ int main(void)
         cmocka_unit_test(rafts_configuration_decides_who_votes),
         cmocka_unit_test(a_vote_lost_in_a_snapshot_is_restored),
         cmocka_unit_test(remaining_v2_keys_refuse_the_start),
+        cmocka_unit_test(a_forced_member_keeps_the_writes_in_its_log_and_is_not_removed_by_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
