@@ -1,6 +1,7 @@
 /* The main program: parses the configuration, opens the log and runs the server. */
 #include "base/arena.h"
 #include "base/memory.h"
+#include "base/standard_streams.h"
 #include "config.h"
 #include "server/forwarder/forwarder.h"
 #include "server/log/logging.h"
@@ -206,6 +207,7 @@ static int start(struct options_parsed *parsed, int argc, char **argv, int *sign
 
 int main(int argc, char **argv)
 {
+    if (!standard_streams_ensure()) return EXIT_FAILURE;
     descriptors_prepare();
     allocator_start();
     set_signals();

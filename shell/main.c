@@ -1,10 +1,12 @@
 /* etcdctl: runs one command from the command line, or the interactive shell. */
+#include "base/standard_streams.h"
 #include "shell/base/help.h"
 #include "shell/base/shell.h"
 #include "shell/repl/repl.h"
 
 #include <locale.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -92,6 +94,7 @@ static int print_man_page(struct shell *shell)
 
 int main(int argument_count, char **arguments)
 {
+    if (!standard_streams_ensure()) return EXIT_FAILURE;
     setlocale(LC_CTYPE, "");
     struct shell shell;
     shell_init(&shell, shell_standard_streams(), environ);

@@ -1,10 +1,12 @@
 /* etcdtop: a dashboard for etcd clusters. */
+#include "base/standard_streams.h"
 #include "tui/dashboard.h"
 #include "tui/lab/lab.h"
 #include "tui/replay.h"
 
 #include <locale.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -28,6 +30,7 @@ static int run(struct options *options)
 
 int main(int count, char **arguments)
 {
+    if (!standard_streams_ensure()) return EXIT_FAILURE;
     setlocale(LC_CTYPE, "");
     if (count > 1 && strcmp(arguments[1], "lab") == 0) return lab_main(count - 2, arguments + 2);
     struct options options;
