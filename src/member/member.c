@@ -136,10 +136,14 @@ static struct error *check_is_fresh(const struct member *member)
 {
     uint64_t index = backend_consistent_index(member->backend);
     if (index == 0) return NULL;
-    return error_new(ERROR_CORRUPT,
-                     "the database in %s holds entries up to index %llu, but there is no log in %s: restore "
-                     "the log, or remove both",
-                     member->directory.snap, (unsigned long long)index, member->directory.wal);
+    return error_new(
+        ERROR_CORRUPT,
+        "the database in %s holds entries up to index %llu, but there is no log in %s: if the "
+        "log's volume is not mounted, mount it. If the log is lost, remove this member from the "
+        "cluster and add it again with an empty data directory. If it is the only member, keep the "
+        "database: `etcdutl snapshot restore %s/db --skip-hash-check` makes a new data directory "
+        "from it, without the writes of the last moments before a crash",
+        member->directory.snap, (unsigned long long)index, member->directory.wal, member->directory.snap);
 }
 
 /* The others know it as started. If only its log is missing, a volume may not be mounted, and it may come back. */

@@ -138,7 +138,7 @@ def log_damage(scratch, template):
     refused(scratch, template, "log, a size of zero", lambda data: wipe(os.path.join(data, path), offset, 8),
             "wal: the size of a record is damaged", *where)
     refused(scratch, template, "log is gone", lambda data: os.remove(os.path.join(data, path)), "the database in",
-            "but there is no log in")
+            "but there is no log in", "mount it", "member/snap/db --skip-hash-check")
     # The file is truncated before the state that the database already has.
     refused(scratch, template, "log, cut short", lambda data: os.truncate(os.path.join(data, path), offset + size // 2 // 8 * 8),
             "ends at index", "but the backend holds entries up to index")
