@@ -91,8 +91,9 @@ void events_told_removed(void *context)
 static void on_reply(void *context, struct node_request *request)
 {
     struct server *server = context;
-    if (request->for_leader && !CONTAINER(request, struct rpc, request)->stays)
-        peers_ask_leader(server->peer.peers, request);
+    if (request->roll_call.state == NODE_ROLL_CALL_WANTED ||
+        (request->for_leader && !CONTAINER(request, struct rpc, request)->stays))
+        peers_ask(server->peer.peers, request);
     else
         rpc_on_reply(context, request);
 }

@@ -87,6 +87,7 @@ static void configure_node(struct server *server)
         .election_ticks = (unsigned)(options->election_timeout / options->heartbeat_interval),
         .pre_vote = options->pre_vote,
         .asks_witnesses = true,
+        .calls_roll = true,
         .snapshot_count = options->snapshot_count,
         .lease_checkpoint_interval = options->gates[GATE_LEASE_CHECKPOINT] ? LEASE_CHECKPOINT_INTERVAL : 0,
         .lease_checkpoint_persist = options->gates[GATE_LEASE_CHECKPOINT_PERSIST],

@@ -520,7 +520,10 @@ static void on_wake(struct loop *loop, struct loop_task *task)
     for (struct mail *mail = mailbox_take(&peers->questions); mail != NULL;) {
         struct node_request *request = CONTAINER(mail, struct node_request, mail);
         mail = mail->next;
-        peer_forward(peers, request);
+        if (request->roll_call.state == NODE_ROLL_CALL_WANTED)
+            peer_roll_call(peers, request);
+        else
+            peer_forward(peers, request);
     }
     while (recalls != NULL) {
         struct rpc *rpc = CONTAINER(recalls, struct rpc, recalled);
@@ -573,7 +576,7 @@ static void cancel_forwarded(void *context, struct rpc *rpc)
     peers_wake(peers);
 }
 
-void peers_ask_leader(struct peers *peers, struct node_request *request)
+void peers_ask(struct peers *peers, struct node_request *request)
 {
     rpc_leaves(CONTAINER(request, struct rpc, request), cancel_forwarded, peers);
     mailbox_put(&peers->questions, &request->mail);

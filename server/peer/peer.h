@@ -84,8 +84,8 @@ void peers_set_membership(struct peers *peers, const struct cluster *cluster);
 
 /* Forwards a request that only the leader can answer (node_request.for_leader) and that belongs to a struct
  * rpc. Retries it, here or at a new leader, until it has a result. The engine's on_reply is not called for
- * it. Node thread. */
-void peers_ask_leader(struct peers *peers, struct node_request *request);
+ * it. Or makes the roll call that the request wants, and submits it again. Node thread. */
+void peers_ask(struct peers *peers, struct node_request *request);
 
 /* Requests the HashKV at `revision` from all other members. `done` receives one answer per member within the
  * request timeout; they are borrowed. It may run before this function returns. Loop thread. */

@@ -7,6 +7,7 @@
  *   peer_forward.c    requests that only the leader can answer
  *   peer_renewals.c   renews many leases for another member
  *   peer_round.c      sends the same request to all members
+ *   peer_roll_call.c  who answers now, before a change of members
  *   peer_hash.c       hashes of the other members' data
  *   peer_turns.c      which member may defragment or back up now
  *   peer_witness.c    what the other members know of this one's past
@@ -260,7 +261,7 @@ bool peer_parse_versions(struct bytes body, struct buf *server, struct buf *clus
 
 /* ---- peer_forward.c ---- */
 
-/* Queues a request from peers_ask_leader. */
+/* Queues a request for the leader from peers_ask. */
 void peer_forward(struct peers *peers, struct node_request *request);
 /* Sends queued requests while there are connections for them. Takes back those at a former leader. */
 void peer_forward_send(struct peers *peers);
@@ -292,6 +293,11 @@ void peer_round_begin(struct peers *peers, const struct peer_round_kind *kind, s
                       int64_t deadline, void *context);
 /* Ends all pending rounds; members without a response count as silent. peers->closed must be set. */
 void peer_rounds_close(struct peers *peers);
+
+/* ---- peer_roll_call.c ---- */
+
+/* For the request of a struct rpc. If that is canceled, it returns when the roll call has ended. */
+void peer_roll_call(struct peers *peers, struct node_request *request);
 
 /* ---- peer_turns.c ---- */
 

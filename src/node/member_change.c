@@ -1,11 +1,12 @@
 /* Turns MemberAdd, MemberRemove, MemberUpdate and MemberPromote into configuration changes and proposes them.
  *
- *     checks that depend on this member ─▶ a ReadIndex round ─▶ all checks ─▶ proposed ─▶ members.c
+ *     checks that depend on this member ─▶ a ReadIndex round ─▶ all checks ─▶ a roll call ─▶ all checks
+ *     ─▶ proposed ─▶ members.c
  *
- * Whether a quorum would remain (--strict-reconfig-check) depends on this member's connections. A member that
- * has lost the quorum says so at once. The round ensures that a member which is behind judges the change by
- * the present members, so that all give the same answer. members.c repeats the checks on which all members
- * must agree when the entry is applied. */
+ * Whether a quorum would remain (--strict-reconfig-check) depends on this member's connections, and on who
+ * answers the roll call. A member that has lost the quorum says so at once. The round ensures that a member
+ * which is behind judges the change by the present members, so that all give the same answer. members.c repeats
+ * the checks on which all members must agree when the entry is applied. */
 #include "node/node_internal.h"
 
 #include "base/wire.h"
@@ -69,6 +70,7 @@ static enum api_error parse_promote(struct node *node, uint64_t id, struct clust
     uint64_t own = 0, theirs = 0;
     bool found = false;
     change->kind = CLUSTER_PROMOTE;
+    change->member.id = id;
     if (node->soft.role != RAFT_LEADER) return API_ERROR_NOT_LEADER;
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
         struct raft_progress_status progress = raft_progress_at(node->raft, i);
@@ -130,46 +132,80 @@ static bool is_refused_at_once(enum api_error error)
            error == API_ERROR_UNHEALTHY || error == API_ERROR_MEMBER_NOT_ENOUGH_STARTED;
 }
 
+static int64_t never_connected(void *context, uint64_t id)
+{
+    (void)context;
+    (void)id;
+    return -1;
+}
+
+/* Returns the request to the caller for a roll call, if the change depends on other members. */
+static bool leaves_for_roll_call(struct node *node, struct node_request *request,
+                                 const struct cluster_change *change)
+{
+    if (!node->config.calls_roll || !node->config.strict_reconfig_check ||
+        change->kind == CLUSTER_ADD_LEARNER)
+        return false;
+    enum api_error alone = cluster_check_strict(node->cluster, change, never_connected, NULL);
+    if (alone != API_ERROR_UNHEALTHY && alone != API_ERROR_LEARNER_NOT_READY) return false;
+    request->roll_call = (struct node_roll_call){.state = NODE_ROLL_CALL_WANTED,
+                                                 .kind = change->kind,
+                                                 .member = change->member.id};
+    node_reply(node, request, alone);
+    return true;
+}
+
 /* Configuration changes have no timeout. They wait for a leader for as long as their client does. */
 void node_change_members(struct node *node, struct node_request *request)
 {
+    node->more = true;
+    if (request->roll_call.state == NODE_ROLL_CALL_DONE) {
+        node_propose_member_change(node, request);
+        return;
+    }
     struct cluster_change change = {0};
     enum api_error error = check_change(node, request, &change);
-    cluster_change_deinit(&change);
-    if (is_refused_at_once(error))
-        refuse(node, request, error);
-    else
+    /* The leader to which a promotion is forwarded may be an etcd, which calls no roll. */
+    bool is_forwarded = error == API_ERROR_NOT_LEADER && node->soft.lead != RAFT_NONE;
+    if (!is_refused_at_once(error))
         node_queue_put(node_cannot_propose(node) ? &node->changes_held : &node->reads_waiting, request);
-    node->more = true;
+    else if (!is_forwarded || !leaves_for_roll_call(node, request, &change))
+        refuse(node, request, error);
+    cluster_change_deinit(&change);
+}
+
+static void propose(struct node *node, struct node_request *request, const struct cluster_change *change)
+{
+    struct buf context = {0};
+    struct raft_conf_change conf_change = {0};
+    cluster_change_write(change, &context, &conf_change);
+    conf_change.id = node_next_id(node);
+    request->node.member = change->member.id;
+    enum raft_result result = raft_propose_conf_change(node->raft, &conf_change);
+    node->more = true; /* this run has already taken raft's output */
+    buf_deinit(&context);
+    if (result != RAFT_OK)
+        node_reply_text(node, request, raft_result_text(result));
+    else
+        node_register_waiter(node, request, conf_change.id, &node->member_changes);
 }
 
 void node_propose_member_change(struct node *node, struct node_request *request)
 {
     struct cluster_change change = {0};
     enum api_error error = check_change(node, request, &change);
-    if (error != API_OK) {
-        cluster_change_deinit(&change);
+    bool had_roll_call = request->roll_call.state == NODE_ROLL_CALL_DONE;
+    request->roll_call.state = NODE_ROLL_CALL_NONE; /* a change that has to wait needs another one */
+    if (had_roll_call && request->roll_call.verdict != API_OK &&
+        (error == API_OK || error == API_ERROR_NOT_LEADER))
+        error = request->roll_call.verdict;
+    if (error != API_OK)
         refuse(node, request, error);
-        return;
-    }
-    if (node_cannot_propose(node)) {
-        cluster_change_deinit(&change);
+    else if (node_cannot_propose(node))
         node_queue_put(&node->changes_held, request);
-        return;
-    }
-    struct buf context = {0};
-    struct raft_conf_change conf_change = {0};
-    cluster_change_write(&change, &context, &conf_change);
-    conf_change.id = node_next_id(node);
-    request->node.member = change.member.id;
-    enum raft_result result = raft_propose_conf_change(node->raft, &conf_change);
-    node->more = true; /* this run has already taken raft's output */
-    buf_deinit(&context);
+    else if (had_roll_call || !leaves_for_roll_call(node, request, &change))
+        propose(node, request, &change);
     cluster_change_deinit(&change);
-    if (result != RAFT_OK)
-        node_reply_text(node, request, raft_result_text(result));
-    else
-        node_register_waiter(node, request, conf_change.id, &node->member_changes);
 }
 
 void node_release_member_changes(struct node *node)

@@ -64,7 +64,7 @@ void node_queue_remove(struct node_request *request)
 /* Counts the promotion of a learner. If the request is forwarded, the leader counts it. */
 static void count_promotion(struct node *node, const struct node_request *request)
 {
-    if (request->for_leader) return;
+    if (request->for_leader || request->roll_call.state == NODE_ROLL_CALL_WANTED) return;
     if (request->error == API_OK)
         metric_add(&node->metrics.learner_promotes, 1);
     else

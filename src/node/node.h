@@ -114,6 +114,16 @@ struct node_share {
     bool (*lets_read_on)(struct node_share *share); /* after each slice but the last of a whole response */
 };
 
+/* A connection stays up for seconds after its member has frozen or was cut off. So with node_config.calls_roll,
+ * a change of members that needs other members comes back as NODE_ROLL_CALL_WANTED, which is no result. The
+ * caller finds out who answers now, sets `verdict` and NODE_ROLL_CALL_DONE, and submits the request again. */
+struct node_roll_call {
+    enum { NODE_ROLL_CALL_NONE, NODE_ROLL_CALL_WANTED, NODE_ROLL_CALL_DONE } state;
+    enum cluster_change_kind kind;
+    uint64_t member;
+    enum api_error verdict; /* of cluster_check_strict, if only those that have answered are connected */
+};
+
 /* One request. The caller allocates it and lends it to the node from node_submit until it comes back in
  * node_ready.replies, exactly once, with `error` or `response` set. Until then `message`, `raw` and the
  * memory they point to must not change. */
@@ -139,6 +149,7 @@ struct node_request {
     bool for_leader;        /* set with an error: only the leader can answer, so ask `leader` */
     uint64_t leader;        /* 0: there is no leader */
     uint64_t auth_revision; /* revision of users and roles when the request was answered */
+    struct node_roll_call roll_call;
 
     /* For slow-request warnings and statistics. */
     int64_t submitted_at;    /* nanoseconds, set by node_submit */
@@ -235,6 +246,7 @@ struct node_config {
     int64_t downgrade_check_interval; /* nanoseconds; 0: the normal interval */
     bool pass_over_v2_keys;     /* ignore entries written through the v2 API; otherwise they are an error */
     bool strict_reconfig_check; /* refuse membership changes that would lose the quorum */
+    bool calls_roll;            /* the caller attends to node_request.roll_call; otherwise none is wanted */
     cluster_sha1 *sha1;         /* computes the ids of new members */
     bool simple_tokens;         /* the node issues simple tokens; otherwise the caller issues signed ones */
     int64_t token_ttl;          /* nanoseconds until an unused simple token expires */

@@ -10,6 +10,7 @@ import sys
 
 sys.dont_write_bytecode = True
 
+import functools
 import os
 import shutil
 import time
@@ -269,10 +270,45 @@ def handed_over(server, writer):
     server.program = ours
 
 
-def all_three(scratch):
+def run_frozen(scratch):
+    """A frozen member's connections stay up, here for an hour. It must not count, whoever is asked."""
+    cluster = Cluster(scratch, {name: etcd.OURS for name in ("p", "q", "r")}, flags=PATIENT)
+    cluster.start()
+    learner = cluster.join("pupil", learner=True)
+    voters = cluster.servers[:3]
+    ids = {server: cluster.id_of(server) for server in cluster.servers}
+    for server in voters:
+        with etcd.Client(server) as client:
+            wait_for("the voters are connected", lambda client=client: refused_learner(client))
+    leader, _ = cluster.wait_for_leader(among=voters)
+    follower, frozen = (server for server in voters if server is not leader)
+    cluster.freeze(frozen)
+    cluster.freeze(learner)
+    unhealthy = "etcdserver: unhealthy cluster"
+    changes = [("remove", lambda client: client.member_remove(ID=ids[follower]), unhealthy),
+               ("add", lambda client: client.member_add(frozen.endpoint), unhealthy),
+               ("promote", lambda client: client.member_promote(ids[learner]),
+                "etcdserver: can only promote a learner member which is in sync with leader")]
+
+    def check(server, change, text):
+        with etcd.Client(server) as client:
+            refused(lambda: change(client), text)
+
+    etcd.side_by_side([(f"{name} through {server.name}", functools.partial(check, server, change, text))
+                       for server in (leader, follower) for name, change, text in changes])
+    cluster.change(lambda client: client.member_remove(ID=ids[frozen]), follower)
+    frozen.kill()
+    cluster.servers.remove(frozen)
+    cluster.thaw(learner)
+    cluster.change(lambda client: client.member_promote(ids[learner]), follower)
+    cluster.stop()
+
+
+def run_all(scratch):
     run(scratch)
     run_replacement(scratch)
     run_force(scratch)
+    run_frozen(scratch)
 
 
-etcd.main(all_three)
+etcd.main(run_all)
