@@ -272,7 +272,7 @@ def handed_over(server, writer):
 
 def run_frozen(scratch):
     """A frozen member's connections stay up, here for an hour. It must not count, whoever is asked."""
-    cluster = Cluster(scratch, {name: etcd.OURS for name in ("p", "q", "r")}, flags=PATIENT)
+    cluster = Cluster(scratch, {name: etcd.OURS for name in ("ice", "frost", "snow")}, flags=PATIENT)
     cluster.start()
     learner = cluster.join("pupil", learner=True)
     voters = cluster.servers[:3]
