@@ -131,6 +131,10 @@ def restored_alone(scratch, programs):
     cluster.move_leader(cluster.servers[1])  # a new leader does not know what it had
     restore(victim, file)
     is_refused(victim, PUBLISHED)
+    victim.spawn(["--force-new-cluster"])
+    wait_for("the flag is refused", lambda: victim.process.poll() is not None)
+    expect("has a quorum without it" in victim.log_tail(), f"forced beside a living cluster:\n{victim.log_tail()}")
+    end(cluster)
     victim.start(["--force-new-cluster"], timeout=LIMIT)  # the operator's word that these data count
     with etcd.Client(victim) as client:
         expect(client.get(b"k").count == 1, "the forced member lacks its data")
