@@ -98,6 +98,7 @@ KNOWN = [
     # We follow etcd 3.6.
     Known("etcd 3.5", "value of snapshot-count: 10000 <> 100000$|value of auto-compaction-mode: periodic <> $", "",
           "the defaults have changed"),
+    Known("etcd 3.5", LENIENT + "unsupported compaction mode", "--config-file", "its file has no default for the mode"),
     Known("etcd 3.5", "start: .*v2-deprecation", "not-yet|skip-check", "the choices have changed"),
     Known("etcd 3.5", LENIENT + "proxyFlag", "\nproxy: off", "YAML reads off as false, which etcd 3.5 does not know"),
     # Mended since the last release.
