@@ -28,7 +28,7 @@ static void report(const struct peer *peer, bool is_silent, bool has_started)
 {
     if (peer->peers->closed) return;
     struct answer *answer = mem_alloc(sizeof(*answer));
-    *answer = (struct answer){.task.run = tell_node,
+    *answer = (struct answer){.task = {.run = tell_node, .stand_in = engine_task_stands_in},
                               .id = peer->id,
                               .is_silent = is_silent,
                               .testimony = {.has_started = has_started, .origin = peer->witness.origin}};

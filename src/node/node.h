@@ -450,7 +450,8 @@ void node_collect(struct node *node, struct node_ready *ready);
 /* ---- standing in: on another thread, while raft is lent ---- */
 
 /* Begins a turn, and tells raft the time. Until its end, only node_message (without RAFT_SNAP),
- * node_log_persisted and node_stand_in_refers may be called. Other inputs wait for the next node_tick. */
+ * node_needs_witness, node_witness, node_log_persisted and node_stand_in_refers may be called. Other inputs wait
+ * for the next node_tick. */
 void node_stand_in_begin(struct node *node, int64_t now);
 /* Returns true if the request renews a lease, and is answered with for_leader. The leader may not have this
  * long work, and would let the lease expire. Otherwise, and always while authentication is enabled, the request is

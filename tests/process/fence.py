@@ -12,8 +12,8 @@ import sys
 sys.dont_write_bytecode = True
 
 import etcd
-from clusters import LIMIT, Cluster, wait_for
-from etcd import expect
+from clusters import LIMIT, Cluster, later, wait_for
+from etcd import expect, rpc
 
 FLAGS = ["--strict-reconfig-check=false"]  # or each change would wait five seconds
 PUBLISHED = "has already been bootstrapped"
@@ -219,6 +219,34 @@ def old_member_returns(scratch):
     end(cluster)
 
 
+def restored_and_busy(scratch):
+    """It must ask the other follower before it votes, while it applies an entry for minutes (long_apply.py)."""
+    flags = ["--max-txn-ops=20000"]
+    source = scratch.server("keys").start(flags)
+    with etcd.Client(source) as client:
+        for first in range(0, 40000, 2000):
+            client.txn(success=[rpc.RequestOp(request_put=rpc.PutRequest(key=b"k%d" % key)) for key in range(first, first + 2000)])
+    file = snapshot(scratch, source, "keys.db")
+    source.kill()
+    cluster = Cluster(scratch, {f"busy{number}": etcd.OURS for number in range(3)}, flags=flags)
+    for server in cluster.servers:
+        restore(server, file)
+    cluster.start()
+    leader, busy, other = cluster.servers
+    cluster.move_leader(leader)
+    busy.kill()
+    busy.start(timeout=LIMIT)
+    newest = rpc.RangeRequest(key=b"k", range_end=b"l", limit=1, sort_order=rpc.RangeRequest.DESCEND, sort_target=rpc.RangeRequest.MOD)
+    with etcd.Client(busy) as applying, etcd.Client(other, timeout=2) as client:
+        endless = later(applying, "txn", timeout=600,
+                        success=[rpc.RequestOp(request_put=rpc.PutRequest(key=b"begun")), *[rpc.RequestOp(request_range=newest)] * 15000])
+        wait_for("the entry is committed", lambda: client.get(b"begun").kvs)
+        leader.kill()
+        wait_for("a new leader commits", lambda: client.put(b"meanwhile", b""))
+        expect(not endless.done(), "the entry has ended too soon to prove anything")
+    end(cluster)
+
+
 def run(scratch):
     emptied(scratch)
     rolled_back(scratch)
@@ -226,6 +254,7 @@ def run(scratch):
     founder_emptied(scratch)
     not_all_restored(scratch)
     old_member_returns(scratch)
+    restored_and_busy(scratch)
     if not etcd.ETCD35:
         etcd.skip("the rest passed, but there is no etcd 3.5 to ask (ETCD35_BIN)")
     restored_alone(scratch, [os.path.join(etcd.ETCD35, "etcd")] * 2 + [etcd.OURS])

@@ -24,6 +24,7 @@ for round in $(seq "${TSAN_ROUNDS:-1}"); do
     ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/auth_cluster.py"
     ETCD_BIN=$build/etcd "$source/tests/process/rolling.py"
     ETCD_BIN=$build/etcd "$source/tests/process/long_apply.py"
+    ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/renewals.py"
     ETCD_BIN=$build/etcd "$source/tests/process/catch_up.py"
     ETCD_BIN=$build/etcd "$source/tests/process/page_cache.py" || [ $? = 77 ] # skipped on some file systems
     ETCD35_BIN= ETCD_BIN=$build/etcd "$source/tests/process/membership.py"
