@@ -119,6 +119,8 @@ struct peer_witness {
     struct http1_client *client; /* NULL: no question is under way */
     size_t url;
     int64_t origin;
+    size_t failures; /* in a row */
+    int64_t first_failure_at;
 };
 
 /* One of the other members. */

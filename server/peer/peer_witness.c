@@ -1,12 +1,19 @@
 /* Asks another member what it knows of this one's past (node/fence.c), with GET /members. Any etcd answers with
  * its members; ours add their origin in a header. The node wants this whenever messages of that member wait, so
- * a question that fails is not repeated here. */
+ * a question that fails is not repeated here.
+ *
+ * etcd's protocol also works if only one of two members can open connections. So a member that goes on sending,
+ * but cannot be asked, counts after a while as one that knows nothing. */
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
 #include "base/text.h"
 
 #include <stdlib.h>
+
+#define PATIENCE (3 * SECOND)
+
+enum { FAILURES_MAX = 3 };
 
 /* The answer on its way to the node. */
 struct answer {
@@ -37,13 +44,19 @@ static void report(const struct peer *peer, bool is_silent, bool has_started)
 
 static void fail(struct peer *peer, const char *why)
 {
-    if (!peer->closing)
+    struct peer_witness *witness = &peer->witness;
+    int64_t now = clock_monotonic();
+    witness->url++;
+    if (witness->failures++ == 0) witness->first_failure_at = now;
+    bool gives_up = !peer->closing && witness->failures >= FAILURES_MAX * peer->urls.count &&
+                    now - witness->first_failure_at >= PATIENCE;
+    if (!peer->closing && (witness->failures == 1 || gives_up))
         log_warn(peer->peers->logger,
-                 "failed to ask a member about this one's past; while the log is new, its messages are "
-                 "ignored until it answers at its peer URL",
+                 gives_up ? "cannot reach a member that reaches this one; heeding it without asking about "
+                            "this one's past"
+                          : "failed to ask a member about this one's past",
                  LOG_HEX("remote-peer-id", peer->id), LOG_STRING("error", why));
-    peer->witness.url++;
-    report(peer, true, false);
+    report(peer, !gives_up, false);
 }
 
 static void on_response(struct http1_client_request *request, int status, const struct http_header *headers,
@@ -73,6 +86,12 @@ static bool is_listed_as_started(struct bytes body, uint64_t id)
     return has_started;
 }
 
+static void succeed(struct peer *peer, struct bytes body)
+{
+    peer->witness.failures = 0;
+    report(peer, false, is_listed_as_started(body, peer->peers->config.member_id));
+}
+
 /* A proxy between the members that does not pass on this path will never tell more. */
 static void on_done(struct http1_client_request *request, const struct error *error)
 {
@@ -82,8 +101,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
     else if (http1_client_request_status(request) >= 500)
         fail(peer, "it answers with a server error");
     else
-        report(peer, false,
-               is_listed_as_started(http1_client_request_body(request), peer->peers->config.member_id));
+        succeed(peer, http1_client_request_body(request));
     peer_witness_stop(peer);
 }
 

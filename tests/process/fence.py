@@ -12,6 +12,7 @@ import sys
 sys.dont_write_bytecode = True
 
 import etcd
+from certificates import Authority, Security
 from clusters import LIMIT, Cluster, later, wait_for
 from etcd import expect, rpc
 
@@ -141,6 +142,19 @@ def restored_alone(scratch, programs):
     end(cluster)
 
 
+def cannot_ask(scratch):
+    """The others refuse a new member's connections, but it accepts theirs. As in etcd, it takes part."""
+    authority = Authority(scratch.path("ca"), "ca")
+    pair = authority.issue("member", names="IP:127.0.0.1")
+    stranger = Authority(scratch.path("other-ca"), "other").issue("stranger", names="IP:127.0.0.1")
+    cluster = Cluster(scratch, {f"asks{number}": etcd.OURS for number in range(3)},
+                      security=Security(authority, pair, clients=False, peers=True))
+    for server in cluster.servers[:2]:
+        server.spawn()
+    cluster.servers[2].start([f"--peer-client-cert-file={stranger.certificate}", f"--peer-client-key-file={stranger.key}"], timeout=LIMIT)
+    end(cluster)
+
+
 def founder_emptied(scratch):
     """As with kubeadm, the first member's flags name only itself."""
     cluster = started(scratch, "founder", [etcd.OURS])
@@ -252,6 +266,7 @@ def run(scratch):
     rolled_back(scratch)
     restored_alone(scratch, [etcd.OURS] * 3)
     founder_emptied(scratch)
+    cannot_ask(scratch)
     not_all_restored(scratch)
     old_member_returns(scratch)
     restored_and_busy(scratch)
