@@ -348,6 +348,8 @@ static void make(struct world *world)
     if (mistakes->kind == MISTAKE_SWAP) {
         swap(world);
     } else if (mistakes->kind == MISTAKE_COPY) {
+        /* The original goes on running, and may have heard the others long ago. */
+        for (size_t i = 0; i < SIM_CLUSTER_MEMBERS_MAX; i++) mistakes->known.has_heard[i] = true;
         make_stray(world, copy_disk(world));
         start_stray(world);
     } else if (mistakes->kind == MISTAKE_FORCE) {
