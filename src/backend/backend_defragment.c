@@ -92,6 +92,24 @@ static struct error *catch_up(struct backend *backend, struct bolt *copy, size_t
     return error;
 }
 
+/* The backend holds the lock of its file, so a lock that can be taken shows another file. */
+struct error *backend_check_path(const struct backend *backend)
+{
+    struct fs_file *file = NULL;
+    struct error *error = fs_open(backend->fs, backend->path, FS_READ, &file);
+    if (error == NULL) error = fs_file_lock(file, FS_LOCK_SHARED);
+    if (file != NULL) error_free(fs_file_close(file));
+    bool is_own = error_is(error, ERROR_LOCKED);
+    if (error != NULL && !is_own && !error_is(error, ERROR_NOT_FOUND)) return error;
+    error_free(error);
+    if (is_own) return NULL;
+    return error_new(ERROR_OTHER,
+                     "%s is no longer the file that this member has open: it or its directory was moved, "
+                     "removed or replaced. It was left as it is; stop the member, and start it on the data "
+                     "directory that it should use",
+                     backend->path);
+}
+
 void backend_swap_files(struct backend *backend, struct bolt *bolt, bool durable)
 {
     struct backend_file *old = backend->file, *new = backend_file_new(backend, bolt);
@@ -110,6 +128,7 @@ static struct error *finish(struct backend *backend, struct bolt **copy, bool *i
     struct error *error = repeat(*copy, &recorded);
     recording_deinit(&recorded);
     if (error != NULL) return error;
+    TRY(backend_check_path(backend));
     bool renamed = false;
     error = bolt_rename(*copy, backend->path, &renamed);
     if (!renamed) return error;
@@ -242,7 +261,10 @@ struct error *backend_defragment(struct backend *backend, bool *is_fatal)
              LOG_SIZE("current-db-size-in-use", before.in_use));
     char *path = mem_printf("%s.tmp.defrag", backend->path);
     bool again = false;
-    struct error *error = require_space(backend, path, before.in_use);
+    pthread_mutex_lock(&backend->write_lock);
+    struct error *error = backend_check_path(backend);
+    pthread_mutex_unlock(&backend->write_lock);
+    if (error == NULL) error = require_space(backend, path, before.in_use);
     if (error == NULL) error = replace(backend, path, is_fatal, &again);
     for (unsigned tries = 1; again && tries < TRIES_MAX; tries++) {
         error_free(error);

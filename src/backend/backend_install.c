@@ -75,7 +75,8 @@ static struct error *put_in_place(struct backend *backend, struct bolt *image)
 {
     bool renamed = false;
     pthread_mutex_lock(&backend->write_lock);
-    struct error *error = bolt_rename(image, backend->path, &renamed);
+    struct error *error = backend_check_path(backend);
+    if (error == NULL) error = bolt_rename(image, backend->path, &renamed);
     if (renamed) {
         backend_swap_files(backend, image, error == NULL);
         backend->generation++;

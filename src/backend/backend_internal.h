@@ -112,6 +112,9 @@ struct error *backend_open_bucket(const struct bolt_tx *tx, enum backend_bucket 
                                   struct bolt_bucket *opened) __attribute__((warn_unused_result));
 /* The consistent index in the transaction's state. */
 struct error *backend_tx_index(const struct bolt_tx *tx, uint64_t *index) __attribute__((warn_unused_result));
+/* Fails if the backend's path no longer names its file, as after the data directory was moved. What is there
+ * now belongs to somebody else. Requires write_lock. */
+struct error *backend_check_path(const struct backend *backend) __attribute__((warn_unused_result));
 /* Makes `bolt` the backend's file and takes ownership of it. `durable` says that it keeps the file's name
  * even after a power failure. Requires write_lock. */
 void backend_swap_files(struct backend *backend, struct bolt *bolt, bool durable);

@@ -268,6 +268,29 @@ static void an_image_at_another_index_is_not_installed(void **state)
     fs_sim_free(disk);
 }
 
+static void a_file_that_took_the_path_is_not_replaced(void **state)
+{
+    (void)state;
+    static const char refusal[] = "/db is no longer the file that this member has open";
+    struct fs_sim *disk = new_disk(1);
+    struct fs *fs = fs_sim_fs(disk);
+    struct backend *backend = new_backend(fs, path, "own", OWN_INDEX, 5);
+    bool is_fatal = false;
+    make_received(fs, 5);
+    must(fs_rename(fs, path, "/moved"));
+    must_fail(backend_defragment(backend, &is_fatal), ERROR_OTHER, refusal);
+    must(backend_close(new_backend(fs, path, "restored", 1, 5)));
+    must_fail(backend_defragment(backend, &is_fatal), ERROR_OTHER, refusal);
+    assert_false(is_fatal);
+    must_fail(backend_install(backend, received, RECEIVED_INDEX), ERROR_OTHER, refusal);
+    assert_true(holds(backend, "who", "own"));
+    must(backend_close(backend));
+    must(backend_open(fs, path, &small_map, &backend));
+    assert_true(holds(backend, "who", "restored"));
+    must(backend_close(backend));
+    fs_sim_free(disk);
+}
+
 /* Either the previous file is intact and the image is still there, or the image has replaced the file. */
 static void must_be_one_or_the_other(struct fs *fs)
 {
@@ -379,6 +402,7 @@ int main(void)
         cmocka_unit_test(a_reader_keeps_its_snapshot),
         cmocka_unit_test(the_installed_file_is_locked),
         cmocka_unit_test(an_image_at_another_index_is_not_installed),
+        cmocka_unit_test(a_file_that_took_the_path_is_not_replaced),
         cmocka_unit_test(a_power_cut_leaves_the_old_or_the_new_file),
         cmocka_unit_test(a_running_defragmentation_starts_over),
     };
