@@ -14,6 +14,33 @@
 
 #include "etcdserver.pb-c.h"
 
+#define FIND_THE_LOG "check --wal-dir, and if the log's volume is not mounted, mount it"
+#define LAST_RESORT  "If nothing else helps"
+
+/* Appends to `fault` what to do if the member's data cannot be brought back. `has_database`: there is one from
+ * which a sole member can go on. */
+static struct error *with_advice(const struct member *member, struct error *fault, bool has_database)
+{
+    if (strstr(fault->text, LAST_RESORT) != NULL) return fault; /* one fault has led to another */
+    char *alone =
+        has_database
+            ? mem_printf("keep the database: `etcdutl snapshot restore %s --skip-hash-check` makes a "
+                         "new data directory from what can be read of it, without the writes of the "
+                         "last moments before a crash",
+                         member->directory.database)
+            : mem_strdup("keep its data directory, and restore a backup into a new one with "
+                         "`etcdutl snapshot restore`");
+    struct error *error =
+        error_new(fault->kind,
+                  "%s. " LAST_RESORT " and there are other members, remove this member from the cluster, "
+                  "move its data directory away and add it again. If it is the only member, %s",
+                  fault->text, alone);
+    error->system = fault->system;
+    free(alone);
+    error_free(fault);
+    return error;
+}
+
 /* Creates the database and its folders if they are missing. Begins to read the keys, unless `preload` is
  * NULL. It must then be ended after an error, too. */
 static struct error *open_backend(const struct member_options *options, struct member *member,
@@ -33,10 +60,7 @@ static struct error *open_backend(const struct member_options *options, struct m
     if (error == NULL && preload != NULL) preload_begin(preload, member->backend);
     if (error == NULL) error = backend_verify(member->backend);
     if (error_is(error, ERROR_CORRUPT))
-        return error_wrap(error,
-                          "the database cannot be used: remove this member from the cluster, empty its data "
-                          "directory and add it again; if it is the only member, \"etcdutl snapshot "
-                          "restore --skip-hash-check\" may recover most of the data");
+        return with_advice(member, error_wrap(error, "the database cannot be used"), true);
     if (error != NULL) return error;
     log_info(options->logger, "opened backend db", LOG_STRING("path", member->directory.database));
     member->recovery.backend = member->backend;
@@ -136,14 +160,11 @@ static struct error *check_is_fresh(const struct member *member)
 {
     uint64_t index = backend_consistent_index(member->backend);
     if (index == 0) return NULL;
-    return error_new(
+    struct error *fault = error_new(
         ERROR_CORRUPT,
-        "the database in %s holds entries up to index %llu, but there is no log in %s: if the "
-        "log's volume is not mounted, mount it. If the log is lost, remove this member from the "
-        "cluster and add it again with an empty data directory. If it is the only member, keep the "
-        "database: `etcdutl snapshot restore %s/db --skip-hash-check` makes a new data directory "
-        "from it, without the writes of the last moments before a crash",
-        member->directory.snap, (unsigned long long)index, member->directory.wal, member->directory.snap);
+        "the database in %s holds entries up to index %llu, but there is no log in %s: " FIND_THE_LOG,
+        member->directory.snap, (unsigned long long)index, member->directory.wal);
+    return with_advice(member, fault, true);
 }
 
 /* The others know it as started. If only its log is missing, a volume may not be mounted, and it may come back. */
@@ -272,12 +293,15 @@ static struct error *check_log_is_whole(const struct member *member, const struc
                                         const struct wal_content *content)
 {
     uint64_t last = snapshot->index + content->entries.count, applied = applied_index(member);
-    if (applied > last)
-        return error_new(ERROR_CORRUPT,
-                         "the log in %s ends at index %llu, but the backend holds entries up to index %llu: "
-                         "more was lost than a torn write, so nothing was repaired; remove this member from "
-                         "the cluster, empty its data directory and add it again",
-                         member->directory.wal, (unsigned long long)last, (unsigned long long)applied);
+    if (applied > last) {
+        struct error *fault =
+            error_new(ERROR_CORRUPT,
+                      "the log in %s ends at index %llu, but the backend holds entries up to index %llu: "
+                      "more was lost than a torn write, or this is an old copy of the log, so nothing was "
+                      "repaired; " FIND_THE_LOG,
+                      member->directory.wal, (unsigned long long)last, (unsigned long long)applied);
+        return with_advice(member, fault, true);
+    }
     if (content->hard_state.commit <= last) return NULL;
     return error_new(
         ERROR_CORRUPT,
@@ -378,11 +402,10 @@ static struct error *blame_broken_snapshot(const struct member_options *options,
     if (path == NULL) return error;
     error = error_wrap(error,
                        "the snapshot file %s is damaged, and nothing can replace it: put a good copy in its "
-                       "place (with a name that ends in .snap), or remove this member from the cluster, "
-                       "empty its data directory and add it again",
+                       "place (with a name that ends in .snap)",
                        path);
     free(path);
-    return error;
+    return with_advice(member, error, member->backend != NULL);
 }
 
 static struct error *load_snapshot_and_log(const struct member_options *options, struct member *member,
@@ -392,8 +415,12 @@ static struct error *load_snapshot_and_log(const struct member_options *options,
     struct wal_content content = {0};
     struct error *error = load_snapshot(options, member, &snapshot);
     if (error == NULL && snapshot.index > 0 && member->backend == NULL)
-        error = error_new(ERROR_NOT_FOUND, "database file (%s) of the backend is missing",
-                          member->directory.database);
+        error = with_advice(
+            member,
+            error_new(ERROR_NOT_FOUND,
+                      "database file (%s) of the backend is missing: if it was moved, put it back",
+                      member->directory.database),
+            false);
     if (error == NULL) error = load_log(options, member, preload, &snapshot, &content);
     if (error != NULL) error = blame_broken_snapshot(options, member, snapshot.index, error);
     wal_content_deinit(&content);

@@ -71,7 +71,8 @@ static struct error *refusal(const struct member *member, const char *reason)
     return error_new(
         ERROR_FENCED,
         "member %" PRIx64 " must take no part in cluster %" PRIx64 ": %s. If %s is not its own data "
-        "directory, start it with that one. Otherwise replace it: run \"etcdctl member remove %" PRIx64
+        "directory, start it with that one. If it is a mere copy of a member that runs elsewhere, only stop "
+        "and delete the copy. Otherwise replace it: run \"etcdctl member remove %" PRIx64
         "\" and \"etcdctl member add\" at another member, move %s away, and start it with the settings "
         "that \"member add\" prints",
         member->id, member->cluster_id, reason, member->directory.root, member->id, member->directory.root);

@@ -143,7 +143,8 @@ def log_damage(scratch, template):
     refused(scratch, template, "log, cut short", lambda data: os.truncate(os.path.join(data, path), offset + size // 2 // 8 * 8),
             "ends at index", "but the backend holds entries up to index")
     refused(scratch, template, "log, zeros from a record to the end of its sector",
-            lambda data: wipe(os.path.join(data, path), offset, 512 - offset % 512), "more was lost than a torn write")
+            lambda data: wipe(os.path.join(data, path), offset, 512 - offset % 512), "more was lost than a torn write",
+            "check --wal-dir", "move its data directory away", "If it is the only member, keep the database")
 
     def repairable(data):
         flip(os.path.join(data, path), sum(found[-1]) + 4096)
@@ -177,7 +178,8 @@ def database_damage(scratch, template):
     refused(scratch, template, "database, a bit of a value", lambda data: flip_value(os.path.join(data, path), b"key/077"),
             "member/snap/db: the checksum of its rows is wrong", "remove this member from the cluster")
     refused(scratch, template, "database is empty", lambda data: os.truncate(os.path.join(data, path), 0), "member/snap/db")
-    refused(scratch, template, "database is gone", lambda data: os.remove(os.path.join(data, path)), "member/snap/db")
+    refused(scratch, template, "database is gone", lambda data: os.remove(os.path.join(data, path)), "member/snap/db",
+            "put it back", "If it is the only member, keep its data directory")
     damaged = scratch.path("damaged.db")
     for what, change in (("metas", lambda: (flip(damaged, 16), flip(damaged, 4096 + 16))),
                          ("cut", lambda: os.truncate(damaged, 4096 * 3)),

@@ -47,7 +47,7 @@ def ends_refused(server, why, since=0):
     with open(server.log_path, encoding="utf-8") as log:
         log.seek(since)
         last = log.read().splitlines()[-1]
-    expect(server.process.returncode == 1 and why in last and "etcdctl member remove" in last,
+    expect(server.process.returncode == 1 and why in last and "etcdctl member remove" in last and "a mere copy" in last,
            f"{server.name} ended with {server.process.returncode} and not with '{why}': {last}")
     server.check_log()
     server.process = None
