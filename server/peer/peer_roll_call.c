@@ -33,6 +33,7 @@ static void judge(struct roll_call *call, bool is_over)
     }
     const struct cluster *cluster = call->peers->cluster;
     struct node_roll_call *asked = &rpc->request.roll_call;
+    /* An update needs no URLs here: it comes only if it keeps none of the old ones. */
     struct cluster_change change = {.kind = asked->kind, .member.id = asked->member};
     asked->verdict =
         cluster == NULL ? API_ERROR_UNHEALTHY : cluster_check_strict(cluster, &change, connected_for, call);

@@ -294,6 +294,20 @@ static enum api_error check_strict_promote(const struct cluster *cluster, struct
     return now.reachable < needed ? API_ERROR_LEARNER_NOT_READY : API_OK;
 }
 
+/* A voter that keeps none of its URLs may be out of reach afterwards, and to undo that takes a quorum. If all
+ * other voters answer, the cluster is as strong as it can be, so even one of two members may move. */
+static enum api_error check_strict_update(const struct cluster *cluster, const struct cluster_member *updated,
+                                          cluster_connected_for *connected_for, void *context)
+{
+    const struct cluster_member *member = cluster_find(cluster, updated->id);
+    if (member == NULL || member->is_learner) return API_OK;
+    for (size_t i = 0; i < updated->peer_urls.count; i++)
+        if (cluster_urls_contain(&member->peer_urls, updated->peer_urls.items[i])) return API_OK;
+    struct tally others = count_voters(cluster, member->id, connected_for, context);
+    bool is_safe = others.reachable == others.voters || others.reachable >= quorum_of(others.voters + 1);
+    return is_safe ? API_OK : API_ERROR_UNHEALTHY;
+}
+
 enum api_error cluster_check_strict(const struct cluster *cluster, const struct cluster_change *change,
                                     cluster_connected_for *connected_for, void *context)
 {
@@ -307,7 +321,7 @@ enum api_error cluster_check_strict(const struct cluster *cluster, const struct 
     case CLUSTER_PROMOTE:
         return check_strict_promote(cluster, now, change->member.id, connected_for, context);
     case CLUSTER_UPDATE:
-        break;
+        return check_strict_update(cluster, &change->member, connected_for, context);
     }
     return API_OK;
 }

@@ -113,7 +113,8 @@ static enum api_error check_change(struct node *node, const struct node_request 
                                    struct cluster_change *change)
 {
     enum api_error error = parse_change(node, request, change);
-    if (error == API_OK && node->config.strict_reconfig_check)
+    /* Only the roll call judges an update: members answer it before their connections are up. */
+    if (error == API_OK && node->config.strict_reconfig_check && change->kind != CLUSTER_UPDATE)
         error = cluster_check_strict(node->cluster, change, node_connected_for, node);
     return error == API_OK ? cluster_check_change(node->cluster, change) : error;
 }

@@ -139,6 +139,10 @@ class Model:
             return NOT_STARTED
         return UNHEALTHY if len(self.live_voters(member)) < quorum(len(others)) else None
 
+    def move(self, member):
+        is_complete = self.live_voters(member) == self.voters(member)
+        return None if is_complete or self.can_spare(member) else UNHEALTHY
+
     def promote(self, member):
         if not member.is_learner:
             return NOT_LEARNER
@@ -404,7 +408,7 @@ class Story:
             (30 if is_small else 8, self.promote, [member for member in up if member.is_learner]),
             (2, self.remove, removable),
             (2, self.replace, [member for member in removable if member in spare + down]),
-            (2, self.move, members),
+            (2, self.move, [member for member in members if model.move(member) is None]),
             (5, self.kill, spare),
             (4, self.revive, down),
             (3, self.restart, up),

@@ -287,6 +287,7 @@ def run_frozen(scratch):
     unhealthy = "etcdserver: unhealthy cluster"
     changes = [("remove", lambda client: client.member_remove(ID=ids[follower]), unhealthy),
                ("add", lambda client: client.member_add(frozen.endpoint), unhealthy),
+               ("update", lambda client: client.member_update(ID=ids[follower], peerURLs=[follower.endpoint]), unhealthy),
                ("promote", lambda client: client.member_promote(ids[learner]),
                 "etcdserver: can only promote a learner member which is in sync with leader")]
 
@@ -296,6 +297,10 @@ def run_frozen(scratch):
 
     etcd.side_by_side([(f"{name} through {server.name}", functools.partial(check, server, change, text))
                        for server in (leader, follower) for name, change, text in changes])
+    with etcd.Client(leader) as client:
+        client.member_update(ID=ids[follower], peerURLs=[follower.peer_url, follower.endpoint])
+        client.member_update(ID=ids[follower], peerURLs=[follower.peer_url])
+        client.member_update(ID=ids[frozen], peerURLs=[frozen.endpoint])
     cluster.change(lambda client: client.member_remove(ID=ids[frozen]), follower)
     frozen.kill()
     cluster.servers.remove(frozen)

@@ -365,7 +365,20 @@ static void promoting_counts_the_learner_as_started(void **state)
     assert_int_equal(strict(voters(1, 1), CLUSTER_PROMOTE, 5, &down), API_OK);
     assert_int_equal(strict(voters(3, 2), CLUSTER_PROMOTE, 5, &down), API_OK);
     assert_int_equal(strict(voters(3, 1), CLUSTER_PROMOTE, 5, &down), API_ERROR_MEMBER_NOT_ENOUGH_STARTED);
-    assert_int_equal(strict(voters(3, 0), CLUSTER_UPDATE, 1, &down), API_OK);
+}
+
+static void an_update_must_not_risk_the_last_quorum(void **state)
+{
+    (void)state;
+    struct links young = {{0}}, third_down = {{0, 0, 0, -1}}, two_down = {{0, 0, 0, -1, -1}};
+    for (unsigned count = 1; count <= 3; count++)
+        assert_int_equal(strict(voters(count, 0), CLUSTER_UPDATE, 1, &young), API_OK);
+    assert_int_equal(strict(voters(3, 3), CLUSTER_UPDATE, 1, &third_down), API_ERROR_UNHEALTHY);
+    assert_int_equal(strict(voters(3, 3), CLUSTER_UPDATE, 2, &third_down), API_ERROR_UNHEALTHY);
+    assert_int_equal(strict(voters(3, 3), CLUSTER_UPDATE, 3, &third_down), API_OK);
+    assert_int_equal(strict(voters(5, 5), CLUSTER_UPDATE, 2, &third_down), API_OK);
+    assert_int_equal(strict(voters(5, 5), CLUSTER_UPDATE, 2, &two_down), API_ERROR_UNHEALTHY);
+    assert_int_equal(strict(voters(5, 5), CLUSTER_UPDATE, 3, &two_down), API_OK);
 }
 
 static enum api_error promote_the_fifth(unsigned count, struct links links)
@@ -589,6 +602,7 @@ int main(void)
         cmocka_unit_test(adding_needs_a_quorum_of_started_and_connected_voters),
         cmocka_unit_test(removing_must_leave_a_quorum),
         cmocka_unit_test(promoting_counts_the_learner_as_started),
+        cmocka_unit_test(an_update_must_not_risk_the_last_quorum),
         cmocka_unit_test(a_learner_that_is_down_is_promoted_only_if_the_quorum_stays),
         cmocka_unit_test(the_cluster_version_follows_the_lowest_member_upwards),
         cmocka_unit_test(a_downgrade_takes_one_minor_version_at_a_time),
