@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/address.h"
+#include "net/lookup.h"
 #include "net/transport.h"
 
 #include <assert.h>
@@ -42,12 +43,11 @@ struct transport_connect {
     char *host;
     struct attempt attempts[ADDRESSES_MAX];
     size_t attempt_count, next;
-    struct target local; /* source address; size 0: chosen by the system */
-    struct error *error; /* the first failure, which is reported, as in Go */
-    uv_getaddrinfo_t resolve;
-    int connected; /* descriptor of the successful attempt; -1: none yet */
-    bool resolving;
-    bool canceled; /* canceled or timed out: `done` must not be called (again) */
+    struct target local;   /* source address; size 0: chosen by the system */
+    struct error *error;   /* the first failure, which is reported, as in Go */
+    struct lookup *lookup; /* NULL: not resolving */
+    int connected;         /* descriptor of the successful attempt; -1: none yet */
+    bool canceled;         /* canceled or timed out: `done` must not be called (again) */
     struct loop_timer timeout, head_start;
     struct loop_deferred later;
 };
@@ -56,7 +56,7 @@ struct transport_connect {
 
 static bool is_busy(const struct transport_connect *connect)
 {
-    bool busy = connect->resolving;
+    bool busy = connect->lookup != NULL;
     for (size_t i = 0; i < connect->attempt_count; i++)
         busy = busy || connect->attempts[i].polling || connect->attempts[i].closing;
     return busy;
@@ -247,21 +247,33 @@ static void take_addresses(struct transport_connect *connect, const struct addri
     }
 }
 
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+/* A lookup_function for a valid "host:port". */
+static void resolve(const char *address, struct lookup_answer *answer)
 {
-    struct transport_connect *connect = request->data;
-    connect->resolving = false;
-    if (status != 0) {
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    char *host = NULL, *port = NULL;
+    error_free(address_split(address, &host, &port));
+    answer->status = getaddrinfo(host, port, &hints, &answer->addresses);
+    free(host);
+    free(port);
+}
+
+static const char *lookup_error_text(int status)
+{
+    if (status == EAI_NONAME || status == EAI_NODATA) return "no such host";
+    return status == EAI_AGAIN ? "temporary failure" : gai_strerror(status);
+}
+
+static void on_resolved(void *context, const struct lookup_answer *answer)
+{
+    struct transport_connect *connect = context;
+    connect->lookup = NULL;
+    if (answer->status != 0) {
         connect->error = error_new(ERROR_UNREACHABLE, "dial tcp: lookup %s: %s", connect->host,
-                                   status == UV_EAI_NONAME || status == UV_EAI_NODATA ? "no such host"
-                                                                                      : uv_strerror(status));
+                                   lookup_error_text(answer->status));
     }
-    take_addresses(connect, found);
-    uv_freeaddrinfo(found);
-    if (connect->canceled)
-        report(connect);
-    else
-        try_next(connect);
+    take_addresses(connect, answer->addresses);
+    try_next(connect);
 }
 
 static void on_later(struct loop *loop, struct loop_deferred *deferred)
@@ -275,7 +287,8 @@ static void abandon(struct transport_connect *connect)
 {
     connect->canceled = true;
     loop_timer_clear(connect->loop, &connect->timeout);
-    if (connect->resolving) (void)uv_cancel((uv_req_t *)&connect->resolve);
+    lookup_cancel(connect->lookup);
+    connect->lookup = NULL;
     leave_all(connect);
     if (!is_busy(connect)) connect_free(connect);
 }
@@ -295,21 +308,6 @@ static void on_timeout(struct loop *loop, struct loop_timer *timer)
     void *context = connect->context;
     abandon(connect);
     done(context, NULL, error);
-}
-
-static void resolve(struct transport_connect *connect, const char *port)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    connect->resolve.data = connect;
-    int status =
-        uv_getaddrinfo(loop_uv(connect->loop), &connect->resolve, on_resolved, connect->host, port, &hints);
-    if (status == 0) {
-        connect->resolving = true;
-    } else {
-        connect->error =
-            error_new(ERROR_UNREACHABLE, "dial tcp: lookup %s: %s", connect->host, uv_strerror(status));
-        loop_defer(connect->loop, &connect->later);
-    }
 }
 
 struct transport_connect *transport_connect(struct loop *loop, const char *address, int64_t timeout,
@@ -344,7 +342,7 @@ struct transport_connect *transport_connect(struct loop *loop, const char *addre
         connect->attempt_count = 1;
         loop_defer(loop, &connect->later);
     } else {
-        resolve(connect, port);
+        connect->lookup = lookup_start(loop, resolve, address, on_resolved, connect);
     }
     free(port);
     return connect;
