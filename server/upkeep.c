@@ -27,9 +27,24 @@ static void watch_disks(struct server *server)
     metric_set(&server->metrics.disk_space, (int64_t)least);
 }
 
+/* Writes to files that are open still succeed, but no restart would find them. */
+static void check_files_exist(struct server *server)
+{
+    const char *const paths[] = {server->member.directory.database, server->member.directory.wal};
+    for (size_t i = 0; i < 2; i++) {
+        bool exists = true;
+        struct error *error = fs_exists(fs_real(), paths[i], &exists);
+        if (error == NULL && !exists)
+            engine_fail(server->engine,
+                        error_new(ERROR_NOT_FOUND, "%s was removed or moved while the member ran", paths[i]));
+        error_free(error);
+    }
+}
+
 static void upkeep_run(uv_work_t *work)
 {
     struct server *server = work->data;
+    check_files_exist(server);
     int64_t applied = metric_gauge_read(&server->metrics.node->proposals_applied);
     int64_t saved = metric_gauge_read(&server->metrics.node->saved_snapshot);
     struct error *error = member_purge(&server->member, server->options->max_wals,

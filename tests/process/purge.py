@@ -110,10 +110,19 @@ def large_entries(scratch):
     server.stop()
 
 
+def stops_without_its_directory(server):
+    wait_for("the member stops", lambda: server.process.poll() is not None, limit=90)
+    expect("was removed or moved while the member ran" in server.log_tail(), f"it does not say why:\n{server.log_tail()}")
+    server.process = None
+
+
 def run(scratch):
+    homeless = scratch.server("homeless").start()
+    shutil.rmtree(homeless.data)  # it looks every 30 seconds, so the other checks run meanwhile
     large_entries(scratch)
     stop_during_removal(scratch)
     unrecorded_snapshot(scratch)
+    stops_without_its_directory(homeless)
 
 
 etcd.main(run)
