@@ -379,6 +379,7 @@ class Story:
         self.cluster.move_leader(member.server)
 
     def compact(self):
+        wait_for("a first write", lambda: self.writer.newest)
         asked, revision = self.random.choice(self.model.live_voters()), self.writer.newest[1]
         self.tell(f"compact and defragment, through {asked}")
         answer = ask(asked, "compact", lambda client: client.compact(revision))

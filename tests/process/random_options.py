@@ -61,6 +61,8 @@ KNOWN = [
           "with a generated certificate, etcd forgets the trusted CAs and all other TLS files and checks; we keep them"),
     Known("etcd", r"plain at \S+: False|TLS at \S+: True|admits at \S+: .* <> \[\]|start: refused .*(CertFile|PEM|no such file|key|exclusive)",
           r"(?i)(peer|metrics).urls\W+([^,\n]*, ?)?unixs", "etcd serves unixs in plain text to peers and for metrics"),
+    Known("etcd 3.5", r"admits at .*: \['alice', 'mallory'\] <> .*'bob'", r"(?is)^(?=.*client.http.urls).*client.crl.file",
+          "etcd 3.5 lets in a revoked certificate on a port for gRPC alone"),
     Known("etcd", "admits at", r"\n  crl-file:", "etcd's file has no key for a revocation list"),
     Known("", "start: refused .*(has only commas|all cipher suites are of TLS 1.3)", "",
           "etcd starts and lets nobody in; the last release let everybody in"),
