@@ -201,6 +201,12 @@ def _(request, mine, other):
 
 @splitting("3.5")
 def _(request, generator, to_ours):
+    """It logs an alarm that it does not know, and panics when it applies it."""
+    return not to_ours and request.method == "Alarm" and request.fields.get("alarm", 0) not in range(3)
+
+
+@splitting("3.5")
+def _(request, generator, to_ours):
     """Members make some of those checks when they apply a request, so only root logs in."""
     return request.method == "Authenticate" and request.fields["name"] != b"root"
 
