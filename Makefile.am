@@ -39,6 +39,9 @@ include src/wal/module.am
 include src/bolt/module.am
 include src/backend/module.am
 include src/net/module.am
+include src/tls/module.am
+include src/http/module.am
+include src/grpc/module.am
 include src/mvcc/module.am
 include src/watch/module.am
 include src/lease/module.am

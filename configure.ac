@@ -45,7 +45,7 @@ CPPFLAGS=$net_saved_CPPFLAGS
 AC_CHECK_HEADERS([uthash.h], [], [AC_MSG_ERROR([uthash.h is missing (Debian: uthash-dev)])])
 
 dnl llhttp is a library of its own where the system has it (Debian: libllhttp-dev). Older systems have its sources in node-llhttp, and
-dnl they are compiled in (src/net/llhttp_api.c).
+dnl they are compiled in (src/http/llhttp_api.c).
 AC_ARG_WITH([llhttp-source], [AS_HELP_STRING([--with-llhttp-source=DIR], [folder of llhttp.c, api.c and http.c (default /usr/share/llhttp)])],
   [llhttp_source=$withval], [llhttp_source=/usr/share/llhttp])
 AC_CHECK_LIB([llhttp], [llhttp_init], [LLHTTP_LIBS=-lllhttp],

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/url.h"
-#include "net/self_signed.h"
+#include "tls/self_signed.h"
 
 #include <stdlib.h>
 

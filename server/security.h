@@ -8,8 +8,8 @@
 #ifndef SERVER_SECURITY_H
 #define SERVER_SECURITY_H
 
-#include "net/tls.h"
 #include "server/options/options.h"
+#include "tls/tls.h"
 
 struct security {
     /* For listening; NULL: no URL uses it. client_http is for URLs that serve only HTTP. */

@@ -7,10 +7,10 @@
 
 #include "base/arena.h"
 #include "cluster/url.h"
+#include "grpc/port.h"
+#include "http/http1.h"
 #include "member/member.h"
-#include "net/http1.h"
 #include "net/listener.h"
-#include "net/port.h"
 #include "server/compactor.h"
 #include "server/engine/engine.h"
 #include "server/engine/helper_pool.h"

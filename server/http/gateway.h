@@ -5,7 +5,7 @@
  * and with {"error":...} if it fails. Paths, status codes and texts match etcd 3.6, which uses grpc-gateway
  * v2 and Go's protojson.
  *
- * A request becomes a local call (net/grpc_server.h) to the gRPC server of the same loop. It uses the same
+ * A request becomes a local call (grpc/grpc_server.h) to the gRPC server of the same loop. It uses the same
  * method table, interceptors, limits and metrics as gRPC, without a socket in between. Metadata:
  * Authorization; Grpc-Metadata-X as x; Grpc-Timeout as the deadline; Accept as grpcgateway-accept.
  *
@@ -21,8 +21,8 @@
 #ifndef SERVER_HTTP_GATEWAY_H
 #define SERVER_HTTP_GATEWAY_H
 
-#include "net/grpc_server.h"
-#include "net/http.h"
+#include "grpc/grpc_server.h"
+#include "http/http.h"
 #include "server/http/http_endpoints.h"
 
 /* The handler for routes with the prefix "/v3/" or "/v3beta/". The router's context must be a struct

@@ -10,7 +10,7 @@
 #define SERVER_HTTP_HEALTH_H
 
 #include "base/metrics.h"
-#include "net/http.h"
+#include "http/http.h"
 
 enum health_check {
     HEALTH_DATA_CORRUPTION,

@@ -5,7 +5,7 @@
 #define SERVER_HTTP_HTTP_ENDPOINTS_H
 
 #include "base/list.h"
-#include "net/http.h"
+#include "http/http.h"
 #include "server/engine/engine.h"
 #include "server/http/metrics.h"
 

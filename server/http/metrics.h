@@ -8,8 +8,7 @@
 
 #include "backend/backend.h"
 #include "base/buf.h"
-#include "net/grpc_server.h"
-#include "net/tls.h"
+#include "grpc/grpc_server.h"
 #include "node/node.h"
 #include "server/http/health.h"
 #include "server/peer/peer.h"
@@ -17,6 +16,7 @@
 #include "server/services/service.h"
 #include "server/services/shares.h"
 #include "server/upkeep/keeper.h"
+#include "tls/tls.h"
 #include "wal/snap.h"
 #include "wal/wal.h"
 

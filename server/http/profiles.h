@@ -4,7 +4,7 @@
 #ifndef SERVER_HTTP_PROFILES_H
 #define SERVER_HTTP_PROFILES_H
 
-#include "net/http.h"
+#include "http/http.h"
 
 struct buf;
 

@@ -1,6 +1,6 @@
 #include "server/http/scrape.h"
 
-#include "net/grpc_frame.h"
+#include "grpc/grpc_frame.h"
 
 #include <stdlib.h>
 #include <strings.h>

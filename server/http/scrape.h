@@ -2,7 +2,7 @@
 #ifndef SERVER_HTTP_SCRAPE_H
 #define SERVER_HTTP_SCRAPE_H
 
-#include "net/http.h"
+#include "http/http.h"
 #include "server/http/metrics.h"
 
 void scrape_serve(struct http_exchange *exchange, struct metrics_sources *sources);

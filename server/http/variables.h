@@ -6,7 +6,7 @@
 #ifndef SERVER_HTTP_VARIABLES_H
 #define SERVER_HTTP_VARIABLES_H
 
-#include "net/http.h"
+#include "http/http.h"
 
 /* The router's context must be a struct http_endpoints. */
 extern const struct http_handler variables_handler;

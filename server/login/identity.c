@@ -2,7 +2,7 @@
 
 #include "base/arena.h"
 #include "base/duration.h"
-#include "net/grpc_server.h"
+#include "grpc/grpc_server.h"
 #include "server/login/token_provider.h"
 
 static struct bytes without_scheme(struct bytes token)

@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "cluster/url.h"
 #include "config.h"
-#include "net/tls.h"
-#include "net/tls_ciphers.h"
+#include "tls/tls.h"
+#include "tls/tls_ciphers.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>

@@ -13,10 +13,10 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/text.h"
-#include "net/http1.h"
+#include "http/http1.h"
 #include "net/loop.h"
-#include "net/tls.h"
 #include "server/peer/proxy.h"
+#include "tls/tls.h"
 
 #include <ctype.h>
 #include <inttypes.h>

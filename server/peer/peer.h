@@ -26,7 +26,7 @@
 #include "base/metrics.h"
 #include "cluster/corruption.h"
 #include "cluster/turns.h"
-#include "net/http.h"
+#include "http/http.h"
 #include "server/engine/engine.h"
 
 struct peers;

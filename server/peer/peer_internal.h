@@ -21,8 +21,8 @@
 
 #include "base/duration.h"
 #include "base/list.h"
+#include "http/http1.h"
 #include "net/backoff.h"
-#include "net/http1.h"
 #include "server/peer/peer.h"
 #include "server/peer/peer_codec.h"
 

@@ -3,11 +3,10 @@
 #include "api/message.h"
 #include "base/container.h"
 #include "base/duration.h"
-#include "net/http1.h"
+#include "grpc/port.h"
+#include "http/http1.h"
 #include "net/listener.h"
 #include "net/notify.h"
-#include "net/port.h"
-#include "net/tls.h"
 #include "server/process/descriptors.h"
 #include "server/proxy/feed.h"
 #include "server/proxy/leasing.h"
@@ -15,6 +14,7 @@
 #include "server/proxy/registry.h"
 #include "server/proxy/renewals.h"
 #include "server/proxy/status.h"
+#include "tls/tls.h"
 
 #include <stdlib.h>
 

@@ -6,9 +6,9 @@
 #include "client/endpoint.h"
 #include "net/address.h"
 #include "net/dns.h"
-#include "net/self_signed.h"
-#include "net/tls.h"
 #include "server/log/logging.h"
+#include "tls/self_signed.h"
+#include "tls/tls.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 
 #include "api/method.h"
 #include "client/client.h"
-#include "net/grpc_server.h"
+#include "grpc/grpc_server.h"
 #include "server/proxy/proxy.h"
 #include "server/proxy/read_cache.h"
 

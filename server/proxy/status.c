@@ -5,7 +5,7 @@
 #include "base/metrics_writer.h"
 #include "client/relay.h"
 #include "config.h"
-#include "net/http1.h"
+#include "http/http1.h"
 #include "server/http/http_endpoints.h"
 #include "server/http/profiles.h"
 #include "server/proxy/feed.h"

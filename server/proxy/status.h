@@ -7,7 +7,7 @@
 #ifndef SERVER_PROXY_STATUS_H
 #define SERVER_PROXY_STATUS_H
 
-#include "net/http.h"
+#include "http/http.h"
 
 struct grpc_server;
 struct proxy;

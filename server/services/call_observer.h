@@ -8,7 +8,7 @@
 #define SERVER_SERVICES_CALL_OBSERVER_H
 
 #include "base/log.h"
-#include "net/grpc_server.h"
+#include "grpc/grpc_server.h"
 
 struct call_observer;
 struct metrics_writer;

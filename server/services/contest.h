@@ -14,7 +14,7 @@
 #define SERVER_SERVICES_CONTEST_H
 
 #include "api/errors.h"
-#include "net/grpc_server.h"
+#include "grpc/grpc_server.h"
 
 #include "rpc.pb-c.h"
 

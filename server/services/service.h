@@ -9,7 +9,7 @@
 
 #include "api/method.h"
 #include "base/metrics.h"
-#include "net/grpc_server.h"
+#include "grpc/grpc_server.h"
 #include "node/node.h"
 #include "server/engine/engine.h"
 

@@ -17,7 +17,7 @@
 #define SERVER_SERVICES_SHARES_H
 
 #include "base/metrics_writer.h"
-#include "net/grpc_server.h"
+#include "grpc/grpc_server.h"
 #include "node/node.h"
 
 struct shares;

@@ -13,7 +13,7 @@
 
 #include "base/arena.h"
 #include "base/log.h"
-#include "net/grpc.h"
+#include "grpc/grpc.h"
 
 /* Each key appears once. */
 struct otel_pairs {

@@ -8,11 +8,11 @@
 #include "base/rng.h"
 #include "base/text.h"
 #include "base/wire.h"
-#include "net/grpc_client.h"
-#include "net/grpc_server.h"
+#include "grpc/grpc_client.h"
+#include "grpc/grpc_server.h"
 #include "net/loop.h"
-#include "net/tls.h"
 #include "server/tracing/otel_environment.h"
+#include "tls/tls.h"
 
 #include <endian.h>
 #include <stdlib.h>

@@ -5,9 +5,9 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "client/endpoint.h"
-#include "net/http1.h"
+#include "http/http1.h"
 #include "net/loop.h"
-#include "net/tls.h"
+#include "tls/tls.h"
 
 #include "rpc.pb-c.h"
 

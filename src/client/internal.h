@@ -12,9 +12,9 @@
 #include "base/rng.h"
 #include "client/client.h"
 #include "client/endpoint.h"
-#include "net/grpc_client.h"
+#include "grpc/grpc_client.h"
 #include "net/loop.h"
-#include "net/tls.h"
+#include "tls/tls.h"
 
 struct operation;
 TAILQ_HEAD(operation_list, operation);

@@ -4,7 +4,7 @@
 #include "base/duration.h"
 #include "base/list.h"
 #include "client/endpoint.h"
-#include "net/http1.h"
+#include "http/http1.h"
 #include "triage/failure.h"
 
 #include <assert.h>

@@ -36,7 +36,7 @@ void collector_round(struct collector *collector);
 /* Whether any question is still open. */
 bool collector_is_busy(const struct collector *collector);
 /* Asks a member for a page of its HTTP server ("/metrics"), over the connection that the rounds use
- * (net/http1.h). Returns false if the member has no address. */
+ * (http/http1.h). Returns false if the member has no address. */
 bool collector_get(struct collector *collector, const struct model_member *member, const char *target,
                    const struct http1_client_handler *handler, void *context);
 

@@ -2,7 +2,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "net/http1.h"
+#include "http/http1.h"
 
 #include <stdlib.h>
 

@@ -9,7 +9,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/wire.h"
-#include "net/grpc_client.h"
+#include "grpc/grpc_client.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

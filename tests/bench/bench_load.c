@@ -3,7 +3,7 @@
  * them end in the same second, that long after the start. For the benchmarks and the process tests. */
 #include "base/duration.h"
 #include "base/wire.h"
-#include "net/grpc_client.h"
+#include "grpc/grpc_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "base/wire.h"
-#include "net/grpc_client.h"
+#include "grpc/grpc_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -21,7 +21,7 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "base/wire.h"
-#include "net/grpc_client.h"
+#include "grpc/grpc_client.h"
 
 #include <limits.h>
 #include <malloc.h>

@@ -4,7 +4,7 @@
  * bench.py. */
 #include "base/memory.h"
 #include "base/wire.h"
-#include "net/grpc_client.h"
+#include "grpc/grpc_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 
 #include "base/duration.h"
 #include "base/list.h"
-#include "net/tls.h"
+#include "tls/tls.h"
 
 #include <assert.h>
 #include <stdio.h>

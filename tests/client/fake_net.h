@@ -1,4 +1,4 @@
-/* fake_net: implements net/loop.h and net/grpc_client.h without a network, for tests of the client.
+/* fake_net: implements net/loop.h and grpc/grpc_client.h without a network, for tests of the client.
  *
  * The time only changes in fake_advance. Channels are disconnected until fake_up. The test acts as the
  * server: it finds a call with fake_open_call, reads the messages that were sent, answers and closes it. */
@@ -6,7 +6,7 @@
 #define TESTS_CLIENT_FAKE_NET_H
 
 #include "api/message.h"
-#include "net/grpc_client.h"
+#include "grpc/grpc_client.h"
 
 struct loop *fake_loop_new(void);
 void fake_loop_free(struct loop *loop);

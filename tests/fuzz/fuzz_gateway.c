@@ -4,7 +4,7 @@
  *
  * Nothing may crash. After the connection has ended, all calls must have ended and all slots must be free. */
 #include "base/duration.h"
-#include "net/port.h"
+#include "grpc/port.h"
 #include "net/transport_memory.h"
 #include "server/http/gateway.h"
 #include "server/http/gateway_limit.h"

@@ -3,8 +3,8 @@
  * whether the client's preface and SETTINGS are sent first. Without them, nghttp2 refuses almost
  * everything. */
 #include "base/duration.h"
-#include "net/grpc_server.h"
-#include "net/http.h"
+#include "grpc/grpc_server.h"
+#include "http/http.h"
 #include "net/transport_memory.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,7 +1,7 @@
 /* Arbitrary bytes from a client of an HTTP/1 port, in pieces whose sizes the input determines. Nothing may
  * crash, and every exchange whose handler was called must be closed after the connection has ended. */
 #include "base/duration.h"
-#include "net/port.h"
+#include "grpc/port.h"
 #include "net/transport_memory.h"
 #include "tests/fuzz/fuzz.h"
 

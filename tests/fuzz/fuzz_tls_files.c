@@ -1,10 +1,10 @@
 /* Arbitrary bytes as a list of revoked certificates and as a list of cipher suites. Nothing may crash, and a
  * list must be accepted as a whole or refused with a reason. */
 #include "base/memory.h"
-#include "net/tls_ciphers.h"
-#include "net/tls_files.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/net/certificates.h"
+#include "tls/tls_ciphers.h"
+#include "tls/tls_files.h"
 
 #include <openssl/pem.h>
 #include <unistd.h>

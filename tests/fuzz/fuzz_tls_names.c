@@ -2,9 +2,9 @@
  * name without "*" must only match itself, and a certificate must only be valid for a host that one of its
  * names matches. */
 #include "base/memory.h"
-#include "net/tls_names.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/net/certificates.h"
+#include "tls/tls_names.h"
 
 #include <ctype.h>
 #include <strings.h>

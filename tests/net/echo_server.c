@@ -11,8 +11,8 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "grpc/port.h"
 #include "net/listener.h"
-#include "net/port.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
  *
  * With repetitions, it makes the same call again and again, 64 at a time, and prints the rate. */
 #include "base/memory.h"
-#include "net/grpc_client.h"
+#include "grpc/grpc_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>

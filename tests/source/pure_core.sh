@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "${srcdir:-.}"
 core="src/raft src/mvcc src/watch src/lease src/auth src/cluster src/node"
-forbidden='uv\.h|nghttp2|llhttp|openssl/|net/|fcntl\.h|unistd\.h|pthread\.h|threads\.h|poll\.h|time\.h|netdb\.h|signal\.h|sys/(socket|mman|stat|types|uio|epoll|eventfd|time|file|select|ioctl|wait)\.h'
+forbidden='uv\.h|nghttp2|llhttp|openssl/|(net|tls|http|grpc)/|fcntl\.h|unistd\.h|pthread\.h|threads\.h|poll\.h|time\.h|netdb\.h|signal\.h|sys/(socket|mman|stat|types|uio|epoll|eventfd|time|file|select|ioctl|wait)\.h'
 status=0
 for folder in $core; do
     [ -d "$folder" ] || continue

@@ -23,32 +23,36 @@ src/node         base api raft bolt backend mvcc watch lease auth cluster
 src/member       base api raft fs wal bolt backend mvcc cluster node
 src/sim          base api raft fs wal bolt backend mvcc watch cluster node member
 src/net          base
-src/client       base api net
-src/triage       base api net client
+src/tls          base net
+src/http         base net
+src/grpc         base net http
+src/client       base api net tls grpc
+src/triage       base api net http client
 server/process   base
 server/log       base net
-server/options   base api cluster net
+server/options   base api cluster tls
 server/engine    base fs wal backend watch node member net
-server/login     base node net
-server/tracing   base net
-server/services  base api mvcc bolt backend node net server/engine server/login server/tracing
-server/peer      base api raft fs wal bolt mvcc cluster member net client server/options server/engine server/login
+server/login     base node grpc
+server/tracing   base net tls grpc
+server/services  base api mvcc bolt backend node net grpc server/engine server/login server/tracing
+server/peer      base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
 server/upkeep    base api fs bolt backend cluster node member net server/options server/engine server/peer
-server/http      base api wal backend node net server/process server/options server/engine server/services server/peer server/upkeep
+server/http      base api wal backend node net tls http grpc server/process server/options server/engine server/services
+                 server/peer server/upkeep
 server/forwarder base net server/log
-server/proxy     base api net client server/process server/log server/http
-server           base api fs backend cluster member net server/log server/options server/engine server/login server/services server/peer
-                 server/upkeep server/http server/forwarder server/proxy server/tracing server/process
+server/proxy     base api net tls http grpc client server/process server/log server/http
+server           base api fs backend cluster member net tls http grpc server/log server/options server/engine server/login server/services
+                 server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process
 shell/present    base api
 shell/base       base api fs net client shell/present
 shell/transfer   base api fs bolt backend mvcc client shell/base
 shell/offline    base fs backend mvcc member shell/base
-shell/commands   base api fs net client triage shell/present shell/base shell/transfer shell/offline
-shell/repl       base api fs mvcc net client shell/present shell/base shell/commands
+shell/commands   base api fs net tls http client triage shell/present shell/base shell/transfer shell/offline
+shell/repl       base api fs mvcc client shell/present shell/base shell/commands
 shell            base shell/base shell/repl
 tui/screen       base net triage
 tui/data         base api fs net client triage shell/present shell/commands tui/screen
-tui/app          base api fs net client triage shell/base shell/commands tui/screen tui/data
+tui/app          base api fs net http client triage shell/base shell/commands tui/screen tui/data
 tui/views        base api triage shell/present tui/screen tui/data tui/app
 tui/lab          base api raft fs wal mvcc node sim net client shell/base tui/screen tui/app
 tui              base api net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab

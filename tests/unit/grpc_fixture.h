@@ -2,10 +2,10 @@
 #ifndef TESTS_GRPC_FIXTURE_H
 #define TESTS_GRPC_FIXTURE_H
 
-#include "net/grpc_client.h"
-#include "net/grpc_server.h"
+#include "grpc/grpc_client.h"
+#include "grpc/grpc_server.h"
+#include "grpc/port.h"
 #include "net/listener.h"
-#include "net/port.h"
 #include "tests/unit/expect.h"
 
 /* What the handlers of service test.T have recorded; reset at each start. */

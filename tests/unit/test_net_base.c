@@ -1,7 +1,7 @@
 /* The event loop, chains of buffers, and the small formats of gRPC. */
 #include "base/duration.h"
+#include "grpc/grpc_frame.h"
 #include "net/chain.h"
-#include "net/grpc_frame.h"
 #include "net/loop.h"
 #include "net/transport.h"
 

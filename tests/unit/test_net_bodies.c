@@ -3,11 +3,11 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/rng.h"
-#include "net/http1.h"
+#include "http/http1.h"
 #include "net/listener.h"
-#include "net/tls.h"
 #include "net/transport_memory.h"
 #include "tests/net/certificates.h"
+#include "tls/tls.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

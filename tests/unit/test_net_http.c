@@ -1,9 +1,9 @@
 /* The HTTP/1 server, which gets raw bytes over an in-memory transport, and the HTTP client over loopback. */
 #include "base/duration.h"
 #include "base/memory.h"
-#include "net/http1.h"
+#include "grpc/port.h"
+#include "http/http1.h"
 #include "net/listener.h"
-#include "net/port.h"
 #include "net/transport_memory.h"
 
 #include <setjmp.h>

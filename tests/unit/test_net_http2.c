@@ -2,9 +2,9 @@
  * sends raw frames for the rest. */
 #include "base/duration.h"
 #include "base/memory.h"
-#include "net/grpc_server.h"
-#include "net/http.h"
-#include "net/port.h"
+#include "grpc/grpc_server.h"
+#include "grpc/port.h"
+#include "http/http.h"
 #include "net/transport_memory.h"
 
 #include <nghttp2/nghttp2.h>

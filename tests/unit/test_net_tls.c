@@ -2,14 +2,14 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/rng.h"
-#include "net/port.h"
-#include "net/self_signed.h"
-#include "net/tls.h"
-#include "net/tls_ciphers.h"
-#include "net/tls_files.h"
-#include "net/tls_names.h"
+#include "grpc/port.h"
 #include "net/transport_memory.h"
 #include "tests/net/certificates.h"
+#include "tls/self_signed.h"
+#include "tls/tls.h"
+#include "tls/tls_ciphers.h"
+#include "tls/tls_files.h"
+#include "tls/tls_names.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,7 +3,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "net/http1.h"
+#include "http/http1.h"
 #include "triage/failure.h"
 
 #include <assert.h>

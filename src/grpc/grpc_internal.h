@@ -1,0 +1,290 @@
+/* Internals of the gRPC server, shared by grpc_server.c (methods, connections, shutdown), http2_connection.c
+ * (one HTTP/2 session), grpc_call.c (calls), grpc_request.c (request headers) and grpc_local.c (calls without
+ * HTTP/2). */
+#ifndef GRPC_GRPC_INTERNAL_H
+#define GRPC_GRPC_INTERNAL_H
+
+#include "base/list.h"
+#include "grpc/grpc_frame.h"
+#include "grpc/grpc_server.h"
+#include "http/http2_input.h"
+
+#include <nghttp2/nghttp2.h>
+
+struct grpc_connection;
+struct http2_exchange;
+
+enum {
+    CALL_POOL_MAX = 1024,
+    OUTPUT_HIGH = 256 * 1024, /* the session pauses while the transport holds more bytes */
+    CONNECTION_WINDOW = 1024 * 1024,
+    STREAM_WINDOW = 65535,
+    HELD_MAX = 16 * 1024 * 1024, /* the connection's window stays closed while paused calls hold more bytes */
+    /* No new calls while more bytes are unsent, not counting large responses. With 512 puts at a time, tonic
+     * has up to 48 KiB. */
+    QUEUED_MAX = 64 * 1024 * 1024,
+    LARGE_ANSWER = 1024 * 1024,
+    /* Large responses wait while more bytes of them are unsent. Four reads of 20 MB at a time have up to
+     * 70 MB. */
+    LARGE_QUEUED_MAX = 256 * 1024 * 1024,
+    /* The connection stops reading if more calls than this were abandoned by the client but are still being
+     * processed. etcd's Go client has up to 83 of them when it abandons 13,000 calls a second. grpc-go has no
+     * such limit. */
+    GIVEN_UP_MAX = 1000,
+    HEADER_LIST_MAX = 16 * 1024 * 1024, /* bytes of all calls on a connection */
+    HEADERS_MAX = 4096,
+};
+
+/* Only the loop's own thread writes these counters, so no atomic read-modify-write is needed. */
+static inline void bump(metric_counter *counter, uint64_t n)
+{
+    atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + n,
+                          memory_order_relaxed);
+}
+static inline void bump_gauge(metric_gauge *gauge, int64_t n)
+{
+    atomic_store_explicit(gauge, atomic_load_explicit(gauge, memory_order_relaxed) + n, memory_order_relaxed);
+}
+
+struct method_slot {
+    const struct grpc_method *method;
+    uint32_t hash;
+    uint32_t index;
+};
+
+struct grpc_server {
+    struct loop *loop;
+    struct grpc_server_config config;
+    struct method_slot *slots; /* hash table with slot_mask + 1 slots, keyed by "/service/method" */
+    uint32_t slot_mask;
+    struct grpc_server_metrics *metrics;
+    LIST_HEAD(, grpc_connection) connections;
+    LIST_HEAD(, grpc_call) local_calls;
+    SLIST_HEAD(, grpc_call) pool;
+    size_t pool_size;
+    size_t calls_out; /* calls in use, outside the pool */
+    int64_t turn;     /* loop_now() of the turn in which `bulky` connections wrote a lot */
+    unsigned bulky;
+    nghttp2_session_callbacks *callbacks;
+    nghttp2_option *option;
+    /* Shutdown. */
+    bool closing;
+    struct loop_timer drain;
+    struct loop_deferred closed;
+    void (*done)(void *context);
+    void *done_context;
+};
+
+/* Finds the method for a ":path" value; NULL if there is none. */
+const struct grpc_method *server_find_method(const struct grpc_server *server, struct bytes path,
+                                             size_t *index);
+/* Writes the status text for a path that server_find_method does not know. */
+void server_unknown_method(const struct grpc_server *server, struct bytes path, struct buf *text);
+void server_connection_gone(struct grpc_server *server);
+struct grpc_call *server_take_call(struct grpc_server *server);
+void server_recycle_call(struct grpc_server *server, struct grpc_call *call);
+
+/* ---- connection ---- */
+
+/* Frames that cost the server more than the peer. Each kind has an allowance: `burst` frames at once,
+ * refilled at `rate` per second. */
+enum abuse {
+    ABUSE_SETTINGS,
+    ABUSE_PING,
+    ABUSE_EMPTY_DATA,
+    ABUSE_PRIORITY,
+    ABUSE_OUR_RESET,
+    ABUSE_KINDS,
+};
+
+struct bucket {
+    uint32_t used;
+    int64_t since;
+};
+
+struct grpc_connection {
+    struct grpc_server *server;
+    struct transport *transport;
+    nghttp2_session *session;
+    struct http2_input input;
+    const struct http_router *router;
+    LIST_ENTRY(grpc_connection) link;
+    LIST_HEAD(, grpc_call) calls;
+    LIST_HEAD(, http2_exchange) exchanges;
+    LIST_HEAD(, grpc_call) given_up; /* calls without a stream that are still being processed */
+    size_t given_up_count;
+    size_t stream_count; /* calls and HTTP exchanges */
+    size_t header_bytes; /* of all streams; a few bytes of HPACK can expand to a lot of header data */
+    TAILQ_HEAD(work_list, grpc_call)
+    work; /* calls that are writable again or have been resumed */
+    struct loop_deferred flush;
+    struct loop_timer keepalive;
+    struct loop_timer goaway; /* time limit for the answer to the ping between the two GOAWAY frames */
+    int64_t last_read;
+    int64_t preface_limit; /* deadline for the client's SETTINGS */
+    int64_t ping_sent;     /* 0: no ping is pending */
+    int64_t client_ping;   /* time of the last ping from the client; 0: none yet */
+    unsigned ping_strikes;
+    bool answered; /* we have sent HEADERS or DATA since the client's last ping */
+    bool settings_sent, settings_received;
+    bool announced, final_goaway; /* shutdown steps */
+    bool closing;                 /* ignores further input */
+    bool output_full;             /* the peer does not read, so we stop reading too */
+    bool input_stopped;
+    size_t held;         /* bytes received for paused calls */
+    size_t owed;         /* part of `held` that has not been returned to the connection's window */
+    size_t queued;       /* bytes that calls have not yet passed to the session */
+    size_t queued_large; /* part of `queued` that belongs to large responses */
+    size_t reserved;     /* set aside for responses, see grpc_call_reserve_room */
+    TAILQ_HEAD(, grpc_call) crowded_out; /* wait to send large responses; use work_link */
+    struct bucket buckets[ABUSE_KINDS];
+};
+
+void connection_flush_later(struct grpc_connection *connection);
+void connection_close(struct grpc_connection *connection, struct error *error);
+/* Sends GOAWAY with this code and debug data, then closes the connection. */
+void connection_reject(struct grpc_connection *connection, uint32_t code, const char *debug);
+void connection_shut_down(struct grpc_connection *connection);
+void connection_stream_gone(struct grpc_connection *connection);
+/* The stream of a call is gone, but the call is still being processed; connection_forget reports the end of
+ * that. */
+void connection_gave_up(struct grpc_connection *connection, struct grpc_call *call);
+void connection_forget(struct grpc_call *call);
+/* Return flow-control window to the client: that of the connection when data arrives, that of the stream when
+ * the data has been consumed. */
+void connection_received(struct grpc_connection *connection, size_t size);
+void connection_consumed(struct grpc_connection *connection, int32_t stream_id, size_t size);
+/* Paused calls no longer hold `size` bytes. */
+void connection_released(struct grpc_connection *connection, size_t size);
+/* Returns false and closes the connection if the peer has used up its allowance. */
+bool connection_allow(struct grpc_connection *connection, enum abuse kind);
+void connection_reset_stream(struct grpc_connection *connection, int32_t stream_id, uint32_t code);
+nghttp2_session_callbacks *connection_callbacks_new(void);
+nghttp2_option *connection_option_new(void);
+void connection_new(struct grpc_server *server, struct transport *transport, struct bytes first,
+                    const struct http_router *router);
+
+/* ---- call ---- */
+
+/* The first member of calls and of HTTP exchanges. A stream's user data points to either of them. */
+enum stream_kind {
+    STREAM_CALL,
+    STREAM_EXCHANGE,
+};
+
+enum encoding {
+    ENCODING_IDENTITY,
+    ENCODING_GZIP,
+    ENCODING_UNKNOWN,
+};
+
+struct local_call {
+    struct grpc_call *call;
+    const struct grpc_local_handler *handler;
+    void *context;
+    struct transport *transport;
+    const char *common_name; /* in the call's arena; NULL: none */
+    bool is_for_another;     /* grpc_local_call_for has made it */
+    bool stopped;
+    bool finish_waits;
+    struct loop_deferred resume;
+    struct buf queue; /* undelivered messages, each preceded by its size */
+};
+
+struct grpc_call {
+    enum stream_kind kind;
+    struct grpc_server *server;
+    struct grpc_connection *connection;  /* NULL: a local call, or the stream is gone */
+    struct grpc_connection *given_up_on; /* connection whose stream closed before the call ended */
+    struct local_call *local;
+    const struct grpc_method *method;
+    size_t method_index;
+    void *context;
+    int32_t stream_id;
+    unsigned references;
+    bool begun : 1;       /* counted in the method's metrics */
+    bool accepted : 1;    /* the handler knows the call */
+    bool finished : 1;    /* the status has been decided */
+    bool closed : 1;      /* on_close has been called */
+    bool half_closed : 1; /* the client will send no more */
+    bool half_close_told : 1;
+    bool message_seen : 1;
+    bool paused : 1;
+    bool delivering : 1;
+    bool response_started : 1;
+    bool data_deferred : 1; /* the session waits for nghttp2_session_resume_data */
+    bool trailers_submitted : 1;
+    bool high : 1;   /* grpc_call_send has returned at least GRPC_SEND_HIGH */
+    size_t reserved; /* its part of the connection's; while it is crowded out, what it waits for */
+    bool in_work : 1, work_writable : 1, work_resume : 1;
+    bool is_large : 1; /* the output counts as a large response */
+    bool crowded_out : 1;
+    bool content_type_seen : 1, content_type_valid : 1, is_post : 1;
+    bool regular_header_seen : 1;
+    uint8_t pseudo_headers_seen; /* bits in the order of pseudo_headers */
+    enum encoding encoding;
+    struct arena *arena;
+    struct grpc_metadata *metadata;
+    size_t metadata_count, metadata_capacity;
+    size_t header_bytes, header_count;
+    int64_t deadline, started;
+    struct loop_timer timer;
+    struct grpc_frame_reader reader;
+    struct buf held;   /* received while paused */
+    size_t unconsumed; /* bytes not yet returned to the flow-control window */
+    struct chain output;
+    uint8_t prefix[GRPC_PREFIX_SIZE]; /* for the first message */
+    uint64_t messages_sent;
+    enum grpc_code code;
+    struct bytes status_text;
+    /* Copied from the request's headers into the arena. */
+    struct bytes path, http_method, content_type, encoding_name;
+    struct bytes header_error; /* reason for rejecting the headers with HTTP 400 and code 13 */
+    LIST_ENTRY(grpc_call) link;
+    TAILQ_ENTRY(grpc_call) work_link;
+    SLIST_ENTRY(grpc_call) pool_link;
+};
+
+/* Handles one request header. */
+void request_header(struct grpc_call *call, struct bytes name, struct bytes value);
+/* Checks the complete headers. Either answers with an error or starts the call. */
+void request_headers_done(struct grpc_call *call);
+
+/* Runs the interceptor, then on_open. */
+void call_begin(struct grpc_call *call);
+void call_data(struct grpc_call *call, struct bytes data);
+void call_half_closed(struct grpc_call *call);
+/* The stream or the local caller is gone. This is the last event of a call. */
+void call_stream_closed(struct grpc_call *call);
+/* Tells the handler that nobody waits for the response any more. */
+void call_cancel(struct grpc_call *call, enum grpc_code code, struct bytes text);
+/* Answers with trailers only and this HTTP status, without calling a handler. */
+void call_refuse(struct grpc_call *call, int http_status, enum grpc_code code, struct bytes text);
+/* Delivers one complete message. */
+void call_message(struct grpc_call *call, struct bytes message, bool compressed);
+void call_do_work(struct grpc_call *call);
+/* Delivers the messages held during a pause. */
+void call_resume(struct grpc_call *call);
+void call_arm_deadline(struct grpc_call *call);
+ssize_t call_data_read(nghttp2_session *session, int32_t stream_id, uint8_t *buffer, size_t length,
+                       uint32_t *flags, nghttp2_data_source *source, void *user_data);
+/* Moves `length` bytes of the response to the transport. */
+void call_data_sent(struct grpc_call *call, size_t length);
+
+/* ---- local calls ---- */
+void local_send(struct grpc_call *call, const struct grpc_part *parts, size_t count, size_t size);
+void local_finish(struct grpc_call *call);
+/* Continues with messages that arrived while the handler was paused. */
+void local_resume(struct grpc_call *call);
+
+/* Serves a plain HTTP request over HTTP/2: replaces the call with an exchange that takes over its headers. */
+void http2_exchange_begin(struct grpc_call *call);
+/* The response was sent completely, but the client has not finished its request. */
+void http2_exchange_answered(struct http2_exchange *exchange);
+void http2_exchange_data(struct http2_exchange *exchange, struct bytes data);
+void http2_exchange_half_closed(struct http2_exchange *exchange);
+void http2_exchange_closed(struct http2_exchange *exchange);
+void http2_exchange_data_sent(struct http2_exchange *exchange, size_t length);
+void http2_exchange_do_work(struct grpc_connection *connection);
+
+#endif

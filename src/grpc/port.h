@@ -1,0 +1,41 @@
+/* port: serves gRPC and HTTP on the same listening port.
+ *
+ * It inspects the start of each connection and passes it to the right server. On plain text, the HTTP/2
+ * preface leads to gRPC, and a method followed by a blank to HTTP/1; anything else is closed. On TLS, ALPN
+ * "h2" leads to HTTP/2, where requests with content-type application/grpc* are gRPC and all others go to the
+ * HTTP router. Without "h2" it is HTTP/1.
+ *
+ * At most PORT_HANDSHAKES_MAX connections can be in their TLS handshake at a time. One more closes the
+ * oldest, so that silent clients cannot lock out others.
+ */
+#ifndef GRPC_PORT_H
+#define GRPC_PORT_H
+
+#include "base/list.h"
+#include "grpc/grpc_server.h"
+#include "http/http1.h"
+#include "net/transport.h"
+
+enum { PORT_HANDSHAKES_MAX = 1024 };
+
+/* Borrowed until one turn of the loop after port_close. The servers and the router must belong to the
+ * connection's loop. */
+struct port {
+    struct grpc_server *grpc;  /* NULL: no gRPC on this port */
+    struct http1_server *http; /* NULL: no HTTP/1 */
+    const struct http_router *router;
+    const struct transport_security *security; /* NULL: plain text only */
+    bool plain_too;              /* with security: also accept plain text, recognized by the first byte */
+    int64_t first_bytes_timeout; /* ns to recognize the protocol; 0: 5 minutes. TLS has its own limit */
+    /* Private to port.c; initially zero. */
+    LIST_HEAD(, sniffer) sniffers;
+    TAILQ_HEAD(sniffer_queue, sniffer) handshakes; /* oldest first */
+    size_t handshake_count;
+};
+
+/* Takes ownership of a new transport that has not been started. */
+void port_accept(struct port *port, struct transport *transport);
+/* Closes the connections whose protocol is not known yet. Call it before closing the servers. */
+void port_close(struct port *port);
+
+#endif

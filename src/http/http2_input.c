@@ -1,0 +1,68 @@
+#include "http/http2_input.h"
+
+#include <nghttp2/nghttp2.h>
+
+/* Returns how many bytes of a frame are needed to decide whether to drop it. */
+static size_t needed(const uint8_t *frame, size_t size)
+{
+    return size >= HTTP2_HEAD_SIZE && frame[3] == NGHTTP2_RST_STREAM ? HTTP2_RESET_SIZE : HTTP2_HEAD_SIZE;
+}
+
+/* Parses a complete frame header, given the first `size` bytes of the frame. Returns false to drop the
+ * frame. */
+static bool begin_frame(struct http2_input *state, const uint8_t *frame, size_t size)
+{
+    size_t length = (size_t)frame[0] << 16 | (size_t)frame[1] << 8 | frame[2];
+    uint32_t stream =
+        (frame[5] & 0x7fU) << 24 | (uint32_t)frame[6] << 16 | (uint32_t)frame[7] << 8 | frame[8];
+    if (frame[3] == NGHTTP2_RST_STREAM && length == 4 && stream > state->last_stream) return false;
+    if (frame[3] == NGHTTP2_HEADERS && stream > state->last_stream) state->last_stream = stream;
+    size_t payload = size - HTTP2_HEAD_SIZE;
+    state->left = length > payload ? length - payload : 0;
+    return true;
+}
+
+static void take(struct bytes *input, size_t size)
+{
+    *input = bytes_of(input->data + size, input->size - size);
+}
+
+/* Continues a frame whose first bytes are held. */
+static struct bytes next_held(struct http2_input *state, struct bytes *input)
+{
+    while (state->held_size < needed(state->held, state->held_size)) {
+        if (input->size == 0) return BYTES_EMPTY;
+        state->held[state->held_size++] = input->data[0];
+        take(input, 1);
+    }
+    size_t size = state->held_size;
+    state->held_size = 0;
+    return begin_frame(state, state->held, size) ? bytes_of(state->held, size) : BYTES_EMPTY;
+}
+
+struct bytes http2_input_next(struct http2_input *state, struct bytes *input)
+{
+    if (state->held_size > 0) return next_held(state, input);
+    const uint8_t *data = input->data;
+    size_t size = input->size, at = 0;
+    while (at < size) {
+        size_t part = state->left < size - at ? state->left : size - at;
+        at += part;
+        state->left -= part;
+        if (at == size) break;
+        size_t there = size - at, head = there < HTTP2_HEAD_SIZE ? HTTP2_HEAD_SIZE : needed(data + at, there);
+        if (there < head) {
+            memcpy(state->held, data + at, there);
+            state->held_size = there;
+            *input = BYTES_EMPTY;
+            return bytes_of(data, at);
+        }
+        if (!begin_frame(state, data + at, head)) {
+            take(input, at + head);
+            return bytes_of(data, at);
+        }
+        at += head;
+    }
+    *input = BYTES_EMPTY;
+    return bytes_of(data, size);
+}

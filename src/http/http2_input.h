@@ -1,0 +1,31 @@
+/* http2_input: removes frames from a client's input that nghttp2 would treat as a connection error but
+ * grpc-go ignores.
+ *
+ * These are RST_STREAM frames for streams that were never opened. They are an error by RFC 9113, 5.1. But
+ * gRPC's C core, which Python, Ruby, PHP and C++ use, sends one for every call whose deadline passes before
+ * its headers are sent: several hundred in 20,000 calls with a deadline of 1 ms, 32 at a time.
+ */
+#ifndef HTTP_HTTP2_INPUT_H
+#define HTTP_HTTP2_INPUT_H
+
+#include "base/bytes.h"
+
+enum { HTTP2_PREFACE_SIZE = 24, HTTP2_HEAD_SIZE = 9, HTTP2_RESET_SIZE = HTTP2_HEAD_SIZE + 4 };
+
+struct http2_input {
+    size_t left;                    /* remaining bytes of the preface or of the current frame's payload */
+    uint32_t last_stream;           /* highest stream that was opened */
+    uint8_t held[HTTP2_RESET_SIZE]; /* the start of a frame that arrived in pieces */
+    size_t held_size;
+};
+
+static inline struct http2_input http2_input_begin(void)
+{
+    return (struct http2_input){.left = HTTP2_PREFACE_SIZE};
+}
+
+/* Consumes bytes from *input and returns the next ones to process, possibly none. The result is valid until
+ * the next call, and no longer than the input. */
+struct bytes http2_input_next(struct http2_input *state, struct bytes *input);
+
+#endif

@@ -1,0 +1,33 @@
+/* http2_output: sends the bytes of a chain as DATA frames, on client and server. */
+#ifndef HTTP_HTTP2_OUTPUT_H
+#define HTTP_HTTP2_OUTPUT_H
+
+#include "net/chain.h"
+
+#include <nghttp2/nghttp2.h>
+
+/* Implements a read callback of nghttp2: returns how many unsent bytes go into a frame of at most `length`
+ * bytes. The send callback then moves them without copying. `is_whole` means that no more bytes will
+ * follow. Returns NGHTTP2_ERR_DEFERRED if there is nothing to send yet; the caller must then resume the
+ * stream later. */
+static inline ssize_t http2_output_part(const struct chain *output, bool is_whole, size_t length,
+                                        uint32_t *flags)
+{
+    if (output->size == 0 && !is_whole) return NGHTTP2_ERR_DEFERRED;
+    size_t part = output->size < length ? output->size : length;
+    *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    if (part == output->size && is_whole) *flags |= NGHTTP2_DATA_FLAG_EOF;
+    return (ssize_t)part;
+}
+
+enum { HTTP2_FRAME_SIZE = 16384 };
+
+/* Lets a stream take turns with others, frame by frame, so that a long response does not block them. By
+ * default, a server's session finishes streams of equal priority one after the other. */
+static inline void http2_take_turns(nghttp2_session *session, int32_t stream_id)
+{
+    const nghttp2_extpri in_turn = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+    nghttp2_session_change_extpri_stream_priority(session, stream_id, &in_turn, 1);
+}
+
+#endif

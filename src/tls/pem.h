@@ -1,0 +1,18 @@
+/* pem: finds the blocks of a PEM file as Go does.
+ *
+ * OpenSSL's reader is stricter about white space and loses the blocks behind a damaged one, so it would not
+ * trust all the authorities that etcd finds in the same file. Any thread may call these functions.
+ */
+#ifndef TLS_PEM_H
+#define TLS_PEM_H
+
+#include "base/buf.h"
+
+/* Decodes the next valid block into `content`, and removes the text up to its end. `type`, such as
+ * "CERTIFICATE", points into the text. Returns false if there is no such block. */
+bool pem_next_block(struct bytes *text, struct bytes *type, struct buf *content);
+bool pem_is_private_key(struct bytes type);
+/* Erases and frees the buffer, so that no key remains in freed memory. */
+void pem_forget(struct buf *secret);
+
+#endif

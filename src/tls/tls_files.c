@@ -1,0 +1,562 @@
+#include "tls/tls_files.h"
+
+#include "base/buf.h"
+#include "base/memory.h"
+#include "net/address.h"
+#include "tls/pem.h"
+#include "tls/tls_names.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+/* Much larger than any certificate file. Revocation lists can be long. */
+enum { FILE_MAX = 64 * 1024 * 1024 };
+
+/* The coarsest timestamps of a file system. Within this time, a file can change again without a new stamp. */
+enum { STAMP_SECONDS = 2 };
+
+/* ---- files ---- */
+
+/* A file that is read again when it changes. */
+struct source {
+    char *path;
+    struct buf text; /* as it was last read */
+    struct stat stamp;
+    bool is_settled; /* `text` is current as long as the stamp is the same */
+    bool is_loaded;  /* the owner has parsed `text` and uses the result */
+    bool has_warned; /* the owner has logged that it cannot */
+};
+
+static struct error *open_failed(const char *path, int system)
+{
+    char text[128];
+    struct error *error =
+        error_new(ERROR_NOT_FOUND, "open %s: %s", path, address_error_text(system, text, sizeof(text)));
+    error->system = system;
+    return error;
+}
+
+static bool same(const struct stat *a, const struct stat *b)
+{
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
+           a->st_mtim.tv_sec == b->st_mtim.tv_sec && a->st_mtim.tv_nsec == b->st_mtim.tv_nsec &&
+           a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+static struct error *read_descriptor(int descriptor, const char *path, struct buf *out)
+{
+    for (;;) {
+        uint8_t *room = buf_reserve(out, 4096);
+        ssize_t size = read(descriptor, room, 4096);
+        if (size < 0 && errno == EINTR) continue;
+        if (size < 0) return error_system(errno, "read %s", path);
+        if (size == 0) return NULL;
+        out->size += (size_t)size;
+        if (out->size > FILE_MAX) return error_new(ERROR_LIMIT, "read %s: larger than 64 MiB", path);
+    }
+}
+
+static struct error *read_file(const char *path, struct buf *out)
+{
+    int descriptor = open(path, O_RDONLY | O_CLOEXEC);
+    if (descriptor < 0) return open_failed(path, errno);
+    struct error *error = read_descriptor(descriptor, path, out);
+    close(descriptor);
+    return error;
+}
+
+/* Brings the text up to date. A failure leaves the stamp as it was, so the next call tries again. */
+static struct error *source_refresh(struct source *source)
+{
+    struct stat stamp;
+    struct buf text = {0};
+    time_t now = time(NULL);
+    if (stat(source->path, &stamp) != 0) return open_failed(source->path, errno);
+    if (source->is_settled && same(&stamp, &source->stamp)) return NULL;
+    struct error *error = read_file(source->path, &text);
+    if (error == NULL) {
+        source->stamp = stamp;
+        /* A pipe can be read only once. */
+        source->is_settled = !S_ISREG(stamp.st_mode) || now - stamp.st_ctim.tv_sec > STAMP_SECONDS;
+    }
+    if (error != NULL || bytes_equal(buf_bytes(&text), buf_bytes(&source->text))) {
+        pem_forget(&text);
+        return error;
+    }
+    pem_forget(&source->text);
+    source->text = text;
+    source->is_loaded = source->has_warned = false;
+    return NULL;
+}
+
+static void source_deinit(struct source *source)
+{
+    pem_forget(&source->text);
+    free(source->path);
+}
+
+static BIO *memory(struct bytes data)
+{
+    BIO *bio = BIO_new_mem_buf(data.size == 0 ? "" : (const void *)data.data, (int)data.size);
+    assert(bio != NULL);
+    return bio;
+}
+
+/* ---- certificates ---- */
+
+static struct error *no_certificate(struct bytes text, const char *path)
+{
+    static const char key[] = "PRIVATE KEY-----";
+    if (text.size > 0 && memmem(text.data, text.size, key, sizeof(key) - 1) != NULL)
+        return error_new(ERROR_INVALID, "tls: failed to find certificate PEM data in certificate input, but "
+                                        "did find a private key; PEM inputs may have been switched");
+    return error_new(ERROR_INVALID, "tls: failed to find any PEM data in certificate input (%s)", path);
+}
+
+static struct error *add_certificate(struct bytes der, const char *path, STACK_OF(X509) * list)
+{
+    X509 *certificate = d2i_X509(NULL, &der.data, (long)der.size);
+    if (certificate == NULL) return error_new(ERROR_INVALID, "x509: malformed certificate in %s", path);
+    /* Makes OpenSSL parse the extensions now, rather than on several threads during the first handshakes. */
+    (void)X509_check_purpose(certificate, -1, 0);
+    sk_X509_push(list, certificate);
+    return NULL;
+}
+
+/* Parses all CERTIFICATE blocks. Skips other blocks and those that are not valid PEM, as Go does. A malformed
+ * certificate is an error, and so is a file without any. */
+static struct error *parse_certificates(const struct source *source, STACK_OF(X509) * *certificates)
+{
+    STACK_OF(X509) *list = sk_X509_new_null();
+    struct bytes text = buf_bytes(&source->text), rest = text, type;
+    struct buf der = {0};
+    struct error *error = NULL;
+    while (error == NULL && pem_next_block(&rest, &type, &der))
+        if (bytes_equal(type, BYTES_LITERAL(PEM_STRING_X509)) ||
+            bytes_equal(type, BYTES_LITERAL(PEM_STRING_X509_OLD)))
+            error = add_certificate(buf_bytes(&der), source->path, list);
+    pem_forget(&der);
+    ERR_clear_error();
+    if (error == NULL && sk_X509_num(list) == 0) error = no_certificate(text, source->path);
+    if (error == NULL)
+        *certificates = list;
+    else
+        sk_X509_pop_free(list, X509_free);
+    return error;
+}
+
+/* In seconds since 1970. */
+static int64_t expiry_of(const X509 *certificate)
+{
+    struct tm parts = {0};
+    return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &parts) == 1 ? timegm(&parts) : 0;
+}
+
+/* The earliest expiry of all certificates. */
+static int64_t first_expiry(const STACK_OF(X509) * certificates)
+{
+    int64_t first = INT64_MAX;
+    for (int i = 0; i < sk_X509_num(certificates); i++) {
+        int64_t expiry = expiry_of(sk_X509_value(certificates, i));
+        if (expiry < first) first = expiry;
+    }
+    return first;
+}
+
+static void log_renewal(const struct logger *logger, const char *message, const char *connections,
+                        const char *path, int64_t expiry)
+{
+    int64_t days = (expiry - (int64_t)time(NULL)) / (24 * 3600);
+    log_info(logger, message, LOG_STRING("connections", connections), LOG_STRING("path", path),
+             LOG_INT("days-left", days));
+}
+
+/* ---- identities ---- */
+
+struct tls_identity_file {
+    struct source certificate_file, key_file;
+    bool forbid_common_name;
+    const char *connections;
+    const struct logger *logger;
+    pthread_mutex_t lock;
+    X509 *certificate;
+    STACK_OF(X509) * chain;
+    EVP_PKEY *key;
+};
+
+/* Returns the first usable key, or NULL. An encrypted one is not, because nobody could type the
+ * passphrase. */
+static EVP_PKEY *parse_key(struct bytes text)
+{
+    struct bytes type;
+    struct buf der = {0};
+    EVP_PKEY *key = NULL;
+    while (key == NULL && pem_next_block(&text, &type, &der)) {
+        const uint8_t *at = der.data;
+        if (pem_is_private_key(type)) key = d2i_AutoPrivateKey(NULL, &at, (long)der.size);
+    }
+    pem_forget(&der);
+    ERR_clear_error();
+    return key;
+}
+
+static struct error *check_no_common_name(const X509 *certificate, const char *path)
+{
+    char *name = tls_names_common(certificate);
+    struct error *error =
+        name == NULL ? NULL : error_new(ERROR_INVALID, "cert has non empty Common Name (%s): %s", name, path);
+    free(name);
+    return error;
+}
+
+static struct error *parse_pair(const struct tls_identity_file *identity, STACK_OF(X509) * *list,
+                                EVP_PKEY **key)
+{
+    TRY(parse_certificates(&identity->certificate_file, list));
+    if (identity->forbid_common_name)
+        TRY(check_no_common_name(sk_X509_value(*list, 0), identity->certificate_file.path));
+    *key = parse_key(buf_bytes(&identity->key_file.text));
+    if (*key == NULL)
+        return error_new(ERROR_INVALID, "tls: failed to find a usable private key in key input (%s)",
+                         identity->key_file.path);
+    if (X509_check_private_key(sk_X509_value(*list, 0), *key) == 1) return NULL;
+    ERR_clear_error();
+    return error_new(ERROR_INVALID, "tls: private key does not match public key");
+}
+
+static void drop_pair(struct tls_identity_file *identity)
+{
+    X509_free(identity->certificate);
+    sk_X509_pop_free(identity->chain, X509_free);
+    EVP_PKEY_free(identity->key);
+}
+
+static struct error *load(struct tls_identity_file *identity)
+{
+    STACK_OF(X509) *list = NULL;
+    EVP_PKEY *key = NULL;
+    struct error *error = parse_pair(identity, &list, &key);
+    if (error != NULL) {
+        sk_X509_pop_free(list, X509_free);
+        EVP_PKEY_free(key);
+        return error;
+    }
+    if (identity->certificate != NULL)
+        log_renewal(identity->logger, "the certificate was renewed; new connections use it",
+                    identity->connections, identity->certificate_file.path,
+                    expiry_of(sk_X509_value(list, 0)));
+    drop_pair(identity);
+    identity->certificate_file.is_loaded = identity->key_file.is_loaded = true;
+    identity->certificate = sk_X509_shift(list);
+    identity->chain = list;
+    identity->key = key;
+    return NULL;
+}
+
+/* Reloads changed files. Needs the lock. */
+static struct error *refresh(struct tls_identity_file *identity)
+{
+    struct source *certificate = &identity->certificate_file, *key = &identity->key_file;
+    struct error *error = source_refresh(certificate);
+    if (error == NULL) error = source_refresh(key);
+    if (error == NULL && !(certificate->is_loaded && key->is_loaded)) error = load(identity);
+    if (error != NULL && (identity->certificate == NULL || error->system == ENOENT)) return error;
+    if (error != NULL && !(certificate->has_warned && key->has_warned))
+        log_warn(identity->logger, "cannot use the new certificate; keeping the previous one",
+                 LOG_STRING("cert-file", certificate->path), LOG_STRING("key-file", key->path),
+                 LOG_STRING("error", error->text));
+    certificate->has_warned = key->has_warned = error != NULL;
+    error_free(error);
+    return NULL;
+}
+
+struct error *tls_identity_open(const char *certificate_file, const char *key_file, bool forbid_common_name,
+                                const char *connections, const struct logger *logger,
+                                struct tls_identity_file **out)
+{
+    struct tls_identity_file *identity = mem_zalloc(1, sizeof(*identity));
+    identity->certificate_file.path = mem_strdup(certificate_file);
+    identity->key_file.path = mem_strdup(key_file);
+    identity->forbid_common_name = forbid_common_name;
+    identity->connections = connections;
+    identity->logger = logger;
+    pthread_mutex_init(&identity->lock, NULL);
+    struct error *error = refresh(identity);
+    if (error == NULL)
+        *out = identity;
+    else
+        tls_identity_free(identity);
+    return error;
+}
+
+void tls_identity_free(struct tls_identity_file *identity)
+{
+    if (identity == NULL) return;
+    drop_pair(identity);
+    pthread_mutex_destroy(&identity->lock);
+    source_deinit(&identity->certificate_file);
+    source_deinit(&identity->key_file);
+    free(identity);
+}
+
+struct error *tls_identity_use(struct tls_identity_file *identity, SSL *connection)
+{
+    pthread_mutex_lock(&identity->lock);
+    struct error *error = refresh(identity);
+    if (error == NULL &&
+        SSL_use_cert_and_key(connection, identity->certificate, identity->key, identity->chain, 1) != 1)
+        error = error_new(ERROR_INVALID, "tls: cannot use the certificate: %s",
+                          ERR_reason_error_string(ERR_peek_last_error()));
+    pthread_mutex_unlock(&identity->lock);
+    return error;
+}
+
+int64_t tls_identity_expiry(struct tls_identity_file *identity)
+{
+    pthread_mutex_lock(&identity->lock);
+    error_free(refresh(identity));
+    int64_t expiry = expiry_of(identity->certificate);
+    pthread_mutex_unlock(&identity->lock);
+    return expiry;
+}
+
+const char *tls_identity_path(const struct tls_identity_file *identity)
+{
+    return identity->certificate_file.path;
+}
+
+/* ---- authorities ---- */
+
+struct tls_authorities_file {
+    struct source file;
+    const char *connections;
+    const struct logger *logger;
+    pthread_mutex_t lock;
+    X509_STORE *store; /* NULL: not loaded yet */
+    STACK_OF(X509_NAME) * names;
+    int64_t expiry;
+};
+
+static struct error *load_authorities(struct tls_authorities_file *authorities)
+{
+    STACK_OF(X509) *list = NULL;
+    TRY(parse_certificates(&authorities->file, &list));
+    X509_STORE *store = X509_STORE_new();
+    STACK_OF(X509_NAME) *names = sk_X509_NAME_new_null();
+    assert(store != NULL && names != NULL);
+    for (int i = 0; i < sk_X509_num(list); i++) {
+        X509_STORE_add_cert(store, sk_X509_value(list, i));
+        sk_X509_NAME_push(names, X509_NAME_dup(X509_get_subject_name(sk_X509_value(list, i))));
+    }
+    authorities->expiry = first_expiry(list);
+    if (authorities->store != NULL)
+        log_renewal(authorities->logger, "the trusted authorities were renewed; new connections use them",
+                    authorities->connections, authorities->file.path, authorities->expiry);
+    X509_STORE_free(authorities->store);
+    sk_X509_NAME_pop_free(authorities->names, X509_NAME_free);
+    authorities->store = store;
+    authorities->names = names;
+    authorities->file.is_loaded = true;
+    sk_X509_pop_free(list, X509_free);
+    return NULL;
+}
+
+/* Reloads a changed file. Needs the lock. If the file is missing or invalid, keeps the previous authorities
+ * and logs one warning. */
+static struct error *refresh_authorities(struct tls_authorities_file *authorities)
+{
+    struct source *file = &authorities->file;
+    struct error *error = source_refresh(file);
+    if (error == NULL && !file->is_loaded) error = load_authorities(authorities);
+    if (authorities->store == NULL) return error;
+    if (error != NULL && !file->has_warned)
+        log_warn(authorities->logger, "cannot use the new trusted authorities; keeping the previous ones",
+                 LOG_STRING("path", file->path), LOG_STRING("error", error->text));
+    file->has_warned = error != NULL;
+    error_free(error);
+    return NULL;
+}
+
+struct error *tls_authorities_open(const char *path, const char *connections, const struct logger *logger,
+                                   struct tls_authorities_file **out)
+{
+    struct tls_authorities_file *authorities = mem_zalloc(1, sizeof(*authorities));
+    authorities->file.path = mem_strdup(path);
+    authorities->connections = connections;
+    authorities->logger = logger;
+    pthread_mutex_init(&authorities->lock, NULL);
+    struct error *error = refresh_authorities(authorities);
+    if (error == NULL)
+        *out = authorities;
+    else
+        tls_authorities_free(authorities);
+    return error;
+}
+
+void tls_authorities_free(struct tls_authorities_file *authorities)
+{
+    if (authorities == NULL) return;
+    X509_STORE_free(authorities->store);
+    sk_X509_NAME_pop_free(authorities->names, X509_NAME_free);
+    pthread_mutex_destroy(&authorities->lock);
+    source_deinit(&authorities->file);
+    free(authorities);
+}
+
+void tls_authorities_use(struct tls_authorities_file *authorities, SSL *connection, bool tells_names)
+{
+    pthread_mutex_lock(&authorities->lock);
+    (void)refresh_authorities(authorities); /* can fail only on the first load */
+    SSL_set1_verify_cert_store(connection, authorities->store);
+    if (tells_names) SSL_set_client_CA_list(connection, SSL_dup_CA_list(authorities->names));
+    pthread_mutex_unlock(&authorities->lock);
+}
+
+int64_t tls_authorities_expiry(struct tls_authorities_file *authorities)
+{
+    pthread_mutex_lock(&authorities->lock);
+    (void)refresh_authorities(authorities);
+    int64_t expiry = authorities->expiry;
+    pthread_mutex_unlock(&authorities->lock);
+    return expiry;
+}
+
+const char *tls_authorities_path(const struct tls_authorities_file *authorities)
+{
+    return authorities->file.path;
+}
+
+/* ---- revoked certificates ---- */
+
+struct tls_crl_file {
+    struct source file;
+    const struct logger *logger;
+    pthread_mutex_t lock;
+    STACK_OF(X509_CRL) * lists;   /* NULL: not loaded yet */
+    const ASN1_INTEGER **serials; /* from all lists, sorted */
+    size_t serial_count;
+};
+
+struct tls_crl_file *tls_crl_open(const char *path, const struct logger *logger)
+{
+    struct tls_crl_file *crl = mem_zalloc(1, sizeof(*crl));
+    crl->file.path = mem_strdup(path);
+    crl->logger = logger;
+    pthread_mutex_init(&crl->lock, NULL);
+    return crl;
+}
+
+void tls_crl_free(struct tls_crl_file *crl)
+{
+    if (crl == NULL) return;
+    sk_X509_CRL_pop_free(crl->lists, X509_CRL_free);
+    pthread_mutex_destroy(&crl->lock);
+    free(crl->serials);
+    source_deinit(&crl->file);
+    free(crl);
+}
+
+/* Keeps OpenSSL from asking for a passphrase at the terminal. */
+static int no_phrase(char *buffer, int size, int writing, void *context)
+{
+    (void)buffer;
+    (void)size;
+    (void)writing;
+    (void)context;
+    return -1;
+}
+
+struct error *tls_crl_parse(struct bytes data, STACK_OF(X509_CRL) * *lists)
+{
+    STACK_OF(X509_CRL) *found = sk_X509_CRL_new_null();
+    BIO *bio = memory(data);
+    X509_CRL *list;
+    while ((list = PEM_read_bio_X509_CRL(bio, NULL, no_phrase, NULL)) != NULL) sk_X509_CRL_push(found, list);
+    /* A PEM file ends with the error "no start line"; any other error means that a list is malformed. */
+    bool whole = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    BIO_free(bio);
+    if (whole && sk_X509_CRL_num(found) == 0) {
+        const unsigned char *at = data.data;
+        list = data.size == 0 ? NULL : d2i_X509_CRL(NULL, &at, (long)data.size);
+        if (list != NULL) sk_X509_CRL_push(found, list);
+    }
+    ERR_clear_error();
+    if (whole && sk_X509_CRL_num(found) > 0) {
+        *lists = found;
+        return NULL;
+    }
+    sk_X509_CRL_pop_free(found, X509_CRL_free);
+    return error_new(ERROR_INVALID, "x509: malformed crl");
+}
+
+static int compare_serials(const void *a, const void *b)
+{
+    return ASN1_INTEGER_cmp(*(const ASN1_INTEGER *const *)a, *(const ASN1_INTEGER *const *)b);
+}
+
+static void gather_serials(struct tls_crl_file *crl)
+{
+    crl->serial_count = 0;
+    for (int i = 0; i < sk_X509_CRL_num(crl->lists); i++) {
+        STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(sk_X509_CRL_value(crl->lists, i));
+        int count = sk_X509_REVOKED_num(entries);
+        if (count <= 0) continue;
+        crl->serials = mem_realloc(crl->serials, (crl->serial_count + (size_t)count) * sizeof(*crl->serials));
+        for (int j = 0; j < count; j++)
+            crl->serials[crl->serial_count++] =
+                X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, j));
+    }
+    if (crl->serial_count > 0) qsort(crl->serials, crl->serial_count, sizeof(*crl->serials), compare_serials);
+}
+
+/* Reloads a changed file. Needs the lock. If the list cannot be read, all certificates are refused. */
+static struct error *refresh_lists(struct tls_crl_file *crl)
+{
+    STACK_OF(X509_CRL) *lists = NULL;
+    TRY(source_refresh(&crl->file));
+    if (crl->file.is_loaded) return NULL;
+    TRY(tls_crl_parse(buf_bytes(&crl->file.text), &lists));
+    if (crl->lists != NULL)
+        log_info(crl->logger, "the list of revoked certificates was reloaded",
+                 LOG_STRING("path", crl->file.path));
+    sk_X509_CRL_pop_free(crl->lists, X509_CRL_free);
+    crl->lists = lists;
+    crl->file.is_loaded = true;
+    gather_serials(crl);
+    return NULL;
+}
+
+static struct error *revoked(const ASN1_INTEGER *serial)
+{
+    struct buf hex = {0};
+    const uint8_t *digits = ASN1_STRING_get0_data(serial);
+    int size = ASN1_STRING_length(serial);
+    for (int i = 0; i < size; i++) buf_printf(&hex, "%02x", digits[i]);
+    struct error *error =
+        error_new(ERROR_INVALID, "transport: certificate serial %s revoked", buf_string(&hex));
+    buf_deinit(&hex);
+    return error;
+}
+
+struct error *tls_crl_check(struct tls_crl_file *crl, const STACK_OF(X509) * certificates)
+{
+    pthread_mutex_lock(&crl->lock);
+    struct error *error = refresh_lists(crl);
+    for (int i = 0; error == NULL && i < sk_X509_num(certificates); i++) {
+        const ASN1_INTEGER *serial = X509_get0_serialNumber(sk_X509_value(certificates, i));
+        if (crl->serial_count > 0 &&
+            bsearch(&serial, crl->serials, crl->serial_count, sizeof(*crl->serials), compare_serials) != NULL)
+            error = revoked(serial);
+    }
+    pthread_mutex_unlock(&crl->lock);
+    return error;
+}

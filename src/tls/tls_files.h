@@ -1,0 +1,72 @@
+/* tls_files: certificates, keys, trusted authorities and revocation lists, in files that may change at any
+ * time.
+ *
+ * etcd reads the certificate and its key at every handshake, so they can be renewed without a restart. This
+ * module does the same, and also for the trusted authorities. It reads a file again if its device, inode, size
+ * or timestamps have changed, or if the timestamps are so recent that they could hide a change. A reload that
+ * fails is tried again at every handshake. Any thread; all handshakes share one cache.
+ */
+#ifndef TLS_TLS_FILES_H
+#define TLS_TLS_FILES_H
+
+#include "base/error.h"
+#include "base/log.h"
+
+#include <openssl/ssl.h>
+
+/* ---- a certificate with its intermediates and its key ---- */
+
+struct tls_identity_file;
+
+/* Loads a PEM certificate and its key. Errors have Go's texts, such as "open F: no such file or directory" or
+ * "tls: private key does not match public key". `connections` describes the connections that use the pair,
+ * for log lines; it is borrowed, here and below. */
+struct error *tls_identity_open(const char *certificate_file, const char *key_file, bool forbid_common_name,
+                                const char *connections, const struct logger *logger,
+                                struct tls_identity_file **identity) __attribute__((warn_unused_result));
+/* NULL is allowed. */
+void tls_identity_free(struct tls_identity_file *identity);
+/* Configures a connection with the current certificate. As in etcd, a missing file is an error. If a file
+ * cannot be read, or certificate and key do not match, as happens while they are being replaced, the previous pair
+ * stays in use and one warning is logged. */
+struct error *tls_identity_use(struct tls_identity_file *identity, SSL *connection)
+    __attribute__((warn_unused_result));
+
+/* When the current certificate expires, in seconds since 1970. Reloads a changed file first. */
+int64_t tls_identity_expiry(struct tls_identity_file *identity);
+const char *tls_identity_path(const struct tls_identity_file *identity);
+
+/* ---- revoked certificates ---- */
+
+struct tls_crl_file;
+
+/* The file may be in PEM format, with any number of lists, or DER. This function does not read it yet. */
+struct tls_crl_file *tls_crl_open(const char *path, const struct logger *logger)
+    __attribute__((returns_nonnull, warn_unused_result));
+void tls_crl_free(struct tls_crl_file *crl);
+/* Returns an error if any of the certificates (may be NULL) is revoked, or if the file cannot be read. As in
+ * etcd, the lists are trusted: neither their signatures nor their issuers are checked. */
+struct error *tls_crl_check(struct tls_crl_file *crl, const STACK_OF(X509) * certificates)
+    __attribute__((warn_unused_result));
+/* Parses the lists in a file's content. Used by tls_crl_check and the fuzzer. */
+struct error *tls_crl_parse(struct bytes data, STACK_OF(X509_CRL) * *lists)
+    __attribute__((warn_unused_result));
+
+/* ---- trusted authorities ---- */
+
+/* The trusted authorities for connections. */
+struct tls_authorities_file;
+struct error *tls_authorities_open(const char *path, const char *connections, const struct logger *logger,
+                                   struct tls_authorities_file **authorities)
+    __attribute__((warn_unused_result));
+/* NULL is allowed. */
+void tls_authorities_free(struct tls_authorities_file *authorities);
+/* Configures a new connection to verify the other side with the current authorities. tells_names: also send
+ * their names to the client; for servers. If the file is missing or invalid, the previous authorities stay in
+ * use and one warning is logged. */
+void tls_authorities_use(struct tls_authorities_file *authorities, SSL *connection, bool tells_names);
+/* The earliest expiry of all authorities. */
+int64_t tls_authorities_expiry(struct tls_authorities_file *authorities);
+const char *tls_authorities_path(const struct tls_authorities_file *authorities);
+
+#endif
