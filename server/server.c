@@ -139,7 +139,7 @@ static void make_io(struct server *server)
         .watches = &server->watch_metrics,
         .election_timeout = (int64_t)options->election_timeout * MILLISECOND,
         .bcrypt_cost = bcrypt_cost(server),
-        .shares = server->metrics.shares,
+        .limiter = server->metrics.limiter,
         .max_range_keys = options->max_range_keys,
         .max_range_bytes = options->max_range_bytes,
         .client_cert_auth = options->client_tls.client_cert_auth,
@@ -256,7 +256,7 @@ static void connect_metrics(struct server *server)
     if (server->options->max_range_keys + server->options->max_range_bytes +
             server->options->max_client_bytes_per_second >
         0)
-        server->metrics.shares = shares_new(server->options->max_client_bytes_per_second);
+        server->metrics.limiter = rate_limiter_new(server->options->max_client_bytes_per_second);
     service_watch_metrics_init(&server->watch_metrics);
     server->metrics.watches = &server->watch_metrics;
     server->metrics.node = engine_node_metrics(server->engine);
@@ -428,9 +428,9 @@ static void make_corruption_monitor(struct server *server)
     });
 }
 
-static struct error *make_keeper(struct server *server)
+static struct error *make_auto_maintenance(struct server *server)
 {
-    const struct keeper_config config = {
+    const struct auto_maintenance_config config = {
         .loop = server->peer.loop,
         .engine = server->engine,
         .peers = server->peer.peers,
@@ -439,8 +439,8 @@ static struct error *make_keeper(struct server *server)
         .options = server->options,
         .logger = server->logger,
     };
-    TRY(keeper_new(&config, &server->peer.keeper));
-    server->metrics.keeper = server->peer.keeper;
+    TRY(auto_maintenance_new(&config, &server->peer.maintenance));
+    server->metrics.maintenance = server->peer.maintenance;
     return NULL;
 }
 
@@ -494,7 +494,7 @@ static struct error *start(struct server *server)
     make_io(server);
     peers_set_engine(server->peer.peers, server->engine);
     make_corruption_monitor(server);
-    TRY(make_keeper(server));
+    TRY(make_auto_maintenance(server));
     TRY(start_engine(server));
     TRY(loop_start(server->peer.loop, "etcd-peer"));
     for (size_t i = 0; i < server->io_count; i++) loop_join_crew(server->io[i].loop, server->crew);

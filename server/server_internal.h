@@ -25,7 +25,7 @@
 #include "server/services/call_observer.h"
 #include "server/services/service.h"
 #include "server/tracing/tracer.h"
-#include "server/upkeep/keeper.h"
+#include "server/upkeep/auto_maintenance.h"
 
 enum {
     IO_LOOPS_MAX = 8,
@@ -69,7 +69,7 @@ struct peer_io {
     struct port ports[PROTECTIONS];
     struct peers *peers;
     struct corruption_monitor *corruption;
-    struct keeper *keeper;
+    struct auto_maintenance *maintenance;
     struct cluster_urls urls; /* our advertised URLs */
     struct loop_task close;
 };

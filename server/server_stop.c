@@ -34,7 +34,7 @@ static void close_peers(struct loop *loop, struct loop_task *task)
     (void)loop;
     struct server *server = CONTAINER(io, struct server, peer);
     corruption_monitor_close(io->corruption);
-    keeper_close(io->keeper, part_closed, server);
+    auto_maintenance_close(io->maintenance, part_closed, server);
     peers_close(io->peers);
     for (size_t i = 0; i < PROTECTIONS; i++) port_close(&io->ports[i]);
     http1_server_close(io->http, DRAIN_TIME, part_closed, server);
@@ -85,7 +85,7 @@ static void free_peers(struct server *server)
 {
     struct peer_io *io = &server->peer;
     corruption_monitor_free(io->corruption);
-    keeper_free(io->keeper);
+    auto_maintenance_free(io->maintenance);
     peers_free(io->peers);
     http1_server_free(io->http);
     loop_free(io->loop);
@@ -153,7 +153,7 @@ struct error *server_stop(struct server *server)
     helper_pool_free(server->helpers);
     token_provider_deinit(&server->tokens);
     call_observer_free(server->observer);
-    shares_free(server->metrics.shares);
+    rate_limiter_free(server->metrics.limiter);
     free_peers(server);
     for (size_t i = 0; i < server->bound_count; i++) free(server->bound[i].address);
     close_control(server);

@@ -316,7 +316,7 @@ static void edge_terminal(void *context, const char *line)
         arena_free(arena);
         return;
     }
-    char *program = guest_find_etcdctl();
+    char *program = foreground_job_find_etcdctl();
     char **arguments = arena_zalloc(arena, (options->connection_count + words.count + 3) * sizeof(char *));
     size_t count = 0;
     arguments[count++] = program;

@@ -64,17 +64,17 @@ struct next_segment {
     atomic_bool is_made;
 };
 
-/* The thread that keeps raft going while a turn of the node takes long. */
+/* The thread that keeps raft going while a run of the node takes long. */
 struct stand_in {
     struct worker worker;
-    pthread_mutex_t lock;    /* a turn of the node holds it, except while raft is lent */
-    atomic_size_t turn;      /* counts the beginnings and ends of the node's turns, so it is odd during one */
-    atomic_size_t long_turn; /* the last one that was found to take long */
-    struct mail *held, **end; /* tasks that wait for the next turn, oldest first; under `lock` */
+    pthread_mutex_t lock;     /* a run of the node holds it, except while raft is lent */
+    atomic_size_t run;        /* counts the beginnings and ends of the node's runs, so it is odd during one */
+    atomic_size_t long_run;   /* the last one that was found to take long */
+    struct mail *held, **end; /* tasks that wait for the next run, oldest first; under `lock` */
     atomic_size_t held_count;
 };
 
-/* A loop offers a turn to the node after this many tasks at the latest. */
+/* A loop offers a run to the node after this many tasks at the latest. */
 enum { GATHERED_MAX = 128 };
 
 /* A thread that has other work, too, runs the node only if at most this many tasks wait. On two processors
@@ -90,7 +90,7 @@ struct engine {
     char *snap_directory;
     struct node *node;
     struct claim node_claim; /* the thread that has it runs the node */
-    struct node_ready ready; /* results of the last turn; belongs to the thread that has the claim */
+    struct node_ready ready; /* results of the last run; belongs to the thread that has the claim */
     int64_t sleeps_until;    /* the node thread takes the claim at this time; only this thread sets it */
     atomic_bool is_due;      /* the node thread waits for the claim */
     size_t tasks_here_max;
@@ -391,19 +391,19 @@ static void run_tasks(struct engine *engine, struct mail *mail)
     }
 }
 
-static void count_turn(struct stand_in *stand_in)
+static void count_run(struct stand_in *stand_in)
 {
-    size_t turn = atomic_load_explicit(&stand_in->turn, memory_order_relaxed);
-    atomic_store_explicit(&stand_in->turn, turn + 1, memory_order_relaxed);
+    size_t run = atomic_load_explicit(&stand_in->run, memory_order_relaxed);
+    atomic_store_explicit(&stand_in->run, run + 1, memory_order_relaxed);
 }
 
-/* One turn of the node, by the thread that has the claim. */
-static void run_turn(struct engine *engine, struct error *(*run)(struct node *node))
+/* One run of the node, by the thread that has the claim. */
+static void run_node(struct engine *engine, struct error *(*run)(struct node *node))
 {
     struct node *node = engine->node;
     struct stand_in *stand_in = &engine->stand_in;
     pthread_mutex_lock(&stand_in->lock);
-    count_turn(stand_in);
+    count_run(stand_in);
     node_tick(node, clock_monotonic(), wall_ms());
     run_tasks(engine, stand_in->held);
     stand_in->held = NULL;
@@ -413,17 +413,17 @@ static void run_turn(struct engine *engine, struct error *(*run)(struct node *no
     if (error != NULL) engine_fail(engine, error);
     node_collect(node, &engine->ready);
     hand_out(engine, &engine->ready);
-    count_turn(stand_in);
+    count_run(stand_in);
     pthread_mutex_unlock(&stand_in->lock);
 }
 
-static bool turn_is_long(struct stand_in *stand_in)
+static bool run_is_long(struct stand_in *stand_in)
 {
-    return atomic_load(&stand_in->long_turn) == atomic_load(&stand_in->turn);
+    return atomic_load(&stand_in->long_run) == atomic_load(&stand_in->run);
 }
 
-/* Returns when the node thread has the claim: somebody has passed it on, or it is time for the next turn. */
-static void wait_for_turn(struct engine *engine)
+/* Returns when the node thread has the claim: somebody has passed it on, or it is time for the next run. */
+static void wait_for_run(struct engine *engine)
 {
     if (worker_sleep_until(&engine->node_worker, engine->sleeps_until)) return;
     atomic_store(&engine->is_due, true); /* before the claim, so that whoever sees the claim sees this, too */
@@ -451,14 +451,14 @@ static void *run_node(void *argument)
     int64_t gives_way_at = 0;
     for (;;) {
         size_t seen = claim_count(&engine->node_claim);
-        run_turn(engine, node_run);
+        run_node(engine, node_run);
         if (engine->stopping && is_drained(engine)) return NULL;
         if (engine->ready.more) {
             give_way(&gives_way_at);
             continue;
         }
         engine->sleeps_until = engine->ready.wake_at;
-        if (claim_return(&engine->node_claim, seen)) wait_for_turn(engine);
+        if (claim_return(&engine->node_claim, seen)) wait_for_run(engine);
     }
 }
 
@@ -469,24 +469,24 @@ static void pass_to_node_thread(struct engine *engine)
 }
 
 /* Runs the node once on a thread that has the claim but also other work. The node thread does the rest. */
-static void run_turn_here(struct engine *engine)
+static void run_node_here(struct engine *engine)
 {
     size_t seen = claim_count(&engine->node_claim);
-    run_turn(engine, node_run_briefly);
+    run_node(engine, node_run_briefly);
     bool is_done = !engine->ready.more && !engine->stopping && !atomic_load(&engine->is_due) &&
                    engine->ready.wake_at >= engine->sleeps_until;
     if (!is_done || !claim_return(&engine->node_claim, seen)) pass_to_node_thread(engine);
 }
 
 /* Call this after adding tasks for the node. If nobody runs it, it is run here or by the node thread. */
-static void offer_turn(struct engine *engine, bool here)
+static void offer_run(struct engine *engine, bool here)
 {
     if (!claim_take(&engine->node_claim)) {
-        if (turn_is_long(&engine->stand_in)) worker_wake(&engine->stand_in.worker);
+        if (run_is_long(&engine->stand_in)) worker_wake(&engine->stand_in.worker);
         return;
     }
     if (here && mailbox_waiting(&engine->node_worker.mailbox) <= engine->tasks_here_max)
-        run_turn_here(engine);
+        run_node_here(engine);
     else
         pass_to_node_thread(engine);
 }
@@ -503,7 +503,7 @@ static bool reclaim_raft(void *context)
 {
     struct stand_in *stand_in = context;
     pthread_mutex_lock(&stand_in->lock);
-    return turn_is_long(stand_in);
+    return run_is_long(stand_in);
 }
 
 bool engine_task_stands_in(struct engine *engine, struct node *node, struct engine_task *task)
@@ -528,8 +528,8 @@ static void hold(struct stand_in *stand_in, struct mail *mail)
     atomic_fetch_add_explicit(&stand_in->held_count, 1, memory_order_relaxed);
 }
 
-/* Returns the time for the next turn. */
-static int64_t take_stand_in_turn(struct engine *engine)
+/* Returns the time for the next step. */
+static int64_t step_stand_in(struct engine *engine)
 {
     struct node_ready ready;
     node_stand_in_begin(engine->node, clock_monotonic());
@@ -546,32 +546,32 @@ static int64_t take_stand_in_turn(struct engine *engine)
     return ready.wake_at;
 }
 
-/* Returns when the long turn has ended. Until then, the lock is free only while raft is lent. */
-static void stand_in_for_turn(struct engine *engine)
+/* Returns when the long run has ended. Until then, the lock is free only while raft is lent. */
+static void stand_in_for_run(struct engine *engine)
 {
     struct stand_in *stand_in = &engine->stand_in;
     for (;;) {
         pthread_mutex_lock(&stand_in->lock);
-        bool is_needed = turn_is_long(stand_in) && !atomic_load(&engine->failed);
-        int64_t wake_at = is_needed ? take_stand_in_turn(engine) : 0;
+        bool is_needed = run_is_long(stand_in) && !atomic_load(&engine->failed);
+        int64_t wake_at = is_needed ? step_stand_in(engine) : 0;
         pthread_mutex_unlock(&stand_in->lock);
         if (!is_needed) return;
         worker_sleep_until(&stand_in->worker, wake_at);
     }
 }
 
-/* Looks at the node at intervals, so that a short turn need not set a timer. */
+/* Looks at the node at intervals, so that a short run need not set a timer. */
 static void *run_stand_in(void *argument)
 {
     struct engine *engine = ((struct worker *)argument)->engine;
     struct stand_in *stand_in = &engine->stand_in;
     while (!atomic_load(&engine->end_workers)) {
-        size_t turn = atomic_load(&stand_in->turn);
+        size_t run = atomic_load(&stand_in->run);
         int64_t until = clock_monotonic() + engine->node_config.tick / 2;
         if (worker_sleep_until(&stand_in->worker, until) || clock_monotonic() < until) continue;
-        if (turn % 2 == 0 || turn != atomic_load(&stand_in->turn)) continue;
-        atomic_store(&stand_in->long_turn, turn);
-        stand_in_for_turn(engine);
+        if (run % 2 == 0 || run != atomic_load(&stand_in->run)) continue;
+        atomic_store(&stand_in->long_run, run);
+        stand_in_for_run(engine);
     }
     return NULL;
 }
@@ -645,7 +645,7 @@ static void write_log(void *context)
     }
     if (was_empty) {
         mailbox_put(&engine->node_worker.mailbox, &engine->log_done.mail);
-        offer_turn(engine, entries <= engine->tasks_here_max && mailbox_waiting(&engine->log_writes) == 0);
+        offer_run(engine, entries <= engine->tasks_here_max && mailbox_waiting(&engine->log_writes) == 0);
     }
     look_ahead(engine);
 }
@@ -662,18 +662,18 @@ static void begin_stop(struct engine *engine, struct node *node, struct engine_t
 void engine_post(struct engine *engine, struct engine_task *task)
 {
     mailbox_put(&engine->node_worker.mailbox, &task->mail);
-    offer_turn(engine, false);
+    offer_run(engine, false);
 }
 
 void engine_post_and_run(struct engine *engine, struct engine_task *task)
 {
     mailbox_put(&engine->node_worker.mailbox, &task->mail);
-    offer_turn(engine, true);
+    offer_run(engine, true);
 }
 
-/* Tasks that a loop's thread has posted without offering a turn. */
+/* Tasks that a loop's thread has posted without offering a run. */
 static _Thread_local struct {
-    struct loop_deferred turn;
+    struct loop_deferred at_end;
     struct engine *engine;
     size_t count;
 } gathered;
@@ -681,9 +681,9 @@ static _Thread_local struct {
 static void offer_gathered(struct loop *loop, bool here)
 {
     struct engine *engine = gathered.engine;
-    loop_defer_cancel(loop, &gathered.turn);
+    loop_defer_cancel(loop, &gathered.at_end);
     gathered.count = 0;
-    if (mailbox_waiting(&engine->node_worker.mailbox) > 0) offer_turn(engine, here);
+    if (mailbox_waiting(&engine->node_worker.mailbox) > 0) offer_run(engine, here);
 }
 
 static void on_end_of_turn(struct loop *loop, struct loop_deferred *deferred)
@@ -696,12 +696,12 @@ void engine_post_from(struct engine *engine, struct loop *loop, struct engine_ta
 {
     assert(gathered.count == 0 || gathered.engine == engine);
     gathered.engine = engine;
-    gathered.turn.run = on_end_of_turn;
+    gathered.at_end.run = on_end_of_turn;
     mailbox_put(&engine->node_worker.mailbox, &task->mail);
     if (++gathered.count >= GATHERED_MAX)
         offer_gathered(loop, false);
     else
-        loop_defer(loop, &gathered.turn);
+        loop_defer(loop, &gathered.at_end);
 }
 
 size_t engine_waiting(struct engine *engine)
@@ -727,7 +727,7 @@ static void init_stand_in(struct engine *engine)
     struct stand_in *stand_in = &engine->stand_in;
     worker_init(&stand_in->worker, engine);
     pthread_mutex_init(&stand_in->lock, NULL);
-    atomic_init(&stand_in->long_turn, SIZE_MAX);
+    atomic_init(&stand_in->long_run, SIZE_MAX);
     engine->node_config.lend_raft = lend_raft;
     engine->node_config.reclaim_raft = reclaim_raft;
     engine->node_config.stand_in_context = stand_in;

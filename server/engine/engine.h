@@ -12,7 +12,7 @@
  * do. If nobody runs the node, a thread that brings only a few tasks runs it itself, instead of waking that
  * thread and being woken by it again. These are the crew (net/crew.h) and the loop for other members.
  *
- * Such a thread does only work that is known to be short (node_run_briefly). If a turn lasts longer than half a
+ * Such a thread does only work that is known to be short (node_run_briefly). If a run lasts longer than half a
  * heartbeat interval, the stand-in thread keeps raft going until it ends (node.h). It runs the tasks that allow
  * this. The others wait, in their order.
  *

@@ -925,8 +925,8 @@ void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_pro
     write_scrapes(writer, sources);
     write_peers(writer, sources);
     write_certificates(writer, sources);
-    if (sources->shares != NULL) shares_write_metrics(writer, sources->shares);
-    if (sources->keeper != NULL) keeper_write_metrics(sources->keeper, writer);
+    if (sources->limiter != NULL) rate_limiter_write_metrics(writer, sources->limiter);
+    if (sources->maintenance != NULL) auto_maintenance_write_metrics(sources->maintenance, writer);
     metrics_finish(writer, out);
     free(writer);
 }

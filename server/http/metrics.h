@@ -13,9 +13,9 @@
 #include "server/http/health.h"
 #include "server/peer/peer.h"
 #include "server/services/call_observer.h"
+#include "server/services/rate_limit.h"
 #include "server/services/service.h"
-#include "server/services/shares.h"
-#include "server/upkeep/keeper.h"
+#include "server/upkeep/auto_maintenance.h"
 #include "tls/tls.h"
 #include "wal/snap.h"
 #include "wal/wal.h"
@@ -40,8 +40,8 @@ struct metrics_sources {
     struct peers *peers; /* NULL: no peers */
     struct call_observer *calls;
     struct service_watch_metrics *watches;
-    struct shares *shares;                  /* NULL: clients are not limited */
-    struct keeper *keeper;                  /* NULL: not running */
+    struct rate_limiter *limiter;           /* NULL: clients are not limited */
+    struct auto_maintenance *maintenance;   /* NULL: not running */
     const struct tls *tls[METRICS_TLS_MAX]; /* settings of all kinds of connections; NULL: unused */
     const bool *gates;                      /* array of OPTIONS_GATE_COUNT */
     struct health_metrics health;

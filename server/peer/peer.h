@@ -25,7 +25,7 @@
 
 #include "base/metrics.h"
 #include "cluster/corruption.h"
-#include "cluster/turns.h"
+#include "cluster/schedule.h"
 #include "http/http.h"
 #include "server/engine/engine.h"
 
@@ -92,16 +92,16 @@ void peers_ask(struct peers *peers, struct node_request *request);
 typedef void peers_hashes_done(void *context, const struct corruption_answer *answers, size_t count);
 void peers_ask_hashes(struct peers *peers, int64_t revision, peers_hashes_done *done, void *context);
 
-/* Sends the leader's question to all other members (cluster/turns.h). `done` runs as above, at the latest at
+/* Sends the leader's question to all other members (cluster/schedule.h). `done` runs as above, at the latest at
  * the deadline. */
-typedef void peers_turns_done(void *context, const struct turns_answer *answers, size_t count);
-void peers_ask_turns(struct peers *peers, const struct turns_question *question, int64_t deadline,
-                     peers_turns_done *done, void *context);
+typedef void peers_schedule_done(void *context, const struct schedule_answer *answers, size_t count);
+void peers_ask_schedule(struct peers *peers, const struct schedule_question *question, int64_t deadline,
+                        peers_schedule_done *done, void *context);
 /* Sets the function that answers such questions. It returns false to refuse an answer. Call this before the
  * loop runs. */
-typedef bool peers_turns_hear(void *context, const struct turns_question *question,
-                              struct turns_answer *answer);
-void peers_set_turns(struct peers *peers, peers_turns_hear *hear, void *context);
+typedef bool peers_schedule_hear(void *context, const struct schedule_question *question,
+                                 struct schedule_answer *answer);
+void peers_set_schedule(struct peers *peers, peers_schedule_hear *hear, void *context);
 
 /* The routes for the servers of the peer ports, which must run on the same loop. */
 const struct http_router *peers_router(const struct peers *peers);

@@ -656,13 +656,13 @@ static void serve_time_to_live(struct http_exchange *exchange)
     ask_about_lease(exchange, question);
 }
 
-/* ---- turns ---- */
+/* ---- the schedule ---- */
 
-static void serve_turns(struct http_exchange *exchange)
+static void serve_schedule(struct http_exchange *exchange)
 {
     if (!method_allowed(exchange, "GET")) return;
     if (is_of_this_cluster(exchange))
-        peer_serve_turns(exchange, peers_of(exchange));
+        peer_serve_schedule(exchange, peers_of(exchange));
     else
         http_error(exchange, 412, "cluster ID mismatch");
 }
@@ -685,7 +685,7 @@ static const struct http_handler members_handler = {.on_end = serve_members};
 static const struct http_handler version_handler = {.on_end = serve_version};
 static const struct http_handler downgrade_handler = {.on_end = serve_downgrade, .on_close = question_closed};
 static const struct http_handler hash_handler = {.on_end = serve_hash, .on_close = question_closed};
-static const struct http_handler turns_handler = {.on_end = serve_turns};
+static const struct http_handler schedule_handler = {.on_end = serve_schedule};
 static const struct http_handler promotion_handler = {.on_end = serve_promotion, .on_close = question_closed};
 
 static const struct http_handler renewal_handler = {.on_request = begin_lease,
@@ -704,7 +704,7 @@ static const struct http_route routes[] = {
     {.path = "/raft/probing", .handler = &probing_handler},
     {.path = "/members", .handler = &members_handler},
     {.path = "/members/hashkv", .handler = &hash_handler},
-    {.path = PEER_TURNS_PATH, .handler = &turns_handler},
+    {.path = PEER_SCHEDULE_PATH, .handler = &schedule_handler},
     {.path = PEER_PROMOTE_PATH, .prefix = true, .handler = &promotion_handler},
     {.path = "/version", .handler = &version_handler},
     {.path = "/leases", .handler = &renewal_handler},

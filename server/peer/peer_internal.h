@@ -9,7 +9,7 @@
  *   peer_round.c      sends the same request to all members
  *   peer_roll_call.c  who answers now, before a change of members
  *   peer_hash.c       hashes of the other members' data
- *   peer_turns.c      which member may defragment or back up now
+ *   peer_schedule.c      which member may defragment or back up now
  *   peer_witness.c    what the other members know of this one's past
  *   peer_snapshot_send.c, peer_snapshot_receive.c
  *                     POST /raft/snapshot
@@ -44,7 +44,7 @@ enum {
 #define PEER_RECEIVE_BYTES_MAX ((size_t)512 << 20)
 #define PEER_MEMBERS_BODY_MAX  ((size_t)4 << 20)
 #define PEER_ORIGIN_HEADER     "x-etcd-origin-revision" /* of a response to GET /members, in hex; not in etcd */
-#define PEER_TURNS_PATH        "/members/turns"         /* not in etcd, which answers 404 */
+#define PEER_SCHEDULE_PATH     "/members/turns"         /* not in etcd, which answers 404 */
 #define PEER_PROMOTE_PATH      "/members/promote/"      /* followed by the ID in decimal */
 /* Not in etcd. A member that serves this path says so with the header, in the response that opens a stream. */
 #define PEER_RENEWALS_PATH   "/leases/renewals"
@@ -168,8 +168,8 @@ struct peers {
     struct forward_queue forwards_waiting, forwards_pausing; /* for a connection; before the next attempt */
     uint64_t forwards_leader;                                /* the member to which requests are forwarded */
     LIST_HEAD(, peer_round) rounds;
-    peers_turns_hear *hear_turns; /* NULL: not set */
-    void *turns_context;
+    peers_schedule_hear *hear_schedule; /* NULL: not set */
+    void *schedule_context;
     LIST_HEAD(, peer_sending) sendings;
     LIST_HEAD(, peer_receiving) receivings;
     size_t helpers;          /* number of running helper jobs */
@@ -301,9 +301,9 @@ void peer_rounds_close(struct peers *peers);
 /* For the request of a struct rpc. If that is canceled, it returns when the roll call has ended. */
 void peer_roll_call(struct peers *peers, struct node_request *request);
 
-/* ---- peer_turns.c ---- */
+/* ---- peer_schedule.c ---- */
 
-void peer_serve_turns(struct http_exchange *exchange, struct peers *peers);
+void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers);
 
 /* ---- peer_witness.c ---- */
 

@@ -125,8 +125,8 @@ const Etcdserverpb__RangeResponse *leasing_found(const Etcdserverpb__TxnResponse
     return is_there ? response->responses[index]->response_range : &nothing;
 }
 
-/* A message about the owner of one key. */
-struct errand {
+/* A request about the owner of one key. */
+struct owner_request {
     struct leasing *leasing;
     int64_t lease;    /* the proxy's when it was sent */
     int64_t revision; /* it concerns tenures that began before */
@@ -134,24 +134,24 @@ struct errand {
     struct buf key;
 };
 
-static struct errand *errand_new(struct leasing *leasing, struct bytes key, int64_t revision)
+static struct owner_request *owner_request_new(struct leasing *leasing, struct bytes key, int64_t revision)
 {
-    struct errand *errand = mem_zalloc(1, sizeof(*errand));
-    errand->leasing = leasing;
-    errand->lease = leasing->lease;
-    errand->revision = revision;
-    buf_append_bytes(&errand->key, key);
-    return errand;
+    struct owner_request *request = mem_zalloc(1, sizeof(*request));
+    request->leasing = leasing;
+    request->lease = leasing->lease;
+    request->revision = revision;
+    buf_append_bytes(&request->key, key);
+    return request;
 }
 
-static void errand_free(struct errand *errand)
+static void owner_request_free(struct owner_request *request)
 {
-    buf_deinit(&errand->key);
-    free(errand);
+    buf_deinit(&request->key);
+    free(request);
 }
 
 /* "If ROW was created before this revision, then OPERATION." */
-static void send_if_created_before(struct errand *errand, ProtobufCBinaryData row,
+static void send_if_created_before(struct owner_request *request, ProtobufCBinaryData row,
                                    Etcdserverpb__RequestOp *operation,
                                    const struct client_call_options *options, client_reply_fn *done)
 {
@@ -162,11 +162,11 @@ static void send_if_created_before(struct errand *errand, ProtobufCBinaryData ro
     compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
     compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
     compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    compare.create_revision = errand->revision;
+    compare.create_revision = request->revision;
     txn.compare = compares;
     txn.success = operations;
     txn.n_compare = txn.n_success = 1;
-    leasing_txn(errand->leasing, &txn, options, done, errand);
+    leasing_txn(request->leasing, &txn, options, done, request);
 }
 
 /* ---- giving back ---- */
@@ -174,24 +174,24 @@ static void send_if_created_before(struct errand *errand, ProtobufCBinaryData ro
 /* Writers wait for this, so it is repeated until it succeeds or the lease has ended. */
 static void on_row_deleted(void *context, struct client_reply *reply)
 {
-    struct errand *errand = context;
-    const struct leasing *leasing = errand->leasing;
-    if (reply->error != NULL && errand->lease != 0 && errand->lease == leasing->lease)
-        loop_timer_set(leasing->proxy->loop, &errand->retry, clock_monotonic() + renewal_retry_pause);
+    struct owner_request *request = context;
+    const struct leasing *leasing = request->leasing;
+    if (reply->error != NULL && request->lease != 0 && request->lease == leasing->lease)
+        loop_timer_set(leasing->proxy->loop, &request->retry, clock_monotonic() + renewal_retry_pause);
     else
-        errand_free(errand);
+        owner_request_free(request);
 }
 
-static void send_deletion(struct errand *errand, const struct client_call_options *options,
+static void send_deletion(struct owner_request *request, const struct client_call_options *options,
                           client_reply_fn *done)
 {
     struct arena *arena = arena_new();
     Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT;
-    deletion.key = leasing_key(errand->leasing, buf_bytes(&errand->key), arena);
+    deletion.key = leasing_key(request->leasing, buf_bytes(&request->key), arena);
     operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     operation.request_delete_range = &deletion;
-    send_if_created_before(errand, deletion.key, &operation, options, done);
+    send_if_created_before(request, deletion.key, &operation, options, done);
     arena_free(arena);
 }
 
@@ -199,15 +199,15 @@ static void delete_row(struct loop *loop, struct loop_timer *timer)
 {
     struct client_call_options options = soon();
     (void)loop;
-    send_deletion(CONTAINER(timer, struct errand, retry), &options, on_row_deleted);
+    send_deletion(CONTAINER(timer, struct owner_request, retry), &options, on_row_deleted);
 }
 
 void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revision)
 {
     ownership_end(leasing->ownership, key, revision, time_since_boot() + rest_pause);
-    struct errand *errand = errand_new(leasing, key, revision);
-    errand->retry.run = delete_row;
-    delete_row(leasing->proxy->loop, &errand->retry);
+    struct owner_request *request = owner_request_new(leasing, key, revision);
+    request->retry.run = delete_row;
+    delete_row(leasing->proxy->loop, &request->retry);
 }
 
 void leasing_give_back_surplus(struct leasing *leasing)
@@ -222,7 +222,7 @@ void leasing_give_back_surplus(struct leasing *leasing)
 static void on_asked(void *context, struct client_reply *reply)
 {
     (void)reply; /* after an error the writer asks again */
-    errand_free(context);
+    owner_request_free(context);
 }
 
 void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_t revision,
@@ -232,7 +232,7 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
     struct bytes key = bytes_of(name.data + prefix.size, name.size - prefix.size);
     if (row->lease == 0) { /* it is deleted with the writer's token, because the proxy has none */
         ownership_end(leasing->ownership, key, revision, time_since_boot() + rest_pause);
-        send_deletion(errand_new(leasing, key, revision), options, on_asked);
+        send_deletion(owner_request_new(leasing, key, revision), options, on_asked);
         return;
     }
     if (row->lease == leasing->lease) {
@@ -246,7 +246,8 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
     put.ignore_lease = 1; /* it stays the owner's. Without an owner the members refuse this. */
     operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     operation.request_put = &put;
-    send_if_created_before(errand_new(leasing, key, revision), row->key, &operation, options, on_asked);
+    send_if_created_before(owner_request_new(leasing, key, revision), row->key, &operation, options,
+                           on_asked);
 }
 
 /* ---- acquiring ---- */
@@ -278,14 +279,14 @@ static void end_acquisition(struct leasing *leasing, struct bytes key,
 
 static void on_acquired(void *context, struct client_reply *reply)
 {
-    struct errand *errand = context;
-    struct leasing *leasing = errand->leasing;
+    struct owner_request *request = context;
+    struct leasing *leasing = request->leasing;
     const Etcdserverpb__TxnResponse *response = leasing_response(leasing, reply);
     leasing->acquisitions--;
-    if (errand->lease == leasing->lease) /* otherwise the tenure has ended with the lease */
-        end_acquisition(leasing, buf_bytes(&errand->key), response);
+    if (request->lease == leasing->lease) /* otherwise the tenure has ended with the lease */
+        end_acquisition(leasing, buf_bytes(&request->key), response);
     leasing_give_back_surplus(leasing);
-    errand_free(errand);
+    owner_request_free(request);
 }
 
 static void set_operation(Etcdserverpb__RequestOp *operation, Etcdserverpb__RangeRequest *range,
@@ -325,7 +326,7 @@ static void acquire(struct leasing *leasing, struct bytes key)
     txn.failure = failure;
     txn.n_failure = 1;
     leasing->acquisitions++;
-    leasing_txn(leasing, &txn, &options, on_acquired, errand_new(leasing, key, 0));
+    leasing_txn(leasing, &txn, &options, on_acquired, owner_request_new(leasing, key, 0));
     arena_free(arena);
 }
 

@@ -35,7 +35,7 @@ struct service_context {
     struct helper_pool *helpers;
     const struct token_provider *tokens;
     struct service_watch_metrics *watches;
-    struct shares *shares;                    /* NULL: clients are not limited */
+    struct rate_limiter *limiter;             /* NULL: clients are not limited */
     int64_t election_timeout;                 /* nanoseconds */
     uint64_t max_range_keys, max_range_bytes; /* limits for one answer; 0: none */
     unsigned bcrypt_cost;

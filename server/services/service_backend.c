@@ -23,7 +23,7 @@
 #include "server/engine/defragmentation.h"
 #include "server/engine/rpc.h"
 #include "server/login/identity.h"
-#include "server/services/shares.h"
+#include "server/services/rate_limit.h"
 
 #include <assert.h>
 #include <openssl/evp.h>
@@ -80,8 +80,8 @@ struct snapshot {
     bool closed;     /* on_close has been called */
     int64_t began;
     struct loop_timer stall; /* set while it is waiting */
-    struct share share;
-    struct loop_timer delay; /* set while the next portion waits for the client's share */
+    struct rate_limit rate_limit;
+    struct loop_timer delay; /* set while the next portion waits for the client's allowance */
     size_t unsent;           /* bytes of the call when the timer was set */
 
     struct backend_reader reader;
@@ -218,7 +218,8 @@ static void portion_is_read(uv_work_t *work, int status);
 
 static void begin_portion(struct snapshot *snapshot)
 {
-    int64_t delay = share_pay(&snapshot->share, (uint64_t)PORTION_CHUNKS * CHUNK_SIZE, SHARE_UNLESS_IN_DEBT);
+    int64_t delay = rate_limit_charge(&snapshot->rate_limit, (uint64_t)PORTION_CHUNKS * CHUNK_SIZE,
+                                      CHARGE_UNLESS_IN_DEBT);
     if (delay > 0) {
         loop_timer_set(grpc_call_loop(snapshot->call), &snapshot->delay, clock_monotonic() + delay);
         return;
@@ -319,9 +320,9 @@ static void snapshot_on_message(struct grpc_call *call, struct bytes message)
     snapshot->began = clock_monotonic();
     snapshot->settling = true;
     snapshot->delay.run = on_delay_over;
-    share_init(&snapshot->share, service->shares, call, 0);
-    snapshot->share.is_refusable = false; /* a backup is slowed, but it does not fail */
-    snapshot->rpc.request.share = share_for_node(&snapshot->share);
+    rate_limit_init(&snapshot->rate_limit, service->limiter, call, 0);
+    snapshot->rate_limit.is_refusable = false; /* a backup is slowed, but it does not fail */
+    snapshot->rpc.request.rate_limit = rate_limit_for_node(&snapshot->rate_limit);
     grpc_call_set_context(call, snapshot);
     settle(&snapshot->rpc, call, snapshot_is_settled, snapshot);
 }

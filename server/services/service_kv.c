@@ -2,7 +2,7 @@
  *
  * RangeStream reads and sends a range in parts, so that a large range is never in memory as a whole. Each
  * part is a separate range request to the node. All parts are read at the revision of the first one. The last
- * message contains that revision and the total number of keys. A part is sent when the client's share can
+ * message contains that revision and the total number of keys. A part is sent when the client's allowance can
  * pay for it.
  */
 #include "server/services/service.h"
@@ -13,7 +13,7 @@
 #include "mvcc/kv_check.h"
 #include "mvcc/store.h"
 #include "server/engine/rpc.h"
-#include "server/services/shares.h"
+#include "server/services/rate_limit.h"
 
 #include <stdlib.h>
 
@@ -35,8 +35,8 @@ enum {
 struct stream {
     struct grpc_call *call; /* a reference */
     struct rpc rpc;
-    struct share share;
-    struct loop_timer delay; /* set while the response waits for the client's share */
+    struct rate_limit rate_limit;
+    struct loop_timer delay; /* set while the response waits for the client's allowance */
     bool asking;             /* the node has the request */
     bool answering;          /* its response is being sent */
     bool is_waiting;         /* the connection is full; on_writable continues */
@@ -132,7 +132,7 @@ static void ask(struct stream *stream)
         .operation = NODE_RANGE,
         .message = &stream->request,
         .identity = request->identity,
-        .share = share_for_node(&stream->share),
+        .rate_limit = rate_limit_for_node(&stream->rate_limit),
         .part = stream->header.size == 0 ? NODE_FIRST_PART : NODE_LATER_PART,
     };
     stream->asking = true;
@@ -186,16 +186,17 @@ static void on_answer(struct rpc *rpc)
     bool goes_on = false, has_failed = answer->error != API_OK || answer->error_text != NULL;
     int64_t delay = 0;
     stream->asking = false;
-    if (answer->error != API_ERROR_SHARE_USED_UP)
-        delay = share_pay_request(&stream->share, answer,
-                                  has_failed || stream->closed ? SHARE_ALWAYS : SHARE_UNLESS_IN_DEBT);
+    if (answer->error != API_ERROR_RATE_LIMITED)
+        delay =
+            rate_limit_charge_request(&stream->rate_limit, answer,
+                                      has_failed || stream->closed ? CHARGE_ALWAYS : CHARGE_UNLESS_IN_DEBT);
     if (delay > 0) {
         loop_timer_set(rpc->loop, &stream->delay, clock_monotonic() + delay);
         return;
     }
     stream->answering = true;
     if (has_failed) {
-        share_count_refusal(&stream->share, answer->error);
+        rate_limit_count_refusal(&stream->rate_limit, answer->error);
         grpc_call_finish(stream->call, rpc_code(answer), bytes_from_string(rpc_text(answer)));
     } else if (stream->closed || !grpc_call_has_room(stream->call, node_response_size(answer))) {
         blob_unref(answer->response);
@@ -253,7 +254,7 @@ static void stream_on_message(struct grpc_call *call, struct bytes message)
     stream->left = request->limit > 0 ? (uint64_t)request->limit : INT64_MAX;
     stream->request.limit = stream->left < FIRST_PART ? (int64_t)stream->left : FIRST_PART;
     service_identify(call, arena, &stream->rpc.request.identity);
-    share_init(&stream->share, service->shares, call, message.size);
+    rate_limit_init(&stream->rate_limit, service->limiter, call, message.size);
     stream->rpc.loop = grpc_call_loop(call);
     stream->rpc.done = on_answer;
     stream->rpc.context = stream;

@@ -1,7 +1,7 @@
 /* Unary methods that the node answers, and the limits of their answers (api/answer.h).
  *
- *     read, list   node ─▶ size ─▶ share ─▶ room ─▶ answer
- *     write        room ─▶ size ─▶ node ─▶ share ─▶ answer
+ *     read, list   node ─▶ size ─▶ rate ─▶ room ─▶ answer
+ *     write        room ─▶ size ─▶ node ─▶ rate ─▶ answer
  *
  * An answer that can be asked for again is checked afterwards. It is refused if it is too large or the client
  * is deep in debt, and it is dropped and read again if the connection has no room for it.
@@ -15,7 +15,7 @@
 #include "api/answer.h"
 #include "base/container.h"
 #include "server/engine/rpc.h"
-#include "server/services/shares.h"
+#include "server/services/rate_limit.h"
 
 enum {
     FREE_ANSWER = 4096,     /* bytes; a smaller answer is sent whatever the client's debt is */
@@ -28,10 +28,10 @@ struct unary {
     struct grpc_call *call;
     enum api_method_id method;
     enum answer_kind kind;
-    struct rpc *asking;      /* `rpc` or the trial, while the node has it */
-    struct share *share;     /* NULL: the call is not limited */
-    uint64_t trial_work;     /* is paid only if the write fails; otherwise the answer is */
-    struct loop_timer delay; /* set while the answer of a write waits for the share */
+    struct rpc *asking;            /* `rpc` or the trial, while the node has it */
+    struct rate_limit *rate_limit; /* NULL: the call is not limited */
+    uint64_t trial_work;           /* is paid only if the write fails; otherwise the answer is */
+    struct loop_timer delay;       /* set while the answer of a write waits for the allowance */
 };
 
 static const struct service_context *context_of(const struct unary *unary)
@@ -46,7 +46,7 @@ static bool has_failed(const struct node_request *request)
 
 static void ask(struct unary *unary, struct rpc *rpc, void (*done)(struct rpc *rpc))
 {
-    rpc->request.share = unary->share == NULL ? NULL : share_for_node(unary->share);
+    rpc->request.rate_limit = unary->rate_limit == NULL ? NULL : rate_limit_for_node(unary->rate_limit);
     rpc->loop = grpc_call_loop(grpc_call_ref(unary->call));
     rpc->done = done;
     rpc->context = unary;
@@ -63,7 +63,7 @@ static void drop_response(struct node_request *request)
 
 static void fail(const struct unary *unary, const struct node_request *request)
 {
-    if (unary->share != NULL) share_count_refusal(unary->share, request->error);
+    if (unary->rate_limit != NULL) rate_limit_count_refusal(unary->rate_limit, request->error);
     grpc_call_finish(unary->call, rpc_code(request), bytes_from_string(rpc_text(request)));
 }
 
@@ -104,15 +104,15 @@ static bool is_too_long_a_list(const struct unary *unary)
 static int64_t pay(struct unary *unary)
 {
     struct node_request *request = &unary->rpc.request;
-    if (request->error == API_ERROR_SHARE_USED_UP) return 0;
+    if (request->error == API_ERROR_RATE_LIMITED) return 0;
     if (!has_failed(request) && is_too_long_a_list(unary)) request->error = API_ERROR_LIST_TOO_LARGE;
     if (has_failed(request)) request->read_work += unary->trial_work;
     bool is_large =
         !has_failed(request) && node_response_size(request) > FREE_ANSWER && grpc_call_is_live(unary->call);
-    int64_t delay =
-        share_pay_request(unary->share, request, is_large ? SHARE_UNLESS_DEEP_IN_DEBT : SHARE_ALWAYS);
+    int64_t delay = rate_limit_charge_request(unary->rate_limit, request,
+                                              is_large ? CHARGE_UNLESS_DEEP_IN_DEBT : CHARGE_ALWAYS);
     if (delay == 0 || !answer_is_repeatable(unary->kind)) return delay;
-    request->error = API_ERROR_SHARE_USED_UP;
+    request->error = API_ERROR_RATE_LIMITED;
     return 0;
 }
 
@@ -122,7 +122,7 @@ static void on_answer(struct rpc *rpc)
     struct grpc_call *call = unary->call;
     struct node_request *request = &rpc->request;
     unary->asking = NULL;
-    int64_t delay = unary->share == NULL ? 0 : pay(unary);
+    int64_t delay = unary->rate_limit == NULL ? 0 : pay(unary);
     if (delay > 0) {
         loop_timer_set(rpc->loop, &unary->delay, clock_monotonic() + delay);
         return;
@@ -149,7 +149,7 @@ static void on_delay_over(struct loop *loop, struct loop_timer *timer)
 /* Like a range, a single key is never refused. */
 static bool needs_trial(const struct unary *unary)
 {
-    if (unary->kind != ANSWER_OF_WRITE || unary->share == NULL) return false;
+    if (unary->kind != ANSWER_OF_WRITE || unary->rate_limit == NULL) return false;
     uint64_t keys = answer_most_keys(unary->method, unary->rpc.request.message);
     return keys > 1 && (exceeds(keys, context_of(unary)->max_range_keys) ||
                         exceeds(keys < UINT32_MAX ? keys * KEY_BYTES_MAX : UINT64_MAX,
@@ -180,7 +180,8 @@ static void on_trial(struct rpc *trial)
     if (grpc_call_is_live(unary->call) && !is_refused) {
         ask(unary, &unary->rpc, on_answer);
     } else {
-        if (request->error != API_ERROR_SHARE_USED_UP) share_pay_request(unary->share, request, SHARE_ALWAYS);
+        if (request->error != API_ERROR_RATE_LIMITED)
+            rate_limit_charge_request(unary->rate_limit, request, CHARGE_ALWAYS);
         fail(unary, request);
     }
     grpc_call_unref(unary->call);
@@ -208,7 +209,7 @@ void service_unary_begin(struct grpc_call *call)
         ask(unary, &unary->rpc, on_answer);
     } else if (reads_back_too_much(unary)) {
         unary->rpc.request.error = API_ERROR_WRITE_ANSWER_TOO_LARGE;
-        share_pay_request(unary->share, &unary->rpc.request, SHARE_ALWAYS);
+        rate_limit_charge_request(unary->rate_limit, &unary->rpc.request, CHARGE_ALWAYS);
         fail(unary, &unary->rpc.request);
     } else {
         begin_trial(unary);
@@ -229,9 +230,9 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
     unary->rpc.request.message = message;
     unary->rpc.request.raw = raw;
     service_identify(call, arena, &unary->rpc.request.identity);
-    if (context->shares != NULL && unary->kind != ANSWER_SMALL) {
-        unary->share = arena_alloc(arena, sizeof(*unary->share));
-        share_init(unary->share, context->shares, call, raw.size);
+    if (context->limiter != NULL && unary->kind != ANSWER_SMALL) {
+        unary->rate_limit = arena_alloc(arena, sizeof(*unary->rate_limit));
+        rate_limit_init(unary->rate_limit, context->limiter, call, raw.size);
     }
     grpc_call_set_context(call, unary);
     if (unary->kind != ANSWER_OF_WRITE || grpc_call_reserve_room(call, answer_reserve(method->id, message)))

@@ -7,10 +7,10 @@
  * reports sent bytes to reopen the window. It delays these reports while the call has much unsent data, so a
  * client that does not read pauses only its own stream.
  *
- * Events that are read from the store, for watchers that are behind, are paid from the client's share and wait
- * for it (shares.h). New events cost nothing.
+ * Events that are read from the store, for watchers that are behind, are paid from the client's allowance and wait
+ * for it (rate_limit.h). New events cost nothing.
  *
- * Many messages at once are handled in portions, in both directions (portions.h).
+ * Many messages at once are spread over several turns of the loop, in both directions (message_budget.h).
  *
  * A session outlives its call. It is freed once the node has closed the stream and no more messages can
  * arrive.
@@ -21,8 +21,8 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "server/login/identity.h"
-#include "server/services/portions.h"
-#include "server/services/shares.h"
+#include "server/services/message_budget.h"
+#include "server/services/rate_limit.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -41,16 +41,16 @@ struct session {
     int64_t full_since;     /* loop thread; when the connection became full; 0: it is not */
     uint64_t full_events;   /* number of events in the response that filled it */
 
-    struct watch_stream *stream; /* node thread */
-    struct mailbox messages;     /* struct watch_message, from the node to the loop */
-    struct mail *taken, **end;   /* loop thread; messages from the mailbox that were not sent yet */
-    struct portion portion;      /* loop thread; waits to send them, or to receive more requests */
-    bool is_paused;              /* loop thread; it waits to receive more requests */
-    size_t reserved;             /* loop thread; requests that it may receive without counting them */
+    struct watch_stream *stream;         /* node thread */
+    struct mailbox messages;             /* struct watch_message, from the node to the loop */
+    struct mail *taken, **end;           /* loop thread; messages from the mailbox that were not sent yet */
+    struct message_budget_waiter waiter; /* loop thread; waits to send them, or to receive more requests */
+    bool is_paused;                      /* loop thread; it waits to receive more requests */
+    size_t reserved;                     /* loop thread; requests that it may receive without counting them */
 
-    struct share share;      /* node thread while `naming` is set, then loop thread */
-    struct loop_timer delay; /* loop thread; set while the first of `taken` waits for the share */
-    /* Node thread; the user is looked up in this node, for `identity`. NULL: the share has its name. */
+    struct rate_limit rate_limit; /* node thread while `naming` is set, then loop thread */
+    struct loop_timer delay;      /* loop thread; set while the first of `taken` waits for the allowance */
+    /* Node thread; the user is looked up in this node, for `identity`. NULL: the rate limit has its name. */
     struct node *naming;
     struct node_identity identity;
     struct arena *arena; /* owns the identity's strings; NULL: clients are not limited */
@@ -74,7 +74,7 @@ static void name_user(struct session *session)
 {
     if (session->naming == NULL) return;
     struct bytes user = node_user(session->naming, &session->identity);
-    share_name_user(&session->share, user);
+    rate_limit_name_user(&session->rate_limit, user);
     if (user.size > 0) session->naming = NULL;
 }
 
@@ -197,13 +197,14 @@ static void send_first(struct session *session)
     watch_message_free(message);
 }
 
-/* Returns false if the first message has to wait for the share. What a closed stream has read is paid, too. */
+/* Returns false if the first message has to wait for the allowance. What a closed stream has read is paid, too. */
 static bool pay_first(struct session *session)
 {
     const struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
     if (!message->is_history) return true;
-    bool may_wait = session->call != NULL && session->share.is_refusable;
-    int64_t delay = share_pay(&session->share, message->size, may_wait ? SHARE_UNLESS_IN_DEBT : SHARE_ALWAYS);
+    bool may_wait = session->call != NULL && session->rate_limit.is_refusable;
+    int64_t delay = rate_limit_charge(&session->rate_limit, message->size,
+                                      may_wait ? CHARGE_UNLESS_IN_DEBT : CHARGE_ALWAYS);
     if (delay > 0) loop_timer_set(session->loop, &session->delay, clock_monotonic() + delay);
     return delay == 0;
 }
@@ -211,8 +212,8 @@ static bool pay_first(struct session *session)
 static void send_messages(struct session *session)
 {
     while (session->taken != NULL && !loop_timer_is_set(&session->delay)) {
-        if (!portion_count(session->loop)) {
-            portion_wait(session->loop, &session->portion);
+        if (!message_budget_take(session->loop)) {
+            message_budget_wait(session->loop, &session->waiter);
             break;
         }
         if (pay_first(session)) send_first(session);
@@ -234,16 +235,16 @@ static void take_messages(struct loop *loop, struct loop_task *task)
     if (session->taken == NULL) session->end = &session->taken;
     *session->end = mailbox_take(&session->messages);
     while (*session->end != NULL) session->end = &(*session->end)->next;
-    if (!session->portion.waits) send_messages(session);
+    if (!session->waiter.waits) send_messages(session);
 }
 
-static void go_on(struct portion *portion)
+static void go_on(struct message_budget_waiter *waiter)
 {
-    struct session *session = CONTAINER(portion, struct session, portion);
+    struct session *session = CONTAINER(waiter, struct session, waiter);
     send_messages(session);
     if (session->call == NULL || !session->is_paused) return;
     session->is_paused = false;
-    session->reserved = portion_reserve(session->loop, grpc_call_held(session->call) / REQUEST_BYTES);
+    session->reserved = message_budget_reserve(session->loop, grpc_call_held(session->call) / REQUEST_BYTES);
     grpc_call_resume(session->call);
 }
 
@@ -251,7 +252,7 @@ static void closed(struct loop *loop, struct loop_task *task)
 {
     struct session *session = CONTAINER(task, struct session, closed);
     take_messages(loop, &session->wake);
-    portion_cancel(&session->portion);
+    message_budget_cancel(&session->waiter);
     loop_timer_clear(loop, &session->delay);
     while (session->taken != NULL && pay_first(session)) send_first(session);
     arena_free(session->arena);
@@ -270,12 +271,12 @@ static void on_open(struct grpc_call *call)
     session->delivered.run = report_delivered;
     session->close.run = close_stream;
     session->wake.run = take_messages;
-    session->portion.run = go_on;
+    session->waiter.run = go_on;
     session->reported.run = reported;
     session->closed.run = closed;
     session->delay.run = on_delay_over;
-    share_init(&session->share, context->shares, call, 0);
-    if (context->shares != NULL) {
+    rate_limit_init(&session->rate_limit, context->limiter, call, 0);
+    if (context->limiter != NULL) {
         session->arena = arena_new();
         service_identify(call, session->arena, &session->identity);
     }
@@ -286,10 +287,10 @@ static void on_open(struct grpc_call *call)
 static void count_request(struct session *session)
 {
     if (session->reserved > 0) session->reserved--;
-    if (session->reserved > 0 || portion_count(session->loop)) return;
+    if (session->reserved > 0 || message_budget_take(session->loop)) return;
     session->is_paused = true;
     grpc_call_pause(session->call);
-    portion_wait(session->loop, &session->portion);
+    message_budget_wait(session->loop, &session->waiter);
 }
 
 static void on_message(struct grpc_call *call, struct bytes message)

@@ -1,6 +1,6 @@
 /* Tab in the interactive shell: determines the kind of the current word and passes the candidates to
  * readline, quoted as they must be typed. */
-#include "shell/repl/offers.h"
+#include "shell/repl/completions.h"
 
 #include "base/memory.h"
 #include "base/text.h"
@@ -12,17 +12,18 @@
 
 static struct repl *completing;
 
-static void offer_children(struct offers *offers, const struct command *command)
+static void offer_children(struct completions *completions, const struct command *command)
 {
     for (size_t i = 0; command->children != NULL && command->children[i] != NULL; i++)
-        offers_add_string(offers, command->children[i]->name);
+        completions_add_string(completions, command->children[i]->name);
 }
 
-static void offer_choices(struct offers *offers, const char *before, const char *choices)
+static void offer_choices(struct completions *completions, const char *before, const char *choices)
 {
     for (const char *at = choices; at != NULL && *at != 0;) {
         size_t size = strcspn(at, " ");
-        offers_add_string(offers, arena_printf(offers->arena, "%s%.*s", before, (int)size, at));
+        completions_add_string(completions,
+                               arena_printf(completions->arena, "%s%.*s", before, (int)size, at));
         at += size + (at[size] == ' ');
     }
 }
@@ -43,16 +44,16 @@ static enum word_kind kind_of_flag(const struct flag *flag)
 }
 
 /* Offers `--name`, or `--name=` and its values. */
-static void offer_flags(struct offers *offers, const struct flag_set *flags)
+static void offer_flags(struct completions *completions, const struct flag_set *flags)
 {
     for (size_t i = 0; i < flags->count; i++) {
         const struct flag *flag = flags->values[i].flag;
-        const char *name = arena_printf(offers->arena, "--%s", flag->name);
-        const char *with_value = arena_printf(offers->arena, "%s=", name);
-        if (bytes_starts_with(offers->typed, bytes_from_string(with_value)))
-            offer_choices(offers, with_value, flag->choices);
+        const char *name = arena_printf(completions->arena, "--%s", flag->name);
+        const char *with_value = arena_printf(completions->arena, "%s=", name);
+        if (bytes_starts_with(completions->typed, bytes_from_string(with_value)))
+            offer_choices(completions, with_value, flag->choices);
         else
-            offers_add_string(offers, name);
+            completions_add_string(completions, name);
     }
 }
 
@@ -82,51 +83,52 @@ static enum word_kind kind_of_next_word(const struct command *command, struct fl
 
 /* Adds the candidates for the next word of a command. Returns WORD_FILE if readline should complete file
  * names. */
-static enum word_kind offer_for_command(struct offers *offers, const struct words *words)
+static enum word_kind offer_for_command(struct completions *completions, const struct words *words)
 {
     struct command_path path;
     struct words rest;
     struct bytes unknown;
     struct flag_set flags;
-    if (!command_find(&command_root, words, offers->arena, &path, &rest, &unknown)) return WORD_TEXT;
-    command_flags(&path, offers->arena, true, &flags);
+    if (!command_find(&command_root, words, completions->arena, &path, &rest, &unknown)) return WORD_TEXT;
+    command_flags(&path, completions->arena, true, &flags);
     const struct flag *flag = open_flag(&flags, words);
     enum word_kind kind = WORD_TEXT;
     if (flag != NULL) {
-        offer_choices(offers, "", flag->choices);
+        offer_choices(completions, "", flag->choices);
         kind = kind_of_flag(flag);
-    } else if (offers->typed.size > 0 && offers->typed.data[0] == '-') {
-        offer_flags(offers, &flags);
+    } else if (completions->typed.size > 0 && completions->typed.data[0] == '-') {
+        offer_flags(completions, &flags);
     } else if (command_of(&path)->children != NULL) {
-        offer_children(offers, command_of(&path));
+        offer_children(completions, command_of(&path));
     } else {
         kind = kind_of_next_word(command_of(&path), &flags, &rest);
     }
     if (kind == WORD_COMMAND) {
         struct words names = {words->items + 1, words->count - 1};
-        if (command_find(&command_root, &names, offers->arena, &path, &rest, &unknown))
-            offer_children(offers, command_of(&path));
+        if (command_find(&command_root, &names, completions->arena, &path, &rest, &unknown))
+            offer_children(completions, command_of(&path));
     }
-    offers_add_kind(offers, kind);
+    completions_add_kind(completions, kind);
     return kind;
 }
 
-static enum word_kind offer_for_meta(struct offers *offers, const struct words *words)
+static enum word_kind offer_for_meta(struct completions *completions, const struct words *words)
 {
     enum word_kind kind = words->count == 1 ? repl_meta_takes(word_string(words, 0)) : WORD_TEXT;
-    if (kind == WORD_TEXT) offer_choices(offers, "", repl_meta_choices(word_string(words, 0)));
-    offers_add_kind(offers, kind);
+    if (kind == WORD_TEXT) offer_choices(completions, "", repl_meta_choices(word_string(words, 0)));
+    completions_add_kind(completions, kind);
     return kind;
 }
 
-static enum word_kind offer(struct offers *offers, const struct words *words)
+static enum word_kind offer(struct completions *completions, const struct words *words)
 {
-    if (words->count > 0 && word_string(words, 0)[0] == '\\') return offer_for_meta(offers, words);
-    if (words->count > 0) return offer_for_command(offers, words);
-    if (offers->typed.size > 0 && offers->typed.data[0] == '\\')
-        for (size_t i = 0; repl_meta_name(i) != NULL; i++) offers_add_string(offers, repl_meta_name(i));
+    if (words->count > 0 && word_string(words, 0)[0] == '\\') return offer_for_meta(completions, words);
+    if (words->count > 0) return offer_for_command(completions, words);
+    if (completions->typed.size > 0 && completions->typed.data[0] == '\\')
+        for (size_t i = 0; repl_meta_name(i) != NULL; i++)
+            completions_add_string(completions, repl_meta_name(i));
     else
-        offer_children(offers, &command_root);
+        offer_children(completions, &command_root);
     return WORD_TEXT;
 }
 
@@ -169,18 +171,19 @@ static char *shown(struct bytes word)
 }
 
 /* [0] is inserted; the others are listed. */
-static char **matches_of(const struct offers *offers, char quote)
+static char **matches_of(const struct completions *completions, char quote)
 {
-    if (offers->count == 0) return NULL;
-    char **matches = mem_zalloc(offers->count + 3, sizeof(*matches));
-    bool is_folder =
-        offers->count == 1 && offers->common.size > 0 && offers->common.data[offers->common.size - 1] == '/';
-    matches[0] = encode(offers->common, quote, offers->count > 1 || is_folder);
+    if (completions->count == 0) return NULL;
+    char **matches = mem_zalloc(completions->count + 3, sizeof(*matches));
+    bool is_folder = completions->count == 1 && completions->common.size > 0 &&
+                     completions->common.data[completions->common.size - 1] == '/';
+    matches[0] = encode(completions->common, quote, completions->count > 1 || is_folder);
     rl_completion_append_character = is_folder ? '\0' : ' ';
     rl_completion_suppress_quote = is_folder;
-    if (offers->count == 1) return matches;
-    for (size_t i = 0; i < offers->count; i++) matches[1 + i] = shown(offers->words[i]);
-    if (offers->is_cut) matches[1 + offers->count] = mem_strdup(completing->utf8 ? "…and more" : "~and more");
+    if (completions->count == 1) return matches;
+    for (size_t i = 0; i < completions->count; i++) matches[1 + i] = shown(completions->words[i]);
+    if (completions->is_cut)
+        matches[1 + completions->count] = mem_strdup(completing->utf8 ? "…and more" : "~and more");
     return matches;
 }
 
@@ -188,15 +191,15 @@ static char **complete(const char *text, int start, int end)
 {
     (void)end;
     struct arena *arena = arena_new();
-    struct offers *offers = arena_alloc(arena, sizeof(*offers));
+    struct completions *completions = arena_alloc(arena, sizeof(*completions));
     struct words words;
     bool in_file;
     char quote = (char)rl_completion_quote_character;
     size_t before = (size_t)start - (quote != 0 && start > 0 ? 1 : 0);
-    offers_init(offers, completing, arena, decode(text, quote, arena));
+    completions_init(completions, completing, arena, decode(text, quote, arena));
     bool completes = line_words_before(bytes_of(rl_line_buffer, before), arena, &words, &in_file);
-    enum word_kind kind = completes && !in_file ? offer(offers, &words) : WORD_FILE;
-    char **matches = matches_of(offers, quote);
+    enum word_kind kind = completes && !in_file ? offer(completions, &words) : WORD_FILE;
+    char **matches = matches_of(completions, quote);
     /* readline completes file names itself. */
     rl_attempted_completion_over = kind != WORD_FILE;
     arena_free(arena);

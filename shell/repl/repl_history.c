@@ -1,5 +1,5 @@
 /* Commands of the interactive shell about keys: listing, earlier values, editing. */
-#include "shell/repl/offers.h"
+#include "shell/repl/completions.h"
 
 #include "api/message.h"
 #include "base/duration.h"
@@ -20,15 +20,15 @@ int repl_list(struct repl *repl, const struct words *words)
 {
     if (words->count > 2) return repl_fail(repl, "ls takes one prefix, or none for all keys");
     struct arena *arena = arena_new();
-    struct offers *offers = arena_alloc(arena, sizeof(*offers));
-    offers_init(offers, repl, arena, words->count > 1 ? words->items[1] : BYTES_EMPTY);
-    offers->patience = flag_int(&repl->shell->session_flags, "command-timeout");
-    offers_add_kind(offers, WORD_KEY);
-    for (size_t i = 0; i < offers->count; i++)
-        repl_print(repl, "%.*s\n", (int)offers->words[i].size, (const char *)offers->words[i].data);
-    if (offers->is_cut) repl_say(repl, "(and more: get --prefix --keys-only lists all)\n");
-    int status = offers->failure == NULL ? SHELL_OK : repl_fail(repl, "%s", offers->failure);
-    if (offers->count == 0 && status == SHELL_OK) repl_say(repl, "(no keys)\n");
+    struct completions *completions = arena_alloc(arena, sizeof(*completions));
+    completions_init(completions, repl, arena, words->count > 1 ? words->items[1] : BYTES_EMPTY);
+    completions->patience = flag_int(&repl->shell->session_flags, "command-timeout");
+    completions_add_kind(completions, WORD_KEY);
+    for (size_t i = 0; i < completions->count; i++)
+        repl_print(repl, "%.*s\n", (int)completions->words[i].size, (const char *)completions->words[i].data);
+    if (completions->is_cut) repl_say(repl, "(and more: get --prefix --keys-only lists all)\n");
+    int status = completions->failure == NULL ? SHELL_OK : repl_fail(repl, "%s", completions->failure);
+    if (completions->count == 0 && status == SHELL_OK) repl_say(repl, "(no keys)\n");
     arena_free(arena);
     return status;
 }

@@ -115,9 +115,9 @@ static const struct row rows[API_ERROR_COUNT] = {
                                   PREFIX
                                   "the list is larger than --max-range-keys or --max-range-bytes allow; "
                                   "ask a member with higher limits"},
-    [API_ERROR_SHARE_USED_UP] = {GRPC_RESOURCE_EXHAUSTED, true,
-                                 PREFIX "this client has used up its --max-client-bytes-per-second; wait and "
-                                        "try again"},
+    [API_ERROR_RATE_LIMITED] = {GRPC_RESOURCE_EXHAUSTED, true,
+                                PREFIX "this client has used up its --max-client-bytes-per-second; wait and "
+                                       "try again"},
     [API_ERROR_RANGE_STREAM_SORT] = {GRPC_UNIMPLEMENTED, false,
                                      "RangeStream does not support custom sort orders"},
     [API_ERROR_RANGE_STREAM_FILTER] = {GRPC_UNIMPLEMENTED, false,

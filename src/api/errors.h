@@ -108,7 +108,7 @@ enum api_error {
     API_ERROR_RANGE_TOO_LARGE,
     API_ERROR_WRITE_ANSWER_TOO_LARGE,
     API_ERROR_LIST_TOO_LARGE,
-    API_ERROR_SHARE_USED_UP,
+    API_ERROR_RATE_LIMITED,
     /* Unimplemented; sent without the prefix: options that RangeStream does not support */
     API_ERROR_RANGE_STREAM_SORT,
     API_ERROR_RANGE_STREAM_FILTER,

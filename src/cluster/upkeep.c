@@ -16,7 +16,7 @@ void upkeep_init(struct upkeep *upkeep, uint64_t member_id, const struct upkeep_
 
 /* ---- the leader ---- */
 
-bool upkeep_step(struct upkeep *upkeep, const struct upkeep_view *view, struct turns_question *question)
+bool upkeep_step(struct upkeep *upkeep, const struct upkeep_view *view, struct schedule_question *question)
 {
     const struct upkeep_policy *policy = &upkeep->policy;
     /* A new leader waits for a step. Callers may also read a role and a term that do not belong together. */
@@ -25,19 +25,19 @@ bool upkeep_step(struct upkeep *upkeep, const struct upkeep_view *view, struct t
     if (!leads || (policy->free_percent == 0 && policy->backup_interval == 0)) return false;
     if (upkeep->asked_at != 0) return false; /* this process is hanging */
     upkeep->asked_at = view->clock;
-    *question = turns_ask(&upkeep->leader, view->leads);
+    *question = schedule_ask(&upkeep->leader, view->leads);
     return true;
 }
 
-bool upkeep_choose(struct upkeep *upkeep, const struct upkeep_view *view, const struct turns_answer *answers,
-                   size_t count, struct turns_question *question)
+bool upkeep_choose(struct upkeep *upkeep, const struct upkeep_view *view,
+                   const struct schedule_answer *answers, size_t count, struct schedule_question *question)
 {
     int64_t asked_at = upkeep->asked_at;
     upkeep->asked_at = 0;
     /* If the answers took longer than a step, this process was hanging, and they are out of date. */
     if (asked_at == 0 || view->clock - asked_at > upkeep->policy.step) return false;
     if (view->leads != upkeep->leader.term) return false;
-    return turns_choose(&upkeep->leader, upkeep->member_id, answers, count, question);
+    return schedule_choose(&upkeep->leader, upkeep->member_id, answers, count, question);
 }
 
 /* ---- every member ---- */
@@ -79,7 +79,7 @@ static int64_t backup_age(const struct upkeep *upkeep, const struct upkeep_view 
  * backup has worked, the longer it may be silent. */
 static bool has_stalled(const struct upkeep *upkeep, const struct upkeep_view *view)
 {
-    int64_t since = upkeep->backs_up_since, patience = TURNS_ABANDONED * upkeep->policy.step;
+    int64_t since = upkeep->backs_up_since, patience = SCHEDULE_ABANDONED * upkeep->policy.step;
     int64_t moved_at = view->backup_moved_at > since ? view->backup_moved_at : since;
     if (patience < BACKUP_STALL) patience = BACKUP_STALL;
     return view->clock - moved_at > patience + 2 * (moved_at - since);
@@ -99,7 +99,7 @@ const char *upkeep_backup_obstacle(struct upkeep *upkeep, const struct upkeep_vi
 }
 
 static void begin(struct upkeep *upkeep, const struct upkeep_view *view,
-                  const struct turns_question *question, struct upkeep_work *work)
+                  const struct schedule_question *question, struct upkeep_work *work)
 {
     /* Things may have changed since the member has answered the question before: the time of the day, or
      * somebody has defragmented by hand. */
@@ -114,22 +114,23 @@ static void begin(struct upkeep *upkeep, const struct upkeep_view *view,
     }
 }
 
-bool upkeep_hear(struct upkeep *upkeep, const struct upkeep_view *view, const struct turns_question *question,
-                 struct turns_answer *answer, struct upkeep_work *work)
+bool upkeep_hear(struct upkeep *upkeep, const struct upkeep_view *view,
+                 const struct schedule_question *question, struct schedule_answer *answer,
+                 struct upkeep_work *work)
 {
-    int64_t patience = TURNS_ABANDONED * upkeep->policy.step;
+    int64_t patience = SCHEDULE_ABANDONED * upkeep->policy.step;
     bool is_abandoned = upkeep->heard.term == 0 || view->clock - upkeep->heard_at > patience;
-    enum turns_heard heard = turns_hear(&upkeep->heard, question);
+    enum schedule_heard heard = schedule_hear(&upkeep->heard, question);
     *work = (struct upkeep_work){0};
-    if (heard == TURNS_OBSOLETE) return false;
-    if (heard == TURNS_NEWEST && !is_abandoned) begin(upkeep, view, question, work);
+    if (heard == SCHEDULE_OBSOLETE) return false;
+    if (heard == SCHEDULE_NEWEST && !is_abandoned) begin(upkeep, view, question, work);
     /* A backup that was abandoned stays so. */
     if (!upkeep->is_backing_up || view->clock < upkeep->backs_up_until)
         upkeep->backs_up_until = view->clock + patience;
     upkeep->heard_at = view->clock;
-    *answer = (struct turns_answer){
+    *answer = (struct schedule_answer){
         .member_id = upkeep->member_id,
-        .reply = TURNS_ANSWERED,
+        .reply = SCHEDULE_ANSWERED,
         .is_defragmenting = upkeep->is_defragmenting || view->is_occupied,
         .is_backing_up = upkeep->is_backing_up && upkeep_backup_obstacle(upkeep, view) == NULL,
         .free_bytes = bytes_to_free(upkeep, view),

@@ -1,8 +1,8 @@
 /* upkeep: decides when a member defragments its database and when it makes a backup. Only one member of the
- * cluster does so at a time (cluster/turns.h).
+ * cluster does so at a time (cluster/schedule.h).
  *
  * This module only decides. The caller measures the member, carries questions and answers, and does the work:
- * server/upkeep/keeper.h in the server, sim/sim_upkeep.h in the simulator.
+ * server/upkeep/auto_maintenance.h in the server, sim/sim_upkeep.h in the simulator.
  *
  *     the leader                                       every member, the leader too
  *
@@ -11,7 +11,7 @@
  *          └─────────────── "m2 defragments" ────────▶ upkeep_hear ──▶ the work ──▶ upkeep_defragmented
  *
  * Orders expire. A process that hangs, or a broken connection, may deliver a question or an answer long
- * after it was sent, when other members have failed or somebody else has got the turn.
+ * after it was sent, when other members have failed or somebody else has been chosen.
  *
  * A backup begins with a NODE_BACK_UP request, which a member answers only when its database is as new as a
  * linearizable read. A backup that makes no progress is given up, whether it waits for that or for its
@@ -20,7 +20,7 @@
 #ifndef CLUSTER_UPKEEP_H
 #define CLUSTER_UPKEEP_H
 
-#include "cluster/turns.h"
+#include "cluster/schedule.h"
 
 struct upkeep_policy {
     int64_t step; /* nanoseconds between two calls of upkeep_step */
@@ -49,13 +49,13 @@ struct upkeep {
     struct upkeep_policy policy;
     uint64_t member_id;
     /* These are private. */
-    struct turns_member heard;
+    struct schedule_member heard;
     int64_t heard_at;
     bool is_defragmenting, is_backing_up;
     int64_t defragments_since, defragments_after, backs_up_since, backs_up_until, backs_up_after;
     const char *obstacle; /* why the present backup was given up */
     int64_t last_backup;  /* seconds since 1970; 0: none */
-    struct turns_leader leader;
+    struct schedule_leader leader;
     uint64_t led;     /* upkeep_view.leads at the last step */
     int64_t asked_at; /* 0: no answers to upkeep_step are expected */
 };
@@ -68,10 +68,10 @@ void upkeep_init(struct upkeep *upkeep, uint64_t member_id, const struct upkeep_
 
 /* Call this at every step. Returns true if all members must be asked *question. Pass their answers, or their
  * silence, to upkeep_choose within half a step. */
-bool upkeep_step(struct upkeep *upkeep, const struct upkeep_view *view, struct turns_question *question);
+bool upkeep_step(struct upkeep *upkeep, const struct upkeep_view *view, struct schedule_question *question);
 /* Returns true if all members must be asked *question, too. Their answers to it are not needed. */
-bool upkeep_choose(struct upkeep *upkeep, const struct upkeep_view *view, const struct turns_answer *answers,
-                   size_t count, struct turns_question *question);
+bool upkeep_choose(struct upkeep *upkeep, const struct upkeep_view *view,
+                   const struct schedule_answer *answers, size_t count, struct schedule_question *question);
 
 /* ---- every member ---- */
 
@@ -81,8 +81,9 @@ struct upkeep_work {
 };
 
 /* Returns false if the question must not be answered. */
-bool upkeep_hear(struct upkeep *upkeep, const struct upkeep_view *view, const struct turns_question *question,
-                 struct turns_answer *answer, struct upkeep_work *work);
+bool upkeep_hear(struct upkeep *upkeep, const struct upkeep_view *view,
+                 const struct schedule_question *question, struct schedule_answer *answer,
+                 struct upkeep_work *work);
 void upkeep_defragmented(struct upkeep *upkeep, int64_t clock);
 /* For a directory that does not answer at the start. The member makes no backups until it does. */
 void upkeep_directory_hangs(struct upkeep *upkeep);

@@ -9,7 +9,7 @@ struct job_kind {
     /* Creates the job, unless it sets an error for the client. */
     struct error *(*begin)(struct node *node, struct node_request *request, enum api_error *status);
     struct error *(*step)(void *job, size_t max_rows, bool *done);
-    /* NULL: each slice is full and a turn of its own, and the response is small. */
+    /* NULL: each slice is full and a quantum of its own, and the response is small. */
     struct kv_progress (*progress)(const void *job);
     /* Frees a job that is done and puts its response into request->response_rest. */
     void (*finish)(struct node *node, struct node_request *request);
@@ -169,7 +169,7 @@ static struct error *step_hash(void *job, size_t max_rows, bool *done)
     return backend_hash_step(job, max_rows, done);
 }
 
-/* It gets whole turns, because the pages that it sees cannot be reused until it ends. */
+/* It gets whole quanta, because the pages that it sees cannot be reused until it ends. */
 static struct kv_progress hash_progress(const void *job)
 {
     return (struct kv_progress){.work = backend_hash_work(job)};
@@ -209,7 +209,7 @@ void node_job_abandon(struct node *node, struct node_request *request)
 {
     kinds[request->operation].cancel(request->node.job, &node->unwanted);
     request->node.job = NULL;
-    if (node->turn_holder == request) node->turn_holder = NULL;
+    if (node->quantum_holder == request) node->quantum_holder = NULL;
 }
 
 /* Ends the job with its response, or with an error. */
@@ -228,9 +228,9 @@ static void answer(struct node *node, struct node_request *request, enum api_err
         node_reply(node, request, status);
 }
 
-/* How much work a large range may do before the next one has its turn. If they alternated after every slice,
+/* How much work a large range may do before the next one goes on. If they alternated after every slice,
  * all of them would be held in memory at the same time and finish last. */
-enum { TURN_WORK = 32 * 1024 };
+enum { QUANTUM_WORK = 32 * 1024 };
 
 static void put_job(struct node *node, struct node_request *request, bool first)
 {
@@ -242,8 +242,8 @@ static void put_job(struct node *node, struct node_request *request, bool first)
 
 void node_job_resume(struct node *node, struct node_request *request)
 {
-    put_job(node, request, node->turn_holder == request);
-    if (node->turn_holder == request) node->turn_holder = NULL;
+    put_job(node, request, node->quantum_holder == request);
+    if (node->quantum_holder == request) node->quantum_holder = NULL;
 }
 
 /* A part ends with the slice that reaches this size. With one more value of the default maximum size, it
@@ -266,7 +266,7 @@ static struct kv_progress progress_of(const struct node_request *request)
     return kind->progress != NULL ? kind->progress(request->node.job) : (struct kv_progress){0};
 }
 
-/* Reads one slice. Then the job is answered, or waits for its pages or its next turn. */
+/* Reads one slice. Then the job is answered, or waits for its pages or its next quantum. */
 static struct error *work_on(struct node *node, struct node_request *request)
 {
     const struct job_kind *kind = &kinds[request->operation];
@@ -278,19 +278,19 @@ static struct error *work_on(struct node *node, struct node_request *request)
     struct kv_progress progress = progress_of(request);
     count_work(node, request, progress.work - before);
     if (kind->progress == NULL) node->read_work += slice;
-    bool stays_first = before > 0 && progress.work < request->node.turn;
-    if (!stays_first) request->node.turn = progress.work + TURN_WORK;
+    bool stays_first = before > 0 && progress.work < request->node.quantum_end;
+    if (!stays_first) request->node.quantum_end = progress.work + QUANTUM_WORK;
     if (!limit_size(node, request, progress))
         answer(node, request, API_ERROR_RANGE_TOO_LARGE);
     else if (done)
         answer(node, request, node_authorize_answer(node, request));
-    else if (request->share != NULL && request->part == NODE_WHOLE &&
-             !request->share->lets_read_on(request->share))
-        answer(node, request, API_ERROR_SHARE_USED_UP);
+    else if (request->rate_limit != NULL && request->part == NODE_WHOLE &&
+             !request->rate_limit->lets_read_on(request->rate_limit))
+        answer(node, request, API_ERROR_RATE_LIMITED);
     else if (!node_waits_for_fetch(node, request))
         put_job(node, request, stays_first);
     else if (stays_first)
-        node->turn_holder = request;
+        node->quantum_holder = request;
     return NULL;
 }
 
@@ -342,7 +342,7 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
 
 static struct node_request *next_job(const struct node *node)
 {
-    return node->turn_holder == NULL ? TAILQ_FIRST(&node->jobs) : NULL;
+    return node->quantum_holder == NULL ? TAILQ_FIRST(&node->jobs) : NULL;
 }
 
 /* Responses, log writes and messages leave at the end of a run. If there are any, or if the run has already

@@ -179,9 +179,9 @@ void node_submit(struct node *node, struct node_request *request)
 void node_dispatch(struct node *node, struct node_request *request)
 {
     enum api_error error = node_authorize(node, request);
-    if (error == API_OK && request->share != NULL &&
-        !request->share->admits(request->share, node_user(node, &request->identity)))
-        error = API_ERROR_SHARE_USED_UP;
+    if (error == API_OK && request->rate_limit != NULL &&
+        !request->rate_limit->admits(request->rate_limit, node_user(node, &request->identity)))
+        error = API_ERROR_RATE_LIMITED;
     if (error != API_OK) {
         node_reply(node, request, error);
         return;
@@ -305,7 +305,7 @@ void node_route_messages(struct node *node, struct raft_messages *messages)
         } else {
             struct node_peer_message *out = mem_zalloc(1, sizeof(*out));
             out->message = raft_message_take(message);
-            if (out->message.type == RAFT_HEARTBEAT && !node->stand_in.is_in_turn)
+            if (out->message.type == RAFT_HEARTBEAT && !node->stand_in.is_in_step)
                 node_observe_heartbeat(node, out->message.to);
             if (out->message.type == RAFT_SNAP)
                 node_snapshot_hold(node, out);

@@ -107,11 +107,12 @@ struct node_identity {
 enum node_part { NODE_WHOLE, NODE_FIRST_PART, NODE_LATER_PART };
 
 /* The caller's limit for one client. The node asks it, because only the node knows the user of a token. If
- * either function returns false, the request fails with API_ERROR_SHARE_USED_UP. */
-struct node_share {
+ * either function returns false, the request fails with API_ERROR_RATE_LIMITED. */
+struct node_rate_limit {
     /* Before anything is read or proposed. `user` is borrowed, and empty if there is none. */
-    bool (*admits)(struct node_share *share, struct bytes user);
-    bool (*lets_read_on)(struct node_share *share); /* after each slice but the last of a whole response */
+    bool (*admits)(struct node_rate_limit *rate_limit, struct bytes user);
+    bool (*lets_read_on)(
+        struct node_rate_limit *rate_limit); /* after each slice but the last of a whole response */
 };
 
 /* A connection stays up for seconds after its member has frozen or was cut off. So with node_config.calls_roll,
@@ -135,9 +136,9 @@ struct node_request {
     const void *message; /* the decoded protobuf-c message */
     struct bytes raw;    /* its canonical encoding (api/canonical.h), which is copied into the log entry */
     bool internal;       /* from the server itself (health checks); has root's permissions */
-    struct node_identity identity; /* borrowed, like the message */
-    struct node_share *share;      /* borrowed; NULL: the client is not limited */
-    enum node_part part;           /* for ranges */
+    struct node_identity identity;      /* borrowed, like the message */
+    struct node_rate_limit *rate_limit; /* borrowed; NULL: the client is not limited */
+    enum node_part part;                /* for ranges */
     bool is_trial; /* a transaction of the ranges in a write, which may be more than max_txn_operations */
 
     enum api_error error; /* API_OK: response is valid */
@@ -170,7 +171,7 @@ struct node_request {
         uint64_t auth_revision; /* reads: revision of the users and roles that allowed it; 0: not checked */
         void *job;              /* a range, transaction or hash that is read in slices */
         struct bolt_extent missed;        /* reads: the part of the database that has to be fetched first */
-        uint64_t turn;                    /* a large range keeps its turn until it has done this much work */
+        uint64_t quantum_end;             /* a large range stays first until it has done this much work */
         bool registered;                  /* it is in the table of waiters */
         bool answered;                    /* it is being returned to the caller */
         bool applied;                     /* its log entry was applied */
@@ -262,7 +263,7 @@ struct node_config {
     void *now_context;
     int64_t slow_apply; /* warn if applying or reading takes longer, in nanoseconds; 0: never */
     /* Called around work that may take long; both NULL: nobody stands in. reclaim_raft waits until the stand-in
-     * is between two turns. It returns true if the run has taken long, and must do so if the stand-in had a turn
+     * is between two steps. It returns true if the run has taken long, and must do so if the stand-in took a step
      * in it. The node then applies no further entry in this run. */
     void (*lend_raft)(void *context);
     bool (*reclaim_raft)(void *context);
@@ -449,7 +450,7 @@ void node_collect(struct node *node, struct node_ready *ready);
 
 /* ---- standing in: on another thread, while raft is lent ---- */
 
-/* Begins a turn, and tells raft the time. Until its end, only node_message (without RAFT_SNAP),
+/* Begins a step, and tells raft the time. Until its end, only node_message (without RAFT_SNAP),
  * node_needs_witness, node_witness, node_log_persisted and node_stand_in_refers may be called. Other inputs wait
  * for the next node_tick. */
 void node_stand_in_begin(struct node *node, int64_t now);
@@ -457,7 +458,7 @@ void node_stand_in_begin(struct node *node, int64_t now);
  * long work, and would let the lease expire. Otherwise, and always while authentication is enabled, the request is
  * unchanged. */
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now);
-/* Sets only log_writes, peer_messages and wake_at, which is the time for the next turn. Returns ERROR_FENCED as
+/* Sets only log_writes, peer_messages and wake_at, which is the time for the next step. Returns ERROR_FENCED as
  * node_run does, and then has no outputs. */
 struct error *node_stand_in_end(struct node *node, struct node_ready *ready)
     __attribute__((warn_unused_result));

@@ -174,7 +174,7 @@ struct node {
     bool run_is_long;  /* reclaim_raft has said so since the last node_tick */
     struct {
         struct raft *raft; /* while it is lent */
-        bool is_in_turn;
+        bool is_in_step;
         STAILQ_HEAD(, node_kept_ready) kept;
     } stand_in;
     /* Requests that are submitted before `until` may have waited since `since`, because of a long run. */
@@ -271,10 +271,11 @@ struct node {
     } read_round;
     struct node_request_queue settling; /* hashes and snapshots that wait until the backend is committed */
     struct node_request_queue jobs;     /* reads in slices; the first one is next */
-    struct node_request *turn_holder;   /* a job that keeps its turn while it waits for a fetch; NULL: none */
-    bool jobs_waited;                   /* the last run left them to the next one */
-    struct blob_list unwanted;          /* pieces of cancelled ranges, which are freed a few per run */
-    uint64_t read_work;                 /* work done for reads in this run, in units of mvcc_row_work */
+    struct node_request
+        *quantum_holder;       /* a job that keeps its quantum while it waits for a fetch; NULL: none */
+    bool jobs_waited;          /* the last run left them to the next one */
+    struct blob_list unwanted; /* pieces of cancelled ranges, which are freed a few per run */
+    uint64_t read_work;        /* work done for reads in this run, in units of mvcc_row_work */
 
     /* Pages that are not cached */
     struct bolt_residency residency;

@@ -10,7 +10,7 @@
  * What raft reports for the rest of the node (a new leader, term or commit index, confirmed reads) is kept
  * until the next node_tick. Until then no further entry is applied.
  *
- * While raft is lent, node->raft is NULL outside the turns of the stand-in. So work that uses it by mistake
+ * While raft is lent, node->raft is NULL outside the steps of the stand-in. So work that uses it by mistake
  * fails in every test, instead of racing once in a while.
  */
 #include "node/node_internal.h"
@@ -90,7 +90,7 @@ void node_drop_kept_readies(struct node *node)
 void node_stand_in_begin(struct node *node, int64_t now)
 {
     if (node->stand_in.raft != NULL) node->raft = node->stand_in.raft;
-    node->stand_in.is_in_turn = true;
+    node->stand_in.is_in_step = true;
     if (now < node->next_tick) return;
     node->next_tick = now + node->config.tick;
     raft_tick(node->raft);
@@ -136,7 +136,7 @@ struct error *node_stand_in_end(struct node *node, struct node_ready *ready)
         ready->log_writes = node_outbox_take(&node->log_writes);
         ready->peer_messages = node_outbox_take(&node->peer_messages);
     }
-    node->stand_in.is_in_turn = false;
+    node->stand_in.is_in_step = false;
     if (node->stand_in.raft != NULL) node->raft = NULL;
     return error;
 }

@@ -10,7 +10,7 @@
  * for a log write.
  *
  * Long work (node.h) is simulated, too. The run does its work at once, but its results are held back for a
- * while. Meanwhile only the stand-in has turns, and requests and completions wait as they do in the server.
+ * while. Meanwhile only the stand-in takes steps, and requests and completions wait as they do in the server.
  *
  * After a crash, pending requests are returned with API_ERROR_STOPPED. As after a lost connection, the client
  * does not know whether they were carried out.

@@ -15,8 +15,8 @@ enum { LETTERS_MAX = 256, IN_10000 = 10000 };
 
 /* The leader's question to all members, while it waits for their answers. */
 struct round {
-    struct turns_question question;
-    struct turns_answer answers[CLUSTER_MEMBERS_MAX];
+    struct schedule_question question;
+    struct schedule_answer answers[CLUSTER_MEMBERS_MAX];
     size_t count, waiting;
     int64_t until; /* on the leader's clock; INT64_MAX: no question is waiting for answers */
 };
@@ -39,8 +39,8 @@ struct letter {
     size_t from, to;
     uint64_t life; /* of the receiver */
     int64_t arrives;
-    struct turns_question question;
-    struct turns_answer answer;
+    struct schedule_question question;
+    struct schedule_answer answer;
 };
 
 struct sim_upkeep {
@@ -285,8 +285,8 @@ static void end(struct sim_upkeep *upkeep, size_t member, enum sim_chore chore)
 
 /* ---- questions and answers ---- */
 
-static bool hear(struct sim_upkeep *upkeep, size_t member, const struct turns_question *question,
-                 struct turns_answer *answer)
+static bool hear(struct sim_upkeep *upkeep, size_t member, const struct schedule_question *question,
+                 struct schedule_answer *answer)
 {
     struct upkeep_view view = look(upkeep, member);
     struct upkeep_work work;
@@ -298,7 +298,7 @@ static bool hear(struct sim_upkeep *upkeep, size_t member, const struct turns_qu
 
 /* Returns false if the member cannot be reached. */
 static bool ask(struct sim_upkeep *upkeep, size_t leader, size_t member,
-                const struct turns_question *question)
+                const struct schedule_question *question)
 {
     if (member == sim_cluster_members(upkeep->cluster)) return false;
     if (life_of(upkeep, member) == 0 || !is_connected(upkeep, leader, member)) return false;
@@ -306,7 +306,7 @@ static bool ask(struct sim_upkeep *upkeep, size_t leader, size_t member,
     return true;
 }
 
-static void ask_everybody(struct sim_upkeep *upkeep, size_t leader, const struct turns_question *question,
+static void ask_everybody(struct sim_upkeep *upkeep, size_t leader, const struct schedule_question *question,
                           struct round *round)
 {
     const struct cluster *cluster = node_cluster(sim_member_node(member_at(upkeep, leader)));
@@ -314,13 +314,13 @@ static void ask_everybody(struct sim_upkeep *upkeep, size_t leader, const struct
                             .until = clock_of(upkeep, leader) + upkeep->options.policy.step / 2};
     for (size_t i = 0; i < cluster_member_count(cluster); i++) {
         uint64_t id = cluster_member_at(cluster, i)->id;
-        struct turns_answer *answer = &round->answers[round->count++];
-        *answer = (struct turns_answer){.member_id = id, .reply = TURNS_SILENT};
+        struct schedule_answer *answer = &round->answers[round->count++];
+        *answer = (struct schedule_answer){.member_id = id, .reply = SCHEDULE_SILENT};
         size_t member = sim_cluster_find(upkeep->cluster, id);
         if (member != leader)
             round->waiting += ask(upkeep, leader, member, question);
         else if (!hear(upkeep, leader, question, answer))
-            answer->reply = TURNS_SILENT;
+            answer->reply = SCHEDULE_SILENT;
     }
     upkeep->options.on_ask(upkeep->options.context, leader, question);
 }
@@ -329,7 +329,7 @@ static void end_round(struct sim_upkeep *upkeep, size_t leader)
 {
     struct process *process = &upkeep->processes[leader];
     struct upkeep_view view = look(upkeep, leader);
-    struct turns_question question;
+    struct schedule_question question;
     struct round order;
     process->round.until = INT64_MAX;
     if (upkeep_choose(&process->upkeep, &view, process->round.answers, process->round.count, &question))
@@ -374,7 +374,7 @@ static void step(struct sim_upkeep *upkeep, size_t member)
 {
     struct process *process = &upkeep->processes[member];
     struct upkeep_view view = look(upkeep, member);
-    struct turns_question question;
+    struct schedule_question question;
     process->next_step = view.clock + upkeep->options.policy.step;
     if (obstacle(upkeep, member) != NULL && process->backup == CATCHING_UP) {
         process->backup = CANCELING;

@@ -26,7 +26,7 @@ struct sim_upkeep_options {
     uint64_t keep;               /* --backup-keep */
     int64_t longest[SIM_CHORES]; /* nanoseconds that each chore takes at most */
     /* The leader has sent this question, which is still on its way. */
-    void (*on_ask)(void *context, size_t leader, const struct turns_question *question);
+    void (*on_ask)(void *context, size_t leader, const struct schedule_question *question);
     void (*on_begin)(void *context, size_t member, enum sim_chore chore);
     /* The member may copy its database, which has this index now. Returns for how many nanoseconds its
      * directory will hang first. */

@@ -182,7 +182,7 @@ static int64_t on_copy(void *context, size_t member, uint64_t index)
     return HANGS_FOR;
 }
 
-static void on_ask(void *context, size_t leader, const struct turns_question *question)
+static void on_ask(void *context, size_t leader, const struct schedule_question *question)
 {
     struct world *world = context;
     size_t begins =

@@ -1,9 +1,9 @@
 /* The laboratory: time runs forwards and backwards, sessions are saved as text, and the lessons
  * work as written. */
 #include "tests/unit/expect.h"
-#include "tui/lab/desk.h"
+#include "tui/lab/controller.h"
 #include "tui/lab/lesson.h"
-#include "tui/lab/rehearsal.h"
+#include "tui/lab/lesson_check.h"
 #include "tui/lab/rules.h"
 #include "tui/lab/session.h"
 #include "tui/screen/theme.h"
@@ -274,17 +274,19 @@ static void any_size_can_be_drawn(void **state)
                                           {.key = 's'}};
     (void)state;
     struct session *session = BEGIN("members 7", "until leader", "put x=1", "cut S1", "run 500ms");
-    struct desk *desk = desk_new(session, LAB_CHINESE, glyphs_get(false));
+    struct controller *controller = controller_new(session, LAB_CHINESE, glyphs_get(false));
     struct canvas canvas = {.cells = NULL};
     for (int lesson = 0; lesson < 2; lesson++) {
         for (int width = 1; width < 140; width += 3)
-            for (int height = 1; height < 50; height += 4) desk_draw(desk, &canvas, width, height);
-        desk_draw(desk, &canvas, 5, 3);
-        for (size_t i = 0; i < sizeof(inputs) / sizeof(inputs[0]); i++) desk_handle(desk, &inputs[i]);
-        must(desk_do(desk, "lesson " SOURCE_FOLDER "/tui/lab/lessons/01-election.lesson"));
+            for (int height = 1; height < 50; height += 4)
+                controller_draw(controller, &canvas, width, height);
+        controller_draw(controller, &canvas, 5, 3);
+        for (size_t i = 0; i < sizeof(inputs) / sizeof(inputs[0]); i++)
+            controller_handle(controller, &inputs[i]);
+        must(controller_do(controller, "lesson " SOURCE_FOLDER "/tui/lab/lessons/01-election.lesson"));
     }
     canvas_deinit(&canvas);
-    desk_free(desk);
+    controller_free(controller);
     session_free(session);
 }
 
@@ -299,7 +301,7 @@ static void every_lesson_runs_to_its_end_and_is_repeatable(void **state)
     assert_true(lessons.gl_pathc >= 10);
     for (size_t number = 0; number < lessons.gl_pathc; number++) {
         struct buf frames[2] = {{0}, {0}};
-        for (int i = 0; i < 2; i++) must(lesson_rehearse(session, lessons.gl_pathv[number], &frames[i]));
+        for (int i = 0; i < 2; i++) must(lesson_check(session, lessons.gl_pathv[number], &frames[i]));
         assert_true(frames[0].size > 10000);
         assert_true(bytes_equal(buf_bytes(&frames[0]), buf_bytes(&frames[1])));
         for (int i = 0; i < 2; i++) buf_deinit(&frames[i]);
@@ -335,14 +337,14 @@ static void mistakes_in_a_lesson_are_reported(void **state)
     lesson_free(lesson);
 }
 
-static void rehearse_text(const char *text, const char *mistake)
+static void check_text(const char *text, const char *mistake)
 {
     char path[] = "/tmp/test-lab-XXXXXX";
     int file = mkstemp(path);
     assert_true(file >= 0 && write(file, text, strlen(text)) == (ssize_t)strlen(text));
     close(file);
     struct session *session = BEGIN("seed 1");
-    struct error *error = lesson_rehearse(session, path, NULL);
+    struct error *error = lesson_check(session, path, NULL);
     unlink(path);
     must_fail(error, error == NULL ? ERROR_OTHER : error->kind, mistake);
     session_free(session);
@@ -351,17 +353,17 @@ static void rehearse_text(const char *text, const char *mistake)
 static void a_lesson_that_does_not_work_is_detected(void **state)
 {
     (void)state;
-    rehearse_text("title: T\npage:\ntask: Crash one.\ncheck: down\nshow: heal\n",
-                  "page 1: what it shows does not do the task");
-    rehearse_text("title: T\npage:\ntask: Have one up.\ncheck: up S1\nshow: heal\n",
-                  "page 1: the task is done before");
-    rehearse_text("title: T\npage:\ntext: x\npage:\ndo: until leader\nmust: not leader\n",
-                  "this is not as the lesson says");
-    rehearse_text("title: T\npage:\ndo: until leader\ndo: crash S7\n", "is no member");
+    check_text("title: T\npage:\ntask: Crash one.\ncheck: down\nshow: heal\n",
+               "page 1: what it shows does not do the task");
+    check_text("title: T\npage:\ntask: Have one up.\ncheck: up S1\nshow: heal\n",
+               "page 1: the task is done before");
+    check_text("title: T\npage:\ntext: x\npage:\ndo: until leader\nmust: not leader\n",
+               "this is not as the lesson says");
+    check_text("title: T\npage:\ndo: until leader\ndo: crash S7\n", "is no member");
     struct buf text = {0};
     buf_append_string(&text, "title: T\npage:\ntext: ");
     for (int i = 0; i < 100; i++) buf_append_string(&text, "much too long ");
-    rehearse_text(buf_string(&text), "page 1: the text has no room on 80x24");
+    check_text(buf_string(&text), "page 1: the text has no room on 80x24");
     buf_deinit(&text);
 }
 

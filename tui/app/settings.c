@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "base/memory.h"
 #include "fs/replacement.h"
-#include "tui/app/typed.h"
+#include "tui/app/plain_text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -92,7 +92,7 @@ void settings_load(struct settings *settings)
     settings->path = find_place();
     if (settings->path == NULL) return;
     struct buf text = {0};
-    error_free(typed_read(settings->path, &text)); /* What cannot be read keeps its default. */
+    error_free(plain_text_read(settings->path, &text)); /* What cannot be read keeps its default. */
     settings_read(settings, buf_bytes(&text));
     buf_deinit(&text);
 }

@@ -17,7 +17,7 @@ enum { FILM_SECONDS = 120 /* maximum for a session; a long one is played faster 
 
 struct film {
     struct session *session;
-    struct desk *desk;
+    struct controller *controller;
     FILE *cast, *story;
     struct canvas canvas, before;
     struct buf line;
@@ -65,7 +65,7 @@ static void take_picture(struct film *film)
 {
     const struct canvas *canvas = &film->canvas;
     struct buf rows = {0};
-    desk_draw(film->desk, &film->canvas, canvas->width, canvas->height);
+    controller_draw(film->controller, &film->canvas, canvas->width, canvas->height);
     for (int y = 0; y < canvas->height; y++)
         if (row_differs(canvas, &film->before, y)) append_row(&rows, canvas, y);
     if (rows.size > 0) {
@@ -87,7 +87,7 @@ static void tell_news(struct film *film)
     uint64_t news = frame->notes_in_all - film->noted;
     for (size_t i = news < frame->note_count ? (size_t)news : frame->note_count; i-- > 0;) {
         buf_clear(&film->line);
-        lab_note_text(desk_language(film->desk), &frame->notes[i], &film->line);
+        lab_note_text(controller_language(film->controller), &frame->notes[i], &film->line);
         fprintf(film->story, "%9.3f  %s\n", (double)frame->notes[i].at / 1e9, buf_string(&film->line));
     }
     film->noted = frame->notes_in_all;
@@ -96,7 +96,7 @@ static void tell_news(struct film *film)
 static void tell_page(struct film *film)
 {
     buf_clear(&film->line);
-    desk_page_text(film->desk, &film->line);
+    controller_page_text(film->controller, &film->line);
     fprintf(film->story, "\n%s\n", buf_string(&film->line));
 }
 
@@ -115,7 +115,7 @@ static void tell_picture(struct film *film)
 static void let_time_pass(struct film *film)
 {
     film->time += FRAME_TIME;
-    desk_advance(film->desk, FRAME_TIME);
+    controller_advance(film->controller, FRAME_TIME);
     tell_news(film);
     take_picture(film);
 }
@@ -128,11 +128,12 @@ static struct error *play_session(struct film *film)
     double speed = (double)frame->now / 1e9 / FILM_SECONDS;
     char line[64];
     snprintf(line, sizeof(line), "speed %g", speed < 0.2 ? 0.2 : speed > 10 ? 10 : speed);
-    TRY(desk_do(film->desk, line));
-    TRY(desk_do(film->desk, "to 0"));
-    TRY(desk_do(film->desk, "play"));
-    for (int i = 0; i < FRAMES_MAX && frame->event < end && desk_plays(film->desk); i++) let_time_pass(film);
-    if (desk_plays(film->desk)) TRY(desk_do(film->desk, "play"));
+    TRY(controller_do(film->controller, line));
+    TRY(controller_do(film->controller, "to 0"));
+    TRY(controller_do(film->controller, "play"));
+    for (int i = 0; i < FRAMES_MAX && frame->event < end && controller_plays(film->controller); i++)
+        let_time_pass(film);
+    if (controller_plays(film->controller)) TRY(controller_do(film->controller, "play"));
     take_picture(film);
     return NULL;
 }
@@ -141,19 +142,22 @@ static struct error *play_session(struct film *film)
 static void let_read(struct film *film)
 {
     buf_clear(&film->line);
-    desk_page_text(film->desk, &film->line);
+    controller_page_text(film->controller, &film->line);
     film->time += 2 * 1000 * MILLISECOND + (int64_t)film->line.size * 40 * MILLISECOND;
 }
 
 static struct error *play_lesson(struct film *film)
 {
-    for (int i = 0; i < FRAMES_MAX && desk_lesson(film->desk) != DESK_LESSON_OVER; i++) {
+    for (int i = 0; i < FRAMES_MAX && controller_lesson(film->controller) != CONTROLLER_LESSON_OVER; i++) {
         take_picture(film);
         tell_news(film);
         tell_page(film);
         let_read(film);
-        TRY(desk_do(film->desk, desk_lesson(film->desk) == DESK_WAITS_FOR_TASK ? "show" : "go"));
-        while (desk_lesson(film->desk) == DESK_PLAYS_SCENE && desk_plays(film->desk)) let_time_pass(film);
+        TRY(controller_do(film->controller,
+                          controller_lesson(film->controller) == CONTROLLER_WAITS_FOR_TASK ? "show" : "go"));
+        while (controller_lesson(film->controller) == CONTROLLER_PLAYS_SCENE &&
+               controller_plays(film->controller))
+            let_time_pass(film);
     }
     tell_news(film);
     take_picture(film);
@@ -181,7 +185,8 @@ static struct error *write_picture(const struct film *film, const char *name)
 
 static void open_film(struct film *film)
 {
-    bool is_small = session_frame(film->session)->members <= 3 || desk_lesson(film->desk) != DESK_NO_LESSON;
+    bool is_small = session_frame(film->session)->members <= 3 ||
+                    controller_lesson(film->controller) != CONTROLLER_NO_LESSON;
     int width = is_small ? 80 : 120, height = is_small ? 24 : 40;
     canvas_resize(&film->canvas, width, height, glyphs_get(false));
     fprintf(film->cast, "{\"version\": 2, \"width\": %d, \"height\": %d, \"title\": \"Raft laboratory\"}\n",
@@ -189,15 +194,19 @@ static void open_film(struct film *film)
     fprintf(film->cast, "[0.0, \"o\", \"\\u001b[?25l\\u001b[2J\"]\n");
 }
 
-struct error *lab_export(struct session *session, struct desk *desk, const char *name)
+struct error *lab_export(struct session *session, struct controller *controller, const char *name)
 {
     struct replacement cast, story;
     TRY(open_file(&cast, name, "cast"));
     struct error *error = open_file(&story, name, "txt");
-    struct film film = {.session = session, .desk = desk, .cast = cast.stream, .story = story.stream};
+    struct film film = {.session = session,
+                        .controller = controller,
+                        .cast = cast.stream,
+                        .story = story.stream};
     if (error == NULL) {
         open_film(&film);
-        error = desk_lesson(desk) == DESK_NO_LESSON ? play_session(&film) : play_lesson(&film);
+        error =
+            controller_lesson(controller) == CONTROLLER_NO_LESSON ? play_session(&film) : play_lesson(&film);
         tell_picture(&film);
         if (error == NULL) error = write_picture(&film, name);
         error = replacement_close(&story, error);

@@ -5,11 +5,11 @@
 #ifndef TUI_LAB_EXPORT_H
 #define TUI_LAB_EXPORT_H
 
-#include "tui/lab/desk.h"
+#include "tui/lab/controller.h"
 
-/* Exports the lesson that is open on the desk, or else the session from its beginning to its present
+/* Exports the lesson that is open in the controller, or else the session from its beginning to its present
  * event. */
-struct error *lab_export(struct session *session, struct desk *desk, const char *name)
+struct error *lab_export(struct session *session, struct controller *controller, const char *name)
     __attribute__((warn_unused_result));
 
 #endif

@@ -4,12 +4,12 @@
 #include "base/flag.h"
 #include "base/memory.h"
 #include "net/loop.h"
-#include "tui/app/typed.h"
+#include "tui/app/plain_text.h"
 #include "tui/lab/command.h"
-#include "tui/lab/desk.h"
+#include "tui/lab/controller.h"
 #include "tui/lab/export.h"
 #include "tui/lab/lesson.h"
-#include "tui/lab/rehearsal.h"
+#include "tui/lab/lesson_check.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/terminal.h"
 
@@ -196,7 +196,7 @@ static struct error *do_with_number(struct session *session, const char *command
 static struct error *open_file(struct session *session, const char *path)
 {
     struct buf text = {0};
-    struct error *error = typed_read(path, &text);
+    struct error *error = plain_text_read(path, &text);
     if (error == NULL) {
         error = session_read(session, buf_string(&text));
         if (error != NULL) error = error_wrap(error, "%s", path);
@@ -218,14 +218,15 @@ static struct error *begin_run(struct session *session, const struct lab_options
     return is_guest ? session_do(session, "run 60s") : NULL;
 }
 
-static struct error *begin(struct session *session, struct desk *desk, const struct lab_options *options)
+static struct error *begin(struct session *session, struct controller *controller,
+                           const struct lab_options *options)
 {
     struct error *ended = begin_run(session, options);
     if (ended != NULL && !error_is(ended, ERROR_CORRUPT)) return ended;
     char *line = options->lesson[0] == 0 ? mem_strdup("time 0") : mem_printf("lesson %s", options->lesson);
-    struct error *error = desk_do(desk, line);
+    struct error *error = controller_do(controller, line);
     free(line);
-    if (ended != NULL) desk_warn(desk, ended->text);
+    if (ended != NULL) controller_warn(controller, ended->text);
     error_free(ended);
     return error;
 }
@@ -234,7 +235,7 @@ static struct error *begin(struct session *session, struct desk *desk, const str
 
 struct program {
     struct loop *loop;
-    struct desk *desk;
+    struct controller *controller;
     struct canvas canvas;
     struct terminal terminal;
     struct loop_timer frame_timer;
@@ -246,14 +247,14 @@ static void draw(struct program *program)
 {
     int width, height;
     screen_size(&width, &height);
-    desk_draw(program->desk, &program->canvas, width, height);
+    controller_draw(program->controller, &program->canvas, width, height);
     screen_show(&program->canvas);
 }
 
 static void play_on(struct program *program)
 {
     bool is_set = loop_timer_is_set(&program->frame_timer);
-    if (is_set || !desk_plays(program->desk)) return;
+    if (is_set || !controller_plays(program->controller)) return;
     program->last = clock_monotonic();
     loop_timer_set(program->loop, &program->frame_timer, program->last + FRAME_TIME);
 }
@@ -265,7 +266,7 @@ static void on_frame(struct loop *loop, struct loop_timer *timer)
     (void)loop;
     int64_t passed = clock_monotonic() - program->last;
     /* If this program itself was paused, that time is not played. */
-    desk_advance(program->desk, passed < 4 * FRAME_TIME ? passed : 4 * FRAME_TIME);
+    controller_advance(program->controller, passed < 4 * FRAME_TIME ? passed : 4 * FRAME_TIME);
     draw(program);
     play_on(program);
 }
@@ -273,8 +274,8 @@ static void on_frame(struct loop *loop, struct loop_timer *timer)
 static void on_input(void *context, const struct input *input)
 {
     struct program *program = context;
-    desk_handle(program->desk, input);
-    if (desk_has_quit(program->desk)) loop_stop(program->loop);
+    controller_handle(program->controller, input);
+    if (controller_has_quit(program->controller)) loop_stop(program->loop);
 }
 
 static void on_draw(void *context)
@@ -290,9 +291,9 @@ static void on_end(void *context, int status)
     loop_stop(program->loop);
 }
 
-static struct error *run(const struct lab_options *options, struct desk *desk, int *status)
+static struct error *run(const struct lab_options *options, struct controller *controller, int *status)
 {
-    struct program program = {.desk = desk};
+    struct program program = {.controller = controller};
     const struct terminal_handler handler = {&program, on_input, on_draw, on_end};
     TRY(screen_open(options->colour));
     program.loop = loop_new();
@@ -335,15 +336,15 @@ static struct error *check_export(const struct lab_options *options)
     return error;
 }
 
-static struct error *open_desk(struct session *session, const struct lab_options *options, int *status)
+static struct error *open_controller(struct session *session, const struct lab_options *options, int *status)
 {
     if (options->export[0] != 0) TRY(check_export(options));
-    struct desk *desk = desk_new(session, options->language, glyphs_get(options->ascii));
-    struct error *error = begin(session, desk, options);
+    struct controller *controller = controller_new(session, options->language, glyphs_get(options->ascii));
+    struct error *error = begin(session, controller, options);
     if (error == NULL)
-        error =
-            options->export[0] != 0 ? lab_export(session, desk, options->export) : run(options, desk, status);
-    desk_free(desk);
+        error = options->export[0] != 0 ? lab_export(session, controller, options->export)
+                                        : run(options, controller, status);
+    controller_free(controller);
     return error;
 }
 
@@ -361,8 +362,8 @@ int lab_open(const struct stage_guest *guest, int count, char **arguments)
             options.attach[0] != 0 ? session_attach(options.attach, &session) : session_new(guest, &session);
         status = 0;
         if (error == NULL)
-            error = options.check ? lesson_rehearse(session, options.lesson, NULL)
-                                  : open_desk(session, &options, &status);
+            error = options.check ? lesson_check(session, options.lesson, NULL)
+                                  : open_controller(session, &options, &status);
         if (error != NULL) {
             fprintf(stderr, "etcdtop lab: %s\n", error->text);
             status = EXIT_USAGE;

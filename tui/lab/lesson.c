@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
-#include "tui/app/typed.h"
+#include "tui/app/plain_text.h"
 #include "tui/lab/command.h"
 #include "tui/lab/condition.h"
 #include "tui/lab/words.h"
@@ -245,7 +245,7 @@ static bool is_called(const char *file, const char *name)
 static struct error *open_file(const char *path, struct lesson **lesson)
 {
     struct buf text = {0};
-    struct error *error = typed_read(path, &text);
+    struct error *error = plain_text_read(path, &text);
     if (error == NULL) error = lesson_parse(buf_string(&text), lesson);
     if (error != NULL) error = error_wrap(error, "lesson %s", path);
     buf_deinit(&text);

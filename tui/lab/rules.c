@@ -6,7 +6,7 @@
 #define LEASE (1000 * MILLISECOND)
 
 /* A message with its sender and receiver. */
-struct matter {
+struct delivery {
     const struct lab_frame *frame;
     const struct lab_message *message;
     const struct lab_member *to;
@@ -26,126 +26,127 @@ static uint64_t voters(const struct lab_frame *frame)
 }
 
 /* The number of votes, including the one in this message. */
-static uint64_t votes(const struct matter *matter)
+static uint64_t votes(const struct delivery *delivery)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < matter->frame->members; i++)
-        count += (int)i == matter->message->from || matter->to->votes[i] == RAFT_VOTE_YES;
+    for (size_t i = 0; i < delivery->frame->members; i++)
+        count += (int)i == delivery->message->from || delivery->to->votes[i] == RAFT_VOTE_YES;
     return count;
 }
 
-static uint64_t stored(const struct matter *matter)
+static uint64_t stored(const struct delivery *delivery)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < matter->frame->members; i++)
-        count += matter->frame->member[i].is_voter &&
-                 ((int)i == matter->message->from || matter->to->progress[i].match >= matter->message->index);
+    for (size_t i = 0; i < delivery->frame->members; i++)
+        count += delivery->frame->member[i].is_voter &&
+                 ((int)i == delivery->message->from ||
+                  delivery->to->progress[i].match >= delivery->message->index);
     return count;
 }
 
 /* ---- when a rule holds ---- */
 
-static bool always(const struct matter *matter)
+static bool always(const struct delivery *delivery)
 {
-    (void)matter;
+    (void)delivery;
     return true;
 }
 
-static bool nobody_reads(const struct matter *matter)
+static bool nobody_reads(const struct delivery *delivery)
 {
-    return matter->to->life == LAB_DOWN || matter->to->life == LAB_REMOVED;
+    return delivery->to->life == LAB_DOWN || delivery->to->life == LAB_REMOVED;
 }
 
-static bool is_frozen(const struct matter *matter)
+static bool is_frozen(const struct delivery *delivery)
 {
-    return matter->to->life == LAB_FROZEN;
+    return delivery->to->life == LAB_FROZEN;
 }
 
-static bool is_old(const struct matter *matter)
+static bool is_old(const struct delivery *delivery)
 {
-    return matter->message->term < matter->to->term;
+    return delivery->message->term < delivery->to->term;
 }
 
-static bool hears_a_leader(const struct matter *matter)
+static bool hears_a_leader(const struct delivery *delivery)
 {
-    return matter->to->checks_quorum && !matter->message->is_transfer && matter->to->leader != LAB_NOBODY &&
-           matter->message->term > matter->to->term &&
-           (matter->to->role == RAFT_LEADER || matter->to->has_waited < LEASE);
+    return delivery->to->checks_quorum && !delivery->message->is_transfer &&
+           delivery->to->leader != LAB_NOBODY && delivery->message->term > delivery->to->term &&
+           (delivery->to->role == RAFT_LEADER || delivery->to->has_waited < LEASE);
 }
 
-static bool has_voted(const struct matter *matter)
+static bool has_voted(const struct delivery *delivery)
 {
-    return matter->message->term == matter->to->term && matter->to->vote != LAB_NOBODY &&
-           matter->to->vote != matter->message->from;
+    return delivery->message->term == delivery->to->term && delivery->to->vote != LAB_NOBODY &&
+           delivery->to->vote != delivery->message->from;
 }
 
-static bool has_longer_log(const struct matter *matter)
+static bool has_longer_log(const struct delivery *delivery)
 {
-    const struct lab_message *message = matter->message;
-    return matter->to->last_term > message->log_term ||
-           (matter->to->last_term == message->log_term && matter->to->last > message->index);
+    const struct lab_message *message = delivery->message;
+    return delivery->to->last_term > message->log_term ||
+           (delivery->to->last_term == message->log_term && delivery->to->last > message->index);
 }
 
-static bool leads(const struct matter *matter)
+static bool leads(const struct delivery *delivery)
 {
-    return matter->to->role == RAFT_LEADER;
+    return delivery->to->role == RAFT_LEADER;
 }
 
-static bool asks_no_more(const struct matter *matter)
+static bool asks_no_more(const struct delivery *delivery)
 {
-    return matter->to->role != RAFT_CANDIDATE && matter->to->role != RAFT_PRE_CANDIDATE;
+    return delivery->to->role != RAFT_CANDIDATE && delivery->to->role != RAFT_PRE_CANDIDATE;
 }
 
-static bool is_no(const struct matter *matter)
+static bool is_no(const struct delivery *delivery)
 {
-    return matter->message->reject;
+    return delivery->message->reject;
 }
 
-static bool wins(const struct matter *matter)
+static bool wins(const struct delivery *delivery)
 {
-    return votes(matter) > voters(matter->frame) / 2;
+    return votes(delivery) > voters(delivery->frame) / 2;
 }
 
-static bool lacks_the_entry_before(const struct matter *matter)
+static bool lacks_the_entry_before(const struct delivery *delivery)
 {
-    uint64_t index = matter->message->index;
-    if (index > matter->to->last) return true;
-    return index >= matter->to->first && index >= matter->frame->first_entry &&
-           term_of(matter->frame, matter->to, index) != matter->message->log_term;
+    uint64_t index = delivery->message->index;
+    if (index > delivery->to->last) return true;
+    return index >= delivery->to->first && index >= delivery->frame->first_entry &&
+           term_of(delivery->frame, delivery->to, index) != delivery->message->log_term;
 }
 
-static bool is_empty(const struct matter *matter)
+static bool is_empty(const struct delivery *delivery)
 {
-    return matter->message->entries == 0;
+    return delivery->message->entries == 0;
 }
 
-static bool has_others_there(const struct matter *matter)
+static bool has_others_there(const struct delivery *delivery)
 {
-    uint64_t last = matter->message->index + matter->message->entries;
-    uint64_t end = last < matter->to->last ? last : matter->to->last;
-    uint64_t own = end > matter->message->index ? term_of(matter->frame, matter->to, end) : 0;
-    return own != 0 && own != matter->message->last_term;
+    uint64_t last = delivery->message->index + delivery->message->entries;
+    uint64_t end = last < delivery->to->last ? last : delivery->to->last;
+    uint64_t own = end > delivery->message->index ? term_of(delivery->frame, delivery->to, end) : 0;
+    return own != 0 && own != delivery->message->last_term;
 }
 
-static bool does_not_lead(const struct matter *matter)
+static bool does_not_lead(const struct delivery *delivery)
 {
-    return !leads(matter);
+    return !leads(delivery);
 }
 
-static bool is_committed(const struct matter *matter)
+static bool is_committed(const struct delivery *delivery)
 {
-    return matter->message->index <= matter->to->commit;
+    return delivery->message->index <= delivery->to->commit;
 }
 
-static bool is_majority_for_old_entry(const struct matter *matter)
+static bool is_majority_for_old_entry(const struct delivery *delivery)
 {
-    return stored(matter) > voters(matter->frame) / 2 &&
-           term_of(matter->frame, matter->to, matter->message->index) != matter->to->term;
+    return stored(delivery) > voters(delivery->frame) / 2 &&
+           term_of(delivery->frame, delivery->to, delivery->message->index) != delivery->to->term;
 }
 
-static bool is_majority(const struct matter *matter)
+static bool is_majority(const struct delivery *delivery)
 {
-    return stored(matter) > voters(matter->frame) / 2;
+    return stored(delivery) > voters(delivery->frame) / 2;
 }
 
 /* ---- the rules ---- */
@@ -160,7 +161,7 @@ enum { ANY = RAFT_MESSAGE_TYPES };
 /* The first rule that applies decides. */
 static const struct rule {
     int type;
-    bool (*holds)(const struct matter *matter);
+    bool (*holds)(const struct delivery *delivery);
     const char *section;
     struct lab_phrase says;
 } rules[] = {
@@ -278,32 +279,33 @@ static const struct rule {
     RULE(ANY, always, NULL, "A message between {from} and {to}.", "{from} 与 {to} 之间的消息。"),
 };
 
-static const struct rule *find_rule(const struct matter *matter)
+static const struct rule *find_rule(const struct delivery *delivery)
 {
     const struct rule *rule = rules;
-    while ((rule->type != ANY && rule->type != (int)matter->message->type) || !rule->holds(matter)) rule++;
+    while ((rule->type != ANY && rule->type != (int)delivery->message->type) || !rule->holds(delivery))
+        rule++;
     return rule;
 }
 
 void lab_explain(const struct lab_frame *frame, const struct lab_message *message, enum lab_language language,
                  struct buf *out)
 {
-    const struct matter matter = {.frame = frame, .message = message, .to = &frame->member[message->to]};
-    const struct rule *rule = find_rule(&matter);
+    const struct delivery delivery = {.frame = frame, .message = message, .to = &frame->member[message->to]};
+    const struct rule *rule = find_rule(&delivery);
     const struct lab_value values[] = {
         {.name = "from", .kind = LAB_VALUE_MEMBER, .member = message->from},
         {.name = "to", .kind = LAB_VALUE_MEMBER, .member = message->to},
-        {.name = "leader", .kind = LAB_VALUE_MEMBER, .member = matter.to->leader},
-        {.name = "vote", .kind = LAB_VALUE_MEMBER, .member = matter.to->vote},
+        {.name = "leader", .kind = LAB_VALUE_MEMBER, .member = delivery.to->leader},
+        {.name = "vote", .kind = LAB_VALUE_MEMBER, .member = delivery.to->vote},
         {.name = "term", .kind = LAB_VALUE_NUMBER, .number = message->term},
-        {.name = "own", .kind = LAB_VALUE_NUMBER, .number = matter.to->term},
+        {.name = "own", .kind = LAB_VALUE_NUMBER, .number = delivery.to->term},
         {.name = "index", .kind = LAB_VALUE_NUMBER, .number = message->index},
         {.name = "logterm", .kind = LAB_VALUE_NUMBER, .number = message->log_term},
         {.name = "commit", .kind = LAB_VALUE_NUMBER, .number = message->commit},
-        {.name = "last", .kind = LAB_VALUE_NUMBER, .number = matter.to->last},
-        {.name = "lastterm", .kind = LAB_VALUE_NUMBER, .number = matter.to->last_term},
-        {.name = "votes", .kind = LAB_VALUE_NUMBER, .number = votes(&matter)},
-        {.name = "stored", .kind = LAB_VALUE_NUMBER, .number = stored(&matter)},
+        {.name = "last", .kind = LAB_VALUE_NUMBER, .number = delivery.to->last},
+        {.name = "lastterm", .kind = LAB_VALUE_NUMBER, .number = delivery.to->last_term},
+        {.name = "votes", .kind = LAB_VALUE_NUMBER, .number = votes(&delivery)},
+        {.name = "stored", .kind = LAB_VALUE_NUMBER, .number = stored(&delivery)},
         {.name = "voters", .kind = LAB_VALUE_NUMBER, .number = voters(frame)},
     };
     lab_fill(out, rule->says.text[language], values, sizeof(values) / sizeof(values[0]));

@@ -86,7 +86,7 @@ void screen_lend(void)
     curs_set(1);
     def_prog_mode();
     endwin();
-    /* Control-Z stops the guest and this program together. curses' handler would draw on the way back. */
+    /* Control-Z stops the job and this program together. curses' handler would draw on the way back. */
     const struct sigaction stops = {.sa_handler = SIG_DFL};
     sigaction(SIGTSTP, &stops, &stop_action);
 }

@@ -88,11 +88,11 @@ static void listen_to_keys(struct terminal *terminal)
     uv_poll_start(&terminal->keyboard, UV_READABLE | UV_DISCONNECT, on_keyboard);
 }
 
-/* ---- Guests ---- */
+/* ---- Foreground jobs ---- */
 
-static void on_guest_end(struct guest *guest, int status)
+static void on_job_end(struct foreground_job *job, int status)
 {
-    struct terminal *terminal = (struct terminal *)(void *)((char *)guest - offsetof(struct terminal, guest));
+    struct terminal *terminal = (struct terminal *)(void *)((char *)job - offsetof(struct terminal, job));
     if (terminal->ends) {
         end(terminal, terminal->end_status);
         return;
@@ -117,8 +117,8 @@ struct error *terminal_lend(struct terminal *terminal, char **arguments, char **
     terminal->waits = title != NULL;
     printf("\n%s%s", title != NULL ? title : "", title != NULL ? "\n" : "");
     fflush(stdout);
-    terminal->guest.on_end = on_guest_end;
-    struct error *error = guest_start(&terminal->guest, terminal->loop, arguments, environment);
+    terminal->job.on_end = on_job_end;
+    struct error *error = foreground_job_start(&terminal->job, terminal->loop, arguments, environment);
     if (error != NULL) {
         listen_to_keys(terminal);
         take_back(terminal);
@@ -133,16 +133,16 @@ static void on_signal(uv_signal_t *handle, int number)
     struct terminal *terminal = handle->data;
     bool ends = number != SIGWINCH && number != SIGCONT;
     if (terminal->lent != TERMINAL_OURS) {
-        /* While the guest runs, Control-C is meant for the guest. */
-        if (!ends || (number == SIGINT && terminal->guest.is_running)) return;
-        if (!terminal->guest.is_running) {
+        /* While the job runs, Control-C is meant for the job. */
+        if (!ends || (number == SIGINT && terminal->job.is_running)) return;
+        if (!terminal->job.is_running) {
             if (number == SIGINT)
                 take_back(terminal);
             else
                 end(terminal, 128 + number);
             return;
         }
-        guest_signal(&terminal->guest, terminal->ends ? SIGKILL : number);
+        foreground_job_signal(&terminal->job, terminal->ends ? SIGKILL : number);
         terminal->ends = true;
         terminal->end_status = 128 + number;
     } else if (ends) {
@@ -175,7 +175,7 @@ void terminal_open(struct terminal *terminal, struct loop *loop, const struct te
 void terminal_close(struct terminal *terminal)
 {
     loop_timer_clear(terminal->loop, &terminal->escape_timer);
-    if (terminal->guest.is_running) uv_close((uv_handle_t *)&terminal->guest.process, NULL);
+    if (terminal->job.is_running) uv_close((uv_handle_t *)&terminal->job.process, NULL);
     uv_close((uv_handle_t *)&terminal->keyboard, NULL);
     for (size_t i = 0; i < TERMINAL_SIGNALS; i++) uv_close((uv_handle_t *)&terminal->signals[i], NULL);
 }

@@ -1,5 +1,5 @@
 /* terminal: connects the screen and the keyboard to the event loop: input, signals, and lending the terminal
- * to etcdctl for a while (guest.h).
+ * to etcdctl for a while (foreground_job.h).
  *
  * While the terminal is lent, nothing is drawn and no keys are read. The loop continues. */
 #ifndef TUI_SCREEN_TERMINAL_H
@@ -7,7 +7,7 @@
 
 #include "tui/screen/canvas.h"
 #include "tui/screen/escape.h"
-#include "tui/screen/guest.h"
+#include "tui/screen/foreground_job.h"
 #include "tui/screen/input.h"
 
 enum { TERMINAL_SIGNALS = 5 };
@@ -30,9 +30,9 @@ struct terminal {
     uv_signal_t signals[TERMINAL_SIGNALS];
     struct loop_timer escape_timer;
     struct escape escape;
-    struct guest guest;
+    struct foreground_job job;
     enum terminal_lent lent;
-    bool waits; /* after the guest has ended, wait for Enter so that its output can be read */
+    bool waits; /* after the job has ended, wait for Enter so that its output can be read */
     int end_status;
     bool ends;
 };

@@ -1,4 +1,4 @@
-/* Asks all members whose turn it is to defragment or back up (cluster/turns.h), with GET /members/turns and
+/* Asks all members whose turn it is to defragment or back up (cluster/schedule.h), with GET /members/turns and
  * numbers in JSON. */
 #include "server/peer/peer_internal.h"
 
@@ -22,23 +22,23 @@ struct number {
     }
 
 static const struct number question_numbers[] = {
-    NUMBER(turns_question, term, false),
-    NUMBER(turns_question, round, false),
-    NUMBER(turns_question, defragment, false),
-    NUMBER(turns_question, backup, false),
+    NUMBER(schedule_question, term, false),
+    NUMBER(schedule_question, round, false),
+    NUMBER(schedule_question, defragment, false),
+    NUMBER(schedule_question, backup, false),
     {0},
 };
 
 /* An answer in which every field is a number. */
-struct turns_numbers {
+struct schedule_numbers {
     uint64_t defragmenting, backing_up, free_bytes;
     int64_t backup_interval, backup_age;
 };
 
 static const struct number answer_numbers[] = {
-    NUMBER(turns_numbers, defragmenting, false), NUMBER(turns_numbers, backing_up, false),
-    NUMBER(turns_numbers, free_bytes, false),    NUMBER(turns_numbers, backup_interval, true),
-    NUMBER(turns_numbers, backup_age, true),     {0},
+    NUMBER(schedule_numbers, defragmenting, false), NUMBER(schedule_numbers, backing_up, false),
+    NUMBER(schedule_numbers, free_bytes, false),    NUMBER(schedule_numbers, backup_interval, true),
+    NUMBER(schedule_numbers, backup_age, true),     {0},
 };
 
 static void write_numbers(struct buf *out, const void *from, const struct number *numbers)
@@ -80,22 +80,22 @@ static bool read_numbers(struct bytes text, void *to, const struct number *numbe
 
 /* ---- sending questions ---- */
 
-struct turns_round {
-    peers_turns_done *done;
+struct schedule_round {
+    peers_schedule_done *done;
     void *context;
     size_t count;
-    struct turns_answer answers[CLUSTER_MEMBERS_MAX];
+    struct schedule_answer answers[CLUSTER_MEMBERS_MAX];
 };
 
 static bool take(void *context, uint64_t member_id, int status, struct bytes body)
 {
-    struct turns_round *round = context;
-    struct turns_numbers numbers = {.backup_age = -1};
-    struct turns_answer answer = {.member_id = member_id, .reply = TURNS_SILENT};
+    struct schedule_round *round = context;
+    struct schedule_numbers numbers = {.backup_age = -1};
+    struct schedule_answer answer = {.member_id = member_id, .reply = SCHEDULE_SILENT};
     if (status == 200 && read_numbers(body, &numbers, answer_numbers))
-        answer = (struct turns_answer){
+        answer = (struct schedule_answer){
             .member_id = member_id,
-            .reply = TURNS_ANSWERED,
+            .reply = SCHEDULE_ANSWERED,
             .is_defragmenting = numbers.defragmenting != 0,
             .is_backing_up = numbers.backing_up != 0,
             .free_bytes = numbers.free_bytes,
@@ -103,7 +103,7 @@ static bool take(void *context, uint64_t member_id, int status, struct bytes bod
             .backup_age = numbers.backup_age,
         };
     else if (status == 404)
-        answer.reply = TURNS_UNSUPPORTED;
+        answer.reply = SCHEDULE_UNSUPPORTED;
     else if (status != 0 && status != 409)
         return false;
     round->answers[round->count++] = answer;
@@ -112,16 +112,16 @@ static bool take(void *context, uint64_t member_id, int status, struct bytes bod
 
 static void done(void *context)
 {
-    struct turns_round *round = context;
+    struct schedule_round *round = context;
     round->done(round->context, round->answers, round->count);
     free(round);
 }
 
-void peers_ask_turns(struct peers *peers, const struct turns_question *question, int64_t deadline,
-                     peers_turns_done *on_done, void *context)
+void peers_ask_schedule(struct peers *peers, const struct schedule_question *question, int64_t deadline,
+                        peers_schedule_done *on_done, void *context)
 {
-    static const struct peer_round_kind kind = {PEER_TURNS_PATH, take, done};
-    struct turns_round *round = mem_zalloc(1, sizeof(*round));
+    static const struct peer_round_kind kind = {PEER_SCHEDULE_PATH, take, done};
+    struct schedule_round *round = mem_zalloc(1, sizeof(*round));
     struct buf body = {0};
     round->done = on_done;
     round->context = context;
@@ -132,29 +132,29 @@ void peers_ask_turns(struct peers *peers, const struct turns_question *question,
 
 /* ---- answering questions ---- */
 
-void peers_set_turns(struct peers *peers, peers_turns_hear *hear, void *context)
+void peers_set_schedule(struct peers *peers, peers_schedule_hear *hear, void *context)
 {
-    peers->hear_turns = hear;
-    peers->turns_context = context;
+    peers->hear_schedule = hear;
+    peers->schedule_context = context;
 }
 
-void peer_serve_turns(struct http_exchange *exchange, struct peers *peers)
+void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers)
 {
-    struct turns_question question = {0};
-    struct turns_answer answer = {0};
+    struct schedule_question question = {0};
+    struct schedule_answer answer = {0};
     if (!read_numbers(http_body(exchange), &question, question_numbers)) {
         http_error(exchange, 400, "error unmarshalling request");
         return;
     }
-    if (peers->closed || peers->hear_turns == NULL) {
+    if (peers->closed || peers->hear_schedule == NULL) {
         http_error(exchange, 503, "etcdserver: server stopped");
         return;
     }
-    if (!peers->hear_turns(peers->turns_context, &question, &answer)) {
+    if (!peers->hear_schedule(peers->schedule_context, &question, &answer)) {
         http_error(exchange, 409, "a newer leader has asked already");
         return;
     }
-    struct turns_numbers numbers = {
+    struct schedule_numbers numbers = {
         .defragmenting = answer.is_defragmenting,
         .backing_up = answer.is_backing_up,
         .free_bytes = answer.free_bytes,

@@ -1,9 +1,10 @@
-/* desk_internal: declarations shared by desk.c (commands and keys), desk_lesson.c and desk_draw.c. */
-#ifndef TUI_LAB_DESK_INTERNAL_H
-#define TUI_LAB_DESK_INTERNAL_H
+/* controller_internal: declarations shared by controller.c (commands and keys), controller_lesson.c and
+ * controller_draw.c. */
+#ifndef TUI_LAB_CONTROLLER_INTERNAL_H
+#define TUI_LAB_CONTROLLER_INTERNAL_H
 
 #include "tui/lab/command.h"
-#include "tui/lab/desk.h"
+#include "tui/lab/controller.h"
 #include "tui/lab/lesson.h"
 #include "tui/screen/prompt.h"
 
@@ -16,7 +17,7 @@ struct button {
     const struct lab_command *command;
 };
 
-struct desk {
+struct controller {
     struct session *session;
     enum lab_language language;
     const struct glyphs *glyphs;
@@ -49,25 +50,27 @@ struct desk {
     size_t button_count;
 };
 
-static inline const char *desk_say(const struct desk *desk, const char *english, const char *chinese)
+static inline const char *controller_say(const struct controller *controller, const char *english,
+                                         const char *chinese)
 {
-    return desk->language == LAB_CHINESE ? chinese : english;
+    return controller->language == LAB_CHINESE ? chinese : english;
 }
 
 /* Shows a text in the bottom line until the next key. */
-void desk_tell(struct desk *desk, bool is_bad, const char *text);
+void controller_tell(struct controller *controller, bool is_bad, const char *text);
 
 /* ---- the lesson ---- */
 
 /* NULL: there is no lesson, or it has ended. */
-const struct lesson_page *desk_page_open(const struct desk *desk);
+const struct lesson_page *controller_page_open(const struct controller *controller);
 /* Starts the lesson and takes ownership of it. */
-struct error *desk_begin_lesson(struct desk *desk, struct lesson *lesson) __attribute__((warn_unused_result));
+struct error *controller_begin_lesson(struct controller *controller, struct lesson *lesson)
+    __attribute__((warn_unused_result));
 /* Called after every command: checks whether the task is fulfilled or the scene has ended. */
-struct error *desk_look_at_lesson(struct desk *desk) __attribute__((warn_unused_result));
+struct error *controller_look_at_lesson(struct controller *controller) __attribute__((warn_unused_result));
 /* Enter: skips the scene, shows the answer, or turns the page. */
-struct error *desk_go_on(struct desk *desk) __attribute__((warn_unused_result));
+struct error *controller_go_on(struct controller *controller) __attribute__((warn_unused_result));
 /* Carries out the page's own solution. */
-struct error *desk_show_task(struct desk *desk) __attribute__((warn_unused_result));
+struct error *controller_show_task(struct controller *controller) __attribute__((warn_unused_result));
 
 #endif

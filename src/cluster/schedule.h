@@ -1,4 +1,4 @@
-/* turns: decides which member may defragment or make a backup, so that two members never do the same at once.
+/* schedule: decides which member may defragment or make a backup, so that two members never do the same at once.
  * cluster/upkeep.h applies it to one member.
  *
  * The leader asks all members in rounds. If all have answered, the next round follows at once and says who
@@ -18,32 +18,32 @@
  * then the member tells the new leader that it is working, or it arrives too late and is ignored.
  *
  * Backups must continue when a member is unreachable, although it may still be making one. So a member
- * cancels its backup if nobody has asked it for TURNS_ABANDONED steps, and the leader waits for
- * TURNS_PATIENCE steps before it chooses another member.
+ * cancels its backup if nobody has asked it for SCHEDULE_ABANDONED steps, and the leader waits for
+ * SCHEDULE_PATIENCE steps before it chooses another member.
  */
-#ifndef CLUSTER_TURNS_H
-#define CLUSTER_TURNS_H
+#ifndef CLUSTER_SCHEDULE_H
+#define CLUSTER_SCHEDULE_H
 
 #include "cluster/cluster.h"
 
 /* In steps: the time from one "who wants to?" to the next. */
-enum { TURNS_ABANDONED = 3, TURNS_PATIENCE = 5 };
+enum { SCHEDULE_ABANDONED = 3, SCHEDULE_PATIENCE = 5 };
 
 /* The leader sends this to all members. */
-struct turns_question {
+struct schedule_question {
     uint64_t term, round;
     uint64_t defragment, backup; /* the member that may begin now; 0: none */
 };
 
-enum turns_reply {
-    TURNS_SILENT,      /* no answer, or the member has heard a newer question */
-    TURNS_ANSWERED,    /* the following fields are valid */
-    TURNS_UNSUPPORTED, /* a member that does not support this */
+enum schedule_reply {
+    SCHEDULE_SILENT,      /* no answer, or the member has heard a newer question */
+    SCHEDULE_ANSWERED,    /* the following fields are valid */
+    SCHEDULE_UNSUPPORTED, /* a member that does not support this */
 };
 
-struct turns_answer {
+struct schedule_answer {
     uint64_t member_id;
-    enum turns_reply reply;
+    enum schedule_reply reply;
     bool is_defragmenting, is_backing_up;
     uint64_t free_bytes;     /* space that a defragmentation would free; 0: not needed now */
     int64_t backup_interval; /* seconds; 0: it makes no backups */
@@ -53,24 +53,24 @@ struct turns_answer {
 /* ---- a member ---- */
 
 /* The newest question that this member has heard. Initialise it with zeros. */
-struct turns_member {
+struct schedule_member {
     uint64_t term, round;
 };
 
-enum turns_heard {
-    TURNS_OBSOLETE, /* do not answer */
-    TURNS_AGAIN,    /* answer, but do not begin anything */
-    TURNS_NEWEST,
+enum schedule_heard {
+    SCHEDULE_OBSOLETE, /* do not answer */
+    SCHEDULE_AGAIN,    /* answer, but do not begin anything */
+    SCHEDULE_NEWEST,
 };
 
-enum turns_heard turns_hear(struct turns_member *member, const struct turns_question *question);
+enum schedule_heard schedule_hear(struct schedule_member *member, const struct schedule_question *question);
 
 /* ---- the leader ---- */
 
 /* Initialise this with zeros. */
-struct turns_leader {
+struct schedule_leader {
     uint64_t term, round;
-    struct turns_silence {
+    struct schedule_silence {
         uint64_t member_id;
         unsigned steps;
     } silent[CLUSTER_MEMBERS_MAX];
@@ -78,10 +78,10 @@ struct turns_leader {
 };
 
 /* The question of a new step, with which nobody may begin. */
-struct turns_question turns_ask(struct turns_leader *leader, uint64_t term);
+struct schedule_question schedule_ask(struct schedule_leader *leader, uint64_t term);
 /* Takes the answers to that question, from all members including the leader. Returns true if a member may
  * begin; then send *question at once. */
-bool turns_choose(struct turns_leader *leader, uint64_t leader_id, const struct turns_answer *answers,
-                  size_t count, struct turns_question *question);
+bool schedule_choose(struct schedule_leader *leader, uint64_t leader_id,
+                     const struct schedule_answer *answers, size_t count, struct schedule_question *question);
 
 #endif

@@ -1,4 +1,4 @@
-/* Small requests do not wait for large ones: the node works in portions, and answers between them. The tests
+/* Small requests do not wait for large ones: the node works in slices, and answers between them. The tests
  * count the work of single runs, so they do not depend on the speed of the machine. */
 #include "api/message.h"
 #include "base/crc32c.h"
@@ -15,8 +15,8 @@ enum {
     KEYS = 3000,
     VALUE_SIZE = 1000,
     LARGE_SIZE = 300000,
-    PORTION_MAX = 400, /* rows and kilobytes that a run may read for one range */
-    FREED_MAX = 4,     /* pieces of a cancelled response that a run may free */
+    SLICE_MAX = 400, /* rows and kilobytes that a run may read for one range */
+    FREED_MAX = 4,   /* pieces of a cancelled response that a run may free */
 };
 
 struct world {
@@ -122,7 +122,7 @@ static Etcdserverpb__RangeRequest all_keys(void)
     return range;
 }
 
-static void a_large_range_is_read_in_small_portions(void **state)
+static void a_large_range_is_read_in_small_slices(void **state)
 {
     struct world *world = *state;
     struct call large = {0};
@@ -131,14 +131,14 @@ static void a_large_range_is_read_in_small_portions(void **state)
     while (!large.answered) {
         uint64_t before = large.request.read_work;
         run_once(world);
-        assert_in_range(large.request.read_work - before, 0, PORTION_MAX);
+        assert_in_range(large.request.read_work - before, 0, SLICE_MAX);
     }
     assert_int_equal(large.request.response_count, KEYS);
     buf_deinit(&large.raw);
 }
 
-/* The response leaves at the end of the run, so the run must not read another portion. */
-static void a_get_is_answered_before_the_next_portion(void **state)
+/* The response leaves at the end of the run, so the run must not read another slice. */
+static void a_get_is_answered_before_the_next_slice(void **state)
 {
     struct world *world = *state;
     struct call large = {0}, small = {0};
@@ -147,7 +147,7 @@ static void a_get_is_answered_before_the_next_portion(void **state)
     get.key = message_binary(BYTES_LITERAL("key00007"));
     submit(world, &large, NODE_RANGE, &range.base);
     unsigned gets = 0;
-    run_once(world); /* reads the first portion, and leaves the next one to the second run */
+    run_once(world); /* reads the first slice, and leaves the next one to the second run */
     for (run_once(world); !large.answered; run_once(world)) {
         uint64_t before = large.request.read_work;
         submit(world, &small, NODE_RANGE, &get.base);
@@ -156,13 +156,13 @@ static void a_get_is_answered_before_the_next_portion(void **state)
         assert_int_equal(large.request.read_work, before);
         gets++;
     }
-    assert_true(gets > KEYS / PORTION_MAX);
+    assert_true(gets > KEYS / SLICE_MAX);
     buf_deinit(&large.raw);
     buf_deinit(&small.raw);
 }
 
 /* To free megabytes takes milliseconds. */
-static void a_canceled_range_is_freed_in_small_portions(void **state)
+static void a_canceled_range_is_freed_in_small_slices(void **state)
 {
     struct world *world = *state;
     struct node *node = sim_member_node(world->member);
@@ -200,13 +200,13 @@ static uint32_t response_to(struct world *world, enum node_operation operation,
     return call.checksum;
 }
 
-static void a_hash_is_read_in_small_portions(void **state)
+static void a_hash_is_read_in_small_slices(void **state)
 {
     struct call call = {0};
     const Etcdserverpb__HashRequest hash = ETCDSERVERPB__HASH_REQUEST__INIT;
     response_to(*state, NODE_HASH, &hash.base); /* waits for the last commit */
     submit(*state, &call, NODE_HASH, &hash.base);
-    assert_true(complete(*state, &call) > KEYS / PORTION_MAX);
+    assert_true(complete(*state, &call) > KEYS / SLICE_MAX);
 }
 
 /* From now on the disk has no page cached, and the node remembers no earlier fetch. */
@@ -231,7 +231,7 @@ static uint64_t misses(struct world *world)
 }
 
 /* The second range begins after its keys were overwritten and compacted. */
-static void a_transaction_is_read_in_small_portions_at_one_revision(void **state)
+static void a_transaction_is_read_in_small_slices_at_one_revision(void **state)
 {
     struct world *world = *state;
     struct node *node = sim_member_node(world->member);
@@ -250,7 +250,7 @@ static void a_transaction_is_read_in_small_portions_at_one_revision(void **state
 
     struct call call = {0};
     submit(world, &call, NODE_TXN, &txn.base);
-    assert_true(complete(world, &call) > 2 * KEYS / PORTION_MAX);
+    assert_true(complete(world, &call) > 2 * KEYS / SLICE_MAX);
     assert_int_equal(call.checksum, crc32c(0, at_once.data, at_once.size));
 
     evict_pages(world);
@@ -321,7 +321,7 @@ static void more_reads_than_one_fetch_holds_can_wait_and_be_canceled(void **stat
 }
 
 /* Otherwise all responses would be in memory together, just when memory is short. */
-static void a_range_keeps_its_turn_during_a_fetch(void **state)
+static void a_range_keeps_its_quantum_during_a_fetch(void **state)
 {
     struct world *world = *state;
     struct call calls[2] = {0};
@@ -329,7 +329,7 @@ static void a_range_keeps_its_turn_during_a_fetch(void **state)
     evict_pages(world);
     for (size_t i = 0; i < 2; i++) submit(world, &calls[i], NODE_RANGE, &range.base);
     while (calls[0].request.read_work + calls[1].request.read_work < KEYS) run_once(world);
-    assert_true(calls[0].request.read_work < PORTION_MAX || calls[1].request.read_work < PORTION_MAX);
+    assert_true(calls[0].request.read_work < SLICE_MAX || calls[1].request.read_work < SLICE_MAX);
     for (size_t i = 0; i < 2; i++) complete(world, &calls[i]);
 }
 
@@ -351,7 +351,7 @@ static void a_transaction_counts_keys_without_visiting_them(void **state)
     bool done = false;
     must(kv_txn_begin(&node->kv, &txn, &(const struct kv_header){0}, &job, &status));
     put_keys(world, 1, VALUE_SIZE);
-    must(kv_txn_step(job, PORTION_MAX, &done));
+    must(kv_txn_step(job, SLICE_MAX, &done));
     assert_int_equal(kv_txn_finish(job, &node->unwanted), 1);
     assert_true(done);
 }
@@ -375,11 +375,11 @@ static uint64_t largest_removal(struct world *world)
     return most;
 }
 
-static void a_compaction_removes_small_portions(void **state)
+static void a_compaction_removes_small_slices(void **state)
 {
     struct world *world = *state;
     put_keys(world, KEYS, VALUE_SIZE);
-    assert_in_range(largest_removal(world), 1, PORTION_MAX);
+    assert_in_range(largest_removal(world), 1, SLICE_MAX);
     for (int i = 0; i < 20; i++) put_keys(world, 1, LARGE_SIZE);
     assert_in_range(largest_removal(world), 1, 4);
 }
@@ -399,13 +399,13 @@ static void a_compaction_continues_after_a_fetch(void **state)
     put_keys(world, KEYS, VALUE_SIZE);
     evict_pages(world);
     uint64_t before = misses(world);
-    assert_in_range(largest_removal(world), 1, PORTION_MAX);
+    assert_in_range(largest_removal(world), 1, SLICE_MAX);
     assert_true(misses(world) > before);
     must(mvcc_scan(store, (struct mvcc_revision){0, 0}, mvcc_revision(store), count_row, &rows));
     assert_int_equal(rows, KEYS);
 }
 
-/* Each commit takes longer than the pause between two portions, so something is always left to commit. */
+/* Each commit takes longer than the pause between two slices, so something is always left to commit. */
 static void a_stop_does_not_wait_for_a_compaction(void **state)
 {
     struct world *world = *state;
@@ -460,18 +460,18 @@ static void the_log_does_not_wait_for_the_file_of_a_snapshot(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_large_range_is_read_in_small_portions),
-        cmocka_unit_test(a_get_is_answered_before_the_next_portion),
-        cmocka_unit_test(a_canceled_range_is_freed_in_small_portions),
-        cmocka_unit_test(a_hash_is_read_in_small_portions),
-        cmocka_unit_test_teardown(a_transaction_is_read_in_small_portions_at_one_revision, keep_pages),
+        cmocka_unit_test(a_large_range_is_read_in_small_slices),
+        cmocka_unit_test(a_get_is_answered_before_the_next_slice),
+        cmocka_unit_test(a_canceled_range_is_freed_in_small_slices),
+        cmocka_unit_test(a_hash_is_read_in_small_slices),
+        cmocka_unit_test_teardown(a_transaction_is_read_in_small_slices_at_one_revision, keep_pages),
         cmocka_unit_test_teardown(reads_continue_after_a_fetch, keep_pages),
         cmocka_unit_test_teardown(more_reads_than_one_fetch_holds_can_wait_and_be_canceled, keep_pages),
-        cmocka_unit_test_teardown(a_range_keeps_its_turn_during_a_fetch, keep_pages),
+        cmocka_unit_test_teardown(a_range_keeps_its_quantum_during_a_fetch, keep_pages),
         cmocka_unit_test(a_transaction_counts_keys_without_visiting_them),
         cmocka_unit_test_teardown(a_compaction_continues_after_a_fetch, keep_pages),
         cmocka_unit_test(the_log_does_not_wait_for_the_file_of_a_snapshot),
-        cmocka_unit_test(a_compaction_removes_small_portions),
+        cmocka_unit_test(a_compaction_removes_small_slices),
         cmocka_unit_test(a_stop_does_not_wait_for_a_compaction),
     };
     return cmocka_run_group_tests(tests, begin, end);

@@ -5,7 +5,7 @@
 #include "expect.h"
 #include "net/address.h"
 #include "net/listener.h"
-#include "server/services/portions.h"
+#include "server/services/message_budget.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -16,7 +16,7 @@ struct world {
     struct loop *loop;
     struct stream {
         struct world *world;
-        struct portion portion;
+        struct message_budget_waiter waiter;
         size_t left;
     } streams[STREAMS];
     size_t handled;
@@ -24,13 +24,13 @@ struct world {
     size_t requests;
 };
 
-static void go_on(struct portion *portion)
+static void go_on(struct message_budget_waiter *waiter)
 {
-    struct stream *stream = CONTAINER(portion, struct stream, portion);
+    struct stream *stream = CONTAINER(waiter, struct stream, waiter);
     struct world *world = stream->world;
     while (stream->left > 0) {
-        if (!portion_count(world->loop)) {
-            portion_wait(world->loop, portion);
+        if (!message_budget_take(world->loop)) {
+            message_budget_wait(world->loop, waiter);
             return;
         }
         stream->left--;
@@ -51,7 +51,7 @@ static struct world *world_new(void)
     world->loop = loop_new();
     world->request.run = serve_request;
     for (size_t i = 0; i < STREAMS; i++)
-        world->streams[i] = (struct stream){.world = world, .portion = {.run = go_on}, .left = MESSAGES};
+        world->streams[i] = (struct stream){.world = world, .waiter = {.run = go_on}, .left = MESSAGES};
     return world;
 }
 
@@ -61,26 +61,26 @@ static void world_free(struct world *world)
     free(world);
 }
 
-static void other_requests_are_served_between_the_portions(void **state)
+static void other_requests_are_served_between_the_turns(void **state)
 {
     struct world *world = world_new();
     (void)state;
-    for (size_t i = 0; i < STREAMS; i++) go_on(&world->streams[i].portion);
-    assert_int_equal(world->handled, PORTION_MESSAGES);
+    for (size_t i = 0; i < STREAMS; i++) go_on(&world->streams[i].waiter);
+    assert_int_equal(world->handled, MESSAGE_BUDGET);
     while (world->handled < STREAMS * MESSAGES) {
         size_t before = world->handled, requests = world->requests;
         loop_post(world->loop, &world->request);
         while (world->requests == requests) loop_run_once(world->loop, -1);
-        assert_in_range(world->handled - before, 0, 2 * PORTION_MESSAGES);
+        assert_in_range(world->handled - before, 0, 2 * MESSAGE_BUDGET);
     }
-    assert_true(world->requests >= STREAMS * MESSAGES / PORTION_MESSAGES / 2);
+    assert_true(world->requests >= STREAMS * MESSAGES / MESSAGE_BUDGET / 2);
     world_free(world);
 }
 
-static void reserve(struct portion *portion)
+static void reserve(struct message_budget_waiter *waiter)
 {
-    struct world *world = CONTAINER(portion, struct stream, portion)->world;
-    world->handled += portion_reserve(world->loop, MESSAGES);
+    struct world *world = CONTAINER(waiter, struct stream, waiter)->world;
+    world->handled += message_budget_reserve(world->loop, MESSAGES);
     world->requests++;
 }
 
@@ -89,13 +89,13 @@ static void few_streams_are_resumed_in_a_turn(void **state)
     struct world *world = world_new();
     (void)state;
     for (size_t i = 0; i < STREAMS; i++) {
-        world->streams[i].portion.run = reserve;
-        portion_wait(world->loop, &world->streams[i].portion);
+        world->streams[i].waiter.run = reserve;
+        message_budget_wait(world->loop, &world->streams[i].waiter);
     }
     while (world->requests < STREAMS) {
         world->handled = 0;
         loop_run_once(world->loop, 0);
-        assert_in_range(world->handled, 1, PORTION_MESSAGES);
+        assert_in_range(world->handled, 1, MESSAGE_BUDGET);
     }
     world_free(world);
 }
@@ -137,15 +137,15 @@ static void few_connections_are_accepted_in_a_turn(void **state)
     world_free(world);
 }
 
-static void a_canceled_portion_does_not_run(void **state)
+static void a_canceled_waiter_does_not_run(void **state)
 {
     struct world *world = world_new();
     (void)state;
-    portion_wait(world->loop, &world->streams[0].portion);
-    portion_wait(world->loop, &world->streams[0].portion);
-    portion_wait(world->loop, &world->streams[1].portion);
-    portion_cancel(&world->streams[0].portion);
-    portion_cancel(&world->streams[0].portion);
+    message_budget_wait(world->loop, &world->streams[0].waiter);
+    message_budget_wait(world->loop, &world->streams[0].waiter);
+    message_budget_wait(world->loop, &world->streams[1].waiter);
+    message_budget_cancel(&world->streams[0].waiter);
+    message_budget_cancel(&world->streams[0].waiter);
     while (world->streams[1].left > 0) loop_run_once(world->loop, -1);
     assert_int_equal(world->streams[0].left, MESSAGES);
     world_free(world);
@@ -154,10 +154,10 @@ static void a_canceled_portion_does_not_run(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(other_requests_are_served_between_the_portions),
+        cmocka_unit_test(other_requests_are_served_between_the_turns),
         cmocka_unit_test(few_streams_are_resumed_in_a_turn),
         cmocka_unit_test(few_connections_are_accepted_in_a_turn),
-        cmocka_unit_test(a_canceled_portion_does_not_run),
+        cmocka_unit_test(a_canceled_waiter_does_not_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

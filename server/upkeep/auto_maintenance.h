@@ -1,24 +1,24 @@
-/* keeper: automatic maintenance. It defragments the database when much of it is free (--auto-defrag-*), makes
+/* auto_maintenance: defragments the database when much of it is free (--auto-defrag-*), makes
  * backups (--backup-*), and disarms the member's NOSPACE alarm when there is space again
  * (--auto-disarm-nospace).
  *
  * Only one member at a time defragments or makes a backup. The leader decides which one, in a round at every
- * `step` (cluster/turns.h). Each member disarms its own alarm without asking.
+ * `step` (cluster/schedule.h). Each member disarms its own alarm without asking.
  *
- * If all of this is off, the keeper only answers other members and sets no timer. Everything runs on the
+ * If all of this is off, it only answers other members and sets no timer. Everything runs on the
  * peers' loop; other threads copy the data (backup_thread.h, server/engine/defragmentation.h).
  */
-#ifndef SERVER_UPKEEP_KEEPER_H
-#define SERVER_UPKEEP_KEEPER_H
+#ifndef SERVER_UPKEEP_AUTO_MAINTENANCE_H
+#define SERVER_UPKEEP_AUTO_MAINTENANCE_H
 
 #include "base/metrics_writer.h"
 #include "server/engine/engine.h"
 #include "server/options/options.h"
 #include "server/peer/peer.h"
 
-struct keeper;
+struct auto_maintenance;
 
-struct keeper_config {
+struct auto_maintenance_config {
     struct loop *loop;
     struct engine *engine;
     struct peers *peers;
@@ -29,15 +29,16 @@ struct keeper_config {
 };
 
 /* Call this before the loop runs. Returns an error if --backup-dir cannot be used. */
-struct error *keeper_new(const struct keeper_config *config, struct keeper **keeper)
-    __attribute__((warn_unused_result));
+struct error *auto_maintenance_new(const struct auto_maintenance_config *config,
+                                   struct auto_maintenance **maintenance) __attribute__((warn_unused_result));
 /* Call this on the loop's thread before closing the peers. `closed` runs once all work has ended, soon after
  * backend_stop_defragmenting. It does not wait for a directory that hangs. */
-void keeper_close(struct keeper *keeper, void (*closed)(void *context), void *context);
+void auto_maintenance_close(struct auto_maintenance *maintenance, void (*closed)(void *context),
+                            void *context);
 /* Call this after the loop has ended. NULL is allowed. */
-void keeper_free(struct keeper *keeper);
+void auto_maintenance_free(struct auto_maintenance *maintenance);
 
 /* Writes metrics for the features that are on. Any thread. */
-void keeper_write_metrics(struct keeper *keeper, struct metrics_writer *writer);
+void auto_maintenance_write_metrics(struct auto_maintenance *maintenance, struct metrics_writer *writer);
 
 #endif

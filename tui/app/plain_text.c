@@ -1,4 +1,4 @@
-#include "tui/app/typed.h"
+#include "tui/app/plain_text.h"
 
 #include "shell/base/text_file.h"
 
@@ -37,7 +37,7 @@ static struct error *read_lines(struct text_file *file, struct buf *text)
     return error_new(ERROR_LIMIT, "%s has more than %d bytes", file->name, FILE_SIZE_MAX);
 }
 
-struct error *typed_read(const char *path, struct buf *text)
+struct error *plain_text_read(const char *path, struct buf *text)
 {
     struct text_file file;
     /* Standard input is the keyboard, so "-" is an ordinary name. */

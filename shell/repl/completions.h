@@ -1,19 +1,19 @@
-/* offers: the words that Tab can insert, from tables and from the cluster.
+/* completions: the words that Tab can insert, from tables and from the cluster.
  *
  * Keys are offered one path segment at a time. The common beginning is computed from all existing keys, not
  * just from the first page. */
-#ifndef SHELL_REPL_OFFERS_H
-#define SHELL_REPL_OFFERS_H
+#ifndef SHELL_REPL_COMPLETIONS_H
+#define SHELL_REPL_COMPLETIONS_H
 
 #include "shell/repl/repl_internal.h"
 
-enum { OFFERS_MAX = 100 };
+enum { COMPLETIONS_MAX = 100 };
 
-struct offers {
+struct completions {
     struct repl *repl;
     struct arena *arena;
     struct bytes typed; /* the beginning of each candidate */
-    struct bytes words[OFFERS_MAX];
+    struct bytes words[COMPLETIONS_MAX];
     size_t count;
     int64_t patience;    /* time limit for reading keys */
     const char *failure; /* why keys could not be read, or NULL */
@@ -22,14 +22,15 @@ struct offers {
     struct bytes common;
 };
 
-void offers_init(struct offers *offers, struct repl *repl, struct arena *arena, struct bytes typed);
+void completions_init(struct completions *completions, struct repl *repl, struct arena *arena,
+                      struct bytes typed);
 /* Adds the word if it begins with the typed text. */
-void offers_add(struct offers *offers, struct bytes word);
-static inline void offers_add_string(struct offers *offers, const char *word)
+void completions_add(struct completions *completions, struct bytes word);
+static inline void completions_add_string(struct completions *completions, const char *word)
 {
-    offers_add(offers, bytes_from_string(word));
+    completions_add(completions, bytes_from_string(word));
 }
 /* Adds the existing names of this kind. If the cluster does not answer in time, there are none. */
-void offers_add_kind(struct offers *offers, enum word_kind kind);
+void completions_add_kind(struct completions *completions, enum word_kind kind);
 
 #endif

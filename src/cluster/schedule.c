@@ -1,47 +1,48 @@
-#include "cluster/turns.h"
+#include "cluster/schedule.h"
 
 #include <string.h>
 
-enum turns_heard turns_hear(struct turns_member *member, const struct turns_question *question)
+enum schedule_heard schedule_hear(struct schedule_member *member, const struct schedule_question *question)
 {
-    if (question->term < member->term) return TURNS_OBSOLETE;
-    if (question->term == member->term && question->round < member->round) return TURNS_OBSOLETE;
-    if (question->term == member->term && question->round == member->round) return TURNS_AGAIN;
+    if (question->term < member->term) return SCHEDULE_OBSOLETE;
+    if (question->term == member->term && question->round < member->round) return SCHEDULE_OBSOLETE;
+    if (question->term == member->term && question->round == member->round) return SCHEDULE_AGAIN;
     member->term = question->term;
     member->round = question->round;
-    return TURNS_NEWEST;
+    return SCHEDULE_NEWEST;
 }
 
 /* For how many steps this member had been silent before the last one. */
-static unsigned silent_before(const struct turns_leader *leader, uint64_t member_id)
+static unsigned silent_before(const struct schedule_leader *leader, uint64_t member_id)
 {
     for (size_t i = 0; i < leader->silent_count; i++)
         if (leader->silent[i].member_id == member_id) return leader->silent[i].steps;
     return 0;
 }
 
-static void count_silence(struct turns_leader *leader, const struct turns_answer *answers, size_t count)
+static void count_silence(struct schedule_leader *leader, const struct schedule_answer *answers, size_t count)
 {
-    struct turns_silence silent[CLUSTER_MEMBERS_MAX];
+    struct schedule_silence silent[CLUSTER_MEMBERS_MAX];
     size_t silent_count = 0;
     for (size_t i = 0; i < count && silent_count < CLUSTER_MEMBERS_MAX; i++)
-        if (answers[i].reply == TURNS_SILENT)
+        if (answers[i].reply == SCHEDULE_SILENT)
             silent[silent_count++] =
-                (struct turns_silence){answers[i].member_id, silent_before(leader, answers[i].member_id) + 1};
+                (struct schedule_silence){answers[i].member_id,
+                                          silent_before(leader, answers[i].member_id) + 1};
     memcpy(leader->silent, silent, silent_count * sizeof(silent[0]));
     leader->silent_count = silent_count;
 }
 
 /* Prefers followers to the leader, and then the member that would free the most space. */
-static uint64_t choose_defragment(const struct turns_leader *leader, uint64_t leader_id,
-                                  const struct turns_answer *answers, size_t count)
+static uint64_t choose_defragment(const struct schedule_leader *leader, uint64_t leader_id,
+                                  const struct schedule_answer *answers, size_t count)
 {
-    const struct turns_answer *best = NULL;
+    const struct schedule_answer *best = NULL;
     if (leader->silent_count > 0) return 0;
     for (size_t i = 0; i < count; i++) {
-        const struct turns_answer *answer = &answers[i];
+        const struct schedule_answer *answer = &answers[i];
         if (answer->is_defragmenting) return 0;
-        if (answer->reply != TURNS_ANSWERED || answer->free_bytes == 0) continue;
+        if (answer->reply != SCHEDULE_ANSWERED || answer->free_bytes == 0) continue;
         bool leads = answer->member_id == leader_id;
         if (best == NULL || best->member_id == leader_id || (!leads && answer->free_bytes > best->free_bytes))
             best = answer;
@@ -49,14 +50,14 @@ static uint64_t choose_defragment(const struct turns_leader *leader, uint64_t le
     return best == NULL ? 0 : best->member_id;
 }
 
-static bool has_backup(const struct turns_answer *answer)
+static bool has_backup(const struct schedule_answer *answer)
 {
-    return answer->reply == TURNS_ANSWERED && answer->backup_age >= 0;
+    return answer->reply == SCHEDULE_ANSWERED && answer->backup_age >= 0;
 }
 
 /* Whether the member of `answer` should make the next backup instead of that of `best`. The member that made
  * the last one continues, so that backups stay in one place. Otherwise followers are preferred. */
-static bool is_better_place(const struct turns_answer *answer, const struct turns_answer *best,
+static bool is_better_place(const struct schedule_answer *answer, const struct schedule_answer *best,
                             uint64_t leader_id)
 {
     if (best == NULL) return true;
@@ -66,37 +67,37 @@ static bool is_better_place(const struct turns_answer *answer, const struct turn
     return best->member_id == leader_id;
 }
 
-static uint64_t choose_backup(const struct turns_leader *leader, uint64_t leader_id,
-                              const struct turns_answer *answers, size_t count)
+static uint64_t choose_backup(const struct schedule_leader *leader, uint64_t leader_id,
+                              const struct schedule_answer *answers, size_t count)
 {
-    const struct turns_answer *best = NULL;
+    const struct schedule_answer *best = NULL;
     int64_t youngest = INT64_MAX;
     for (size_t i = 0; i < leader->silent_count; i++)
-        if (leader->silent[i].steps < TURNS_PATIENCE) return 0;
+        if (leader->silent[i].steps < SCHEDULE_PATIENCE) return 0;
     for (size_t i = 0; i < count; i++) {
         if (answers[i].is_backing_up) return 0;
         if (has_backup(&answers[i]) && answers[i].backup_age < youngest) youngest = answers[i].backup_age;
     }
     for (size_t i = 0; i < count; i++) {
-        const struct turns_answer *answer = &answers[i];
+        const struct schedule_answer *answer = &answers[i];
         bool is_due = answer->backup_interval > 0 && youngest >= answer->backup_interval;
-        if (answer->reply == TURNS_ANSWERED && is_due && is_better_place(answer, best, leader_id))
+        if (answer->reply == SCHEDULE_ANSWERED && is_due && is_better_place(answer, best, leader_id))
             best = answer;
     }
     return best == NULL ? 0 : best->member_id;
 }
 
-struct turns_question turns_ask(struct turns_leader *leader, uint64_t term)
+struct schedule_question schedule_ask(struct schedule_leader *leader, uint64_t term)
 {
-    if (leader->term != term) *leader = (struct turns_leader){.term = term};
-    return (struct turns_question){.term = term, .round = ++leader->round};
+    if (leader->term != term) *leader = (struct schedule_leader){.term = term};
+    return (struct schedule_question){.term = term, .round = ++leader->round};
 }
 
-bool turns_choose(struct turns_leader *leader, uint64_t leader_id, const struct turns_answer *answers,
-                  size_t count, struct turns_question *question)
+bool schedule_choose(struct schedule_leader *leader, uint64_t leader_id,
+                     const struct schedule_answer *answers, size_t count, struct schedule_question *question)
 {
     count_silence(leader, answers, count);
-    *question = (struct turns_question){
+    *question = (struct schedule_question){
         .term = leader->term,
         .defragment = choose_defragment(leader, leader_id, answers, count),
         .backup = choose_backup(leader, leader_id, answers, count),

@@ -1,14 +1,14 @@
-/* rehearsal: plays a lesson to its end, for `etcdtop lab --check` and for tests.
+/* lesson_check: plays a lesson to its end, for `etcdtop lab --check` and for tests.
  *
  * It draws every page in each language at 80 by 24 characters, answers its question and solves its task with
  * the page's own solution. */
-#ifndef TUI_LAB_REHEARSAL_H
-#define TUI_LAB_REHEARSAL_H
+#ifndef TUI_LAB_LESSON_CHECK_H
+#define TUI_LAB_LESSON_CHECK_H
 
 #include "tui/lab/session.h"
 
 /* An error names the page and the problem. `out` (may be NULL) receives every frame as text. */
-struct error *lesson_rehearse(struct session *session, const char *name, struct buf *out)
+struct error *lesson_check(struct session *session, const char *name, struct buf *out)
     __attribute__((warn_unused_result));
 
 #endif

@@ -15,29 +15,29 @@
 
 enum { LEADER = 3 };
 
-static struct turns_answer wants(uint64_t member, uint64_t free_bytes)
+static struct schedule_answer wants(uint64_t member, uint64_t free_bytes)
 {
-    return (struct turns_answer){.member_id = member,
-                                 .reply = TURNS_ANSWERED,
-                                 .free_bytes = free_bytes,
-                                 .backup_age = -1};
+    return (struct schedule_answer){.member_id = member,
+                                    .reply = SCHEDULE_ANSWERED,
+                                    .free_bytes = free_bytes,
+                                    .backup_age = -1};
 }
 
-static struct turns_answer backs_up(uint64_t member, int64_t age)
+static struct schedule_answer backs_up(uint64_t member, int64_t age)
 {
-    return (struct turns_answer){.member_id = member,
-                                 .reply = TURNS_ANSWERED,
-                                 .backup_interval = 100,
-                                 .backup_age = age};
+    return (struct schedule_answer){.member_id = member,
+                                    .reply = SCHEDULE_ANSWERED,
+                                    .backup_interval = 100,
+                                    .backup_age = age};
 }
 
 /* What the leader decides after these answers. */
-static struct turns_question after(struct turns_leader *leader, const struct turns_answer *answers,
-                                   size_t count)
+static struct schedule_question after(struct schedule_leader *leader, const struct schedule_answer *answers,
+                                      size_t count)
 {
-    struct turns_question question = turns_ask(leader, 1);
+    struct schedule_question question = schedule_ask(leader, 1);
     assert_true(question.defragment == 0 && question.backup == 0);
-    bool is_order = turns_choose(leader, LEADER, answers, count, &question);
+    bool is_order = schedule_choose(leader, LEADER, answers, count, &question);
     assert_int_equal(is_order, question.defragment != 0 || question.backup != 0);
     return question;
 }
@@ -45,8 +45,8 @@ static struct turns_question after(struct turns_leader *leader, const struct tur
 static void followers_defragment_before_the_leader(void **state)
 {
     (void)state;
-    struct turns_leader leader = {0};
-    struct turns_answer answers[] = {wants(LEADER, 900), wants(1, 10), wants(2, 20)};
+    struct schedule_leader leader = {0};
+    struct schedule_answer answers[] = {wants(LEADER, 900), wants(1, 10), wants(2, 20)};
     assert_int_equal(after(&leader, answers, 3).defragment, 2);
     answers[2].is_defragmenting = true;
     assert_int_equal(after(&leader, answers, 3).defragment, 0);
@@ -59,20 +59,21 @@ static void followers_defragment_before_the_leader(void **state)
 static void nobody_defragments_while_a_member_is_missing(void **state)
 {
     (void)state;
-    struct turns_leader leader = {0};
-    struct turns_answer answers[] = {wants(LEADER, 900),
-                                     wants(1, 10),
-                                     {.member_id = 2, .reply = TURNS_SILENT}};
+    struct schedule_leader leader = {0};
+    struct schedule_answer answers[] = {wants(LEADER, 900),
+                                        wants(1, 10),
+                                        {.member_id = 2, .reply = SCHEDULE_SILENT}};
     for (int step = 0; step < 100; step++) assert_int_equal(after(&leader, answers, 3).defragment, 0);
-    answers[2].reply = TURNS_UNSUPPORTED; /* one member is a real etcd, which does not support turns */
+    answers[2].reply =
+        SCHEDULE_UNSUPPORTED; /* one member is a real etcd, which does not support the schedule */
     assert_int_equal(after(&leader, answers, 3).defragment, 1);
 }
 
 static void the_same_member_keeps_making_backups(void **state)
 {
     (void)state;
-    struct turns_leader leader = {0};
-    struct turns_answer answers[] = {backs_up(LEADER, -1), backs_up(1, -1), backs_up(2, 99)};
+    struct schedule_leader leader = {0};
+    struct schedule_answer answers[] = {backs_up(LEADER, -1), backs_up(1, -1), backs_up(2, 99)};
     assert_int_equal(after(&leader, answers, 3).backup, 0);
     answers[2].backup_age = 100;
     assert_int_equal(after(&leader, answers, 3).backup, 2);
@@ -85,23 +86,29 @@ static void the_same_member_keeps_making_backups(void **state)
 static void another_member_takes_over_the_backups(void **state)
 {
     (void)state;
-    struct turns_leader leader = {0};
-    struct turns_answer answers[] = {backs_up(LEADER, -1),
-                                     backs_up(1, -1),
-                                     {.member_id = 2, .reply = TURNS_SILENT}};
-    for (int step = 1; step < TURNS_PATIENCE; step++) assert_int_equal(after(&leader, answers, 3).backup, 0);
+    struct schedule_leader leader = {0};
+    struct schedule_answer answers[] = {backs_up(LEADER, -1),
+                                        backs_up(1, -1),
+                                        {.member_id = 2, .reply = SCHEDULE_SILENT}};
+    for (int step = 1; step < SCHEDULE_PATIENCE; step++)
+        assert_int_equal(after(&leader, answers, 3).backup, 0);
     assert_int_equal(after(&leader, answers, 3).backup, 1);
 }
 
 static void older_questions_are_ignored(void **state)
 {
     (void)state;
-    struct turns_member member = {0};
-    assert_int_equal(turns_hear(&member, &(struct turns_question){.term = 2, .round = 7}), TURNS_NEWEST);
-    assert_int_equal(turns_hear(&member, &(struct turns_question){.term = 2, .round = 7}), TURNS_AGAIN);
-    assert_int_equal(turns_hear(&member, &(struct turns_question){.term = 2, .round = 6}), TURNS_OBSOLETE);
-    assert_int_equal(turns_hear(&member, &(struct turns_question){.term = 3, .round = 1}), TURNS_NEWEST);
-    assert_int_equal(turns_hear(&member, &(struct turns_question){.term = 2, .round = 9}), TURNS_OBSOLETE);
+    struct schedule_member member = {0};
+    assert_int_equal(schedule_hear(&member, &(struct schedule_question){.term = 2, .round = 7}),
+                     SCHEDULE_NEWEST);
+    assert_int_equal(schedule_hear(&member, &(struct schedule_question){.term = 2, .round = 7}),
+                     SCHEDULE_AGAIN);
+    assert_int_equal(schedule_hear(&member, &(struct schedule_question){.term = 2, .round = 6}),
+                     SCHEDULE_OBSOLETE);
+    assert_int_equal(schedule_hear(&member, &(struct schedule_question){.term = 3, .round = 1}),
+                     SCHEDULE_NEWEST);
+    assert_int_equal(schedule_hear(&member, &(struct schedule_question){.term = 2, .round = 9}),
+                     SCHEDULE_OBSOLETE);
 }
 
 /* ---- a member that hangs ---- */
@@ -124,9 +131,9 @@ static struct upkeep_view at(int64_t clock)
     return (struct upkeep_view){.clock = clock, .time = clock, .size = 100, .in_use = 10};
 }
 
-static struct upkeep_work told(struct upkeep *upkeep, int64_t clock, struct turns_question question)
+static struct upkeep_work told(struct upkeep *upkeep, int64_t clock, struct schedule_question question)
 {
-    struct turns_answer answer;
+    struct schedule_answer answer;
     struct upkeep_work work;
     struct upkeep_view view = at(clock);
     assert_true(upkeep_hear(upkeep, &view, &question, &answer, &work));
@@ -137,13 +144,13 @@ static void old_orders_expire(void **state)
 {
     (void)state;
     struct upkeep upkeep = idle(1);
-    struct turns_question order = {.term = 1, .round = 2, .defragment = 1, .backup = 1};
+    struct schedule_question order = {.term = 1, .round = 2, .defragment = 1, .backup = 1};
     assert_false(told(&upkeep, 1000, order).defragment); /* it was given to a former process */
-    told(&upkeep, 1001, (struct turns_question){.term = 1, .round = 3});
+    told(&upkeep, 1001, (struct schedule_question){.term = 1, .round = 3});
     order.round = 4;
-    assert_false(told(&upkeep, 1002 + TURNS_ABANDONED * STEP, order).defragment);
+    assert_false(told(&upkeep, 1002 + SCHEDULE_ABANDONED * STEP, order).defragment);
     order.round = 5;
-    assert_true(told(&upkeep, 1003 + TURNS_ABANDONED * STEP, order).defragment);
+    assert_true(told(&upkeep, 1003 + SCHEDULE_ABANDONED * STEP, order).defragment);
     assert_true(upkeep.is_backing_up);
 }
 
@@ -151,30 +158,30 @@ static void an_abandoned_backup_stays_abandoned(void **state)
 {
     (void)state;
     struct upkeep upkeep = idle(1);
-    told(&upkeep, 1000, (struct turns_question){.term = 1, .round = 1});
-    assert_true(told(&upkeep, 1001, (struct turns_question){.term = 1, .round = 2, .backup = 1}).back_up);
-    told(&upkeep, 1001 + STEP, (struct turns_question){.term = 1, .round = 3});
+    told(&upkeep, 1000, (struct schedule_question){.term = 1, .round = 1});
+    assert_true(told(&upkeep, 1001, (struct schedule_question){.term = 1, .round = 2, .backup = 1}).back_up);
+    told(&upkeep, 1001 + STEP, (struct schedule_question){.term = 1, .round = 3});
     int64_t deadline = upkeep_backup_deadline(&upkeep);
-    assert_int_equal(deadline, 1001 + STEP + TURNS_ABANDONED * STEP);
-    told(&upkeep, deadline, (struct turns_question){.term = 1, .round = 4});
+    assert_int_equal(deadline, 1001 + STEP + SCHEDULE_ABANDONED * STEP);
+    told(&upkeep, deadline, (struct schedule_question){.term = 1, .round = 4});
     assert_int_equal(upkeep_backup_deadline(&upkeep), deadline);
 }
 
-/* The leader asks every second. Returns for how many seconds a backup keeps its turn. */
-static int keeps_turn(int moves_for, int most)
+/* The leader asks every second. Returns for how many seconds a backup keeps its slot. */
+static int keeps_slot(int moves_for, int most)
 {
     struct upkeep upkeep;
-    struct turns_answer answer;
+    struct schedule_answer answer;
     struct upkeep_work work;
     struct upkeep_view view = at(SECOND);
     upkeep_init(&upkeep, 1, &(const struct upkeep_policy){.step = SECOND, .backup_interval = 1}, 0);
-    told(&upkeep, view.clock, (struct turns_question){.term = 1, .round = 1});
+    told(&upkeep, view.clock, (struct schedule_question){.term = 1, .round = 1});
     assert_true(
-        told(&upkeep, view.clock, (struct turns_question){.term = 1, .round = 2, .backup = 1}).back_up);
+        told(&upkeep, view.clock, (struct schedule_question){.term = 1, .round = 2, .backup = 1}).back_up);
     for (int second = 1; second < most; second++) {
         view.clock += SECOND;
         if (second <= moves_for) view.backup_moved_at = view.clock;
-        const struct turns_question question = {.term = 1, .round = 2 + (uint64_t)second, .backup = 1};
+        const struct schedule_question question = {.term = 1, .round = 2 + (uint64_t)second, .backup = 1};
         assert_true(upkeep_hear(&upkeep, &view, &question, &answer, &work));
         assert_false(work.back_up);
         if (answer.is_backing_up) continue;
@@ -185,21 +192,21 @@ static int keeps_turn(int moves_for, int most)
     return most;
 }
 
-static void a_backup_without_progress_loses_its_turn(void **state)
+static void a_backup_without_progress_loses_its_slot(void **state)
 {
     (void)state;
-    assert_int_equal(keeps_turn(0, 1000), 11);
-    assert_int_equal(keeps_turn(100, 1000), 311);
-    assert_int_equal(keeps_turn(1000, 1000), 1000);
+    assert_int_equal(keeps_slot(0, 1000), 11);
+    assert_int_equal(keeps_slot(100, 1000), 311);
+    assert_int_equal(keeps_slot(1000, 1000), 1000);
 }
 
 static void members_with_doubtful_data_make_no_backups(void **state)
 {
     (void)state;
     struct upkeep upkeep = idle(1);
-    struct turns_question order = {.term = 1, .backup = 1};
+    struct schedule_question order = {.term = 1, .backup = 1};
     struct upkeep_view views[] = {at(1000), at(1000), at(1000), at(1000)};
-    struct turns_answer answer;
+    struct schedule_answer answer;
     struct upkeep_work work;
     views[1].is_behind = views[2].is_corrupt = true;
     for (size_t i = 0; i < 4; i++) {
@@ -217,8 +224,8 @@ static void late_answers_do_not_count(void **state)
     (void)state;
     struct upkeep upkeep = idle(LEADER);
     struct upkeep_view view = at(1000);
-    struct turns_question question;
-    struct turns_answer answer = wants(1, 90);
+    struct schedule_question question;
+    struct schedule_answer answer = wants(1, 90);
     view.leads = 1;
     assert_false(upkeep_step(&upkeep, &view, &question)); /* a new leader waits */
     assert_true(upkeep_step(&upkeep, &view, &question));
@@ -234,13 +241,13 @@ static void a_backup_from_the_future_does_not_prevent_others(void **state)
     (void)state;
     struct upkeep upkeep = idle(1);
     struct upkeep_view view = at(1000);
-    struct turns_answer answer;
+    struct schedule_answer answer;
     struct upkeep_work work;
     upkeep.last_backup = view.time + INTERVAL;
-    upkeep_hear(&upkeep, &view, &(struct turns_question){.term = 1, .round = 1}, &answer, &work);
+    upkeep_hear(&upkeep, &view, &(struct schedule_question){.term = 1, .round = 1}, &answer, &work);
     assert_int_equal(answer.backup_age, 0); /* the clock was set back a little */
     upkeep.last_backup++;
-    upkeep_hear(&upkeep, &view, &(struct turns_question){.term = 1, .round = 2}, &answer, &work);
+    upkeep_hear(&upkeep, &view, &(struct schedule_question){.term = 1, .round = 2}, &answer, &work);
     assert_int_equal(answer.backup_age, -1);
 }
 
@@ -250,8 +257,8 @@ enum { MEMBERS = 5, ELECTION = 4, MESSAGES = 400, TICKS = 20000, SEEDS = 60, ROU
 
 struct process {
     struct upkeep upkeep;
-    struct turns_question question; /* of the current step */
-    struct turns_answer answers[MEMBERS];
+    struct schedule_question question; /* of the current step */
+    struct schedule_answer answers[MEMBERS];
     uint64_t leads_in; /* the term in which it leads; 0: it is a follower */
     int leads_until;   /* when it notices that another member leads */
     int next_step, answers_until, defragments_until, backs_up_until, dead_until, cut_until;
@@ -261,8 +268,8 @@ struct process {
 struct message {
     bool is_used, is_answer;
     int arrives, from, to;
-    struct turns_question question;
-    struct turns_answer answer;
+    struct schedule_question question;
+    struct schedule_answer answer;
 };
 
 struct world {
@@ -296,8 +303,8 @@ static struct upkeep_view look(const struct world *world, const struct process *
 }
 
 /* Handles a question as a member does. */
-static bool hear(struct world *world, int me, const struct turns_question *question,
-                 struct turns_answer *answer)
+static bool hear(struct world *world, int me, const struct schedule_question *question,
+                 struct schedule_answer *answer)
 {
     struct process *process = &world->processes[me];
     struct upkeep_view view = look(world, process);
@@ -310,9 +317,9 @@ static bool hear(struct world *world, int me, const struct turns_question *quest
     return true;
 }
 
-static void ask_everybody(struct world *world, int me, const struct turns_question *question)
+static void ask_everybody(struct world *world, int me, const struct schedule_question *question)
 {
-    struct turns_answer own;
+    struct schedule_answer own;
     for (int i = 0; i < MEMBERS; i++)
         if (i != me) send(world, (struct message){.from = me, .to = i, .question = *question});
     if (hear(world, me, question, &own) && question->round == world->processes[me].question.round)
@@ -327,7 +334,8 @@ static void begin_step(struct world *world, int me)
     if (!upkeep_step(&process->upkeep, &view, &process->question)) return;
     process->answers_until = world->now + STEP / 2;
     for (int i = 0; i < MEMBERS; i++)
-        process->answers[i] = (struct turns_answer){.member_id = (uint64_t)i + 1, .reply = TURNS_SILENT};
+        process->answers[i] =
+            (struct schedule_answer){.member_id = (uint64_t)i + 1, .reply = SCHEDULE_SILENT};
     ask_everybody(world, me, &process->question);
 }
 
@@ -335,7 +343,7 @@ static void end_question(struct world *world, int me)
 {
     struct process *process = &world->processes[me];
     struct upkeep_view view = look(world, process);
-    struct turns_question order;
+    struct schedule_question order;
     process->answers_until = 0;
     if (upkeep_choose(&process->upkeep, &view, process->answers, MEMBERS, &order))
         ask_everybody(world, me, &order);
@@ -466,7 +474,7 @@ int main(void)
         cmocka_unit_test(older_questions_are_ignored),
         cmocka_unit_test(old_orders_expire),
         cmocka_unit_test(an_abandoned_backup_stays_abandoned),
-        cmocka_unit_test(a_backup_without_progress_loses_its_turn),
+        cmocka_unit_test(a_backup_without_progress_loses_its_slot),
         cmocka_unit_test(members_with_doubtful_data_make_no_backups),
         cmocka_unit_test(late_answers_do_not_count),
         cmocka_unit_test(a_backup_from_the_future_does_not_prevent_others),

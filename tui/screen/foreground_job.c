@@ -1,4 +1,4 @@
-#include "tui/screen/guest.h"
+#include "tui/screen/foreground_job.h"
 
 #include "base/memory.h"
 
@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-char *guest_find_etcdctl(void)
+char *foreground_job_find_etcdctl(void)
 {
     char own[PATH_MAX];
     ssize_t size = readlink("/proc/self/exe", own, sizeof(own) - 1);
@@ -22,34 +22,35 @@ char *guest_find_etcdctl(void)
     return mem_strdup("etcdctl");
 }
 
-static void on_guest_exit(uv_process_t *process, int64_t status, int signal_number)
+static void on_job_exit(uv_process_t *process, int64_t status, int signal_number)
 {
-    struct guest *guest = process->data;
-    guest->is_running = false;
+    struct foreground_job *job = process->data;
+    job->is_running = false;
     uv_close((uv_handle_t *)process, NULL);
-    guest->on_end(guest, signal_number != 0 ? 128 + signal_number : (int)status);
+    job->on_end(job, signal_number != 0 ? 128 + signal_number : (int)status);
 }
 
-struct error *guest_start(struct guest *guest, struct loop *loop, char **arguments, char **environment)
+struct error *foreground_job_start(struct foreground_job *job, struct loop *loop, char **arguments,
+                                   char **environment)
 {
     uv_stdio_container_t streams[3];
     for (int i = 0; i < 3; i++)
         streams[i] = (uv_stdio_container_t){.flags = UV_INHERIT_FD, .data = {.fd = i}};
-    const uv_process_options_t options = {.exit_cb = on_guest_exit,
+    const uv_process_options_t options = {.exit_cb = on_job_exit,
                                           .file = arguments[0],
                                           .args = arguments,
                                           .env = environment,
                                           .stdio_count = 3,
                                           .stdio = streams};
-    int failure = uv_spawn(loop_uv(loop), &guest->process, &options);
-    guest->process.data = guest;
-    guest->is_running = failure == 0;
+    int failure = uv_spawn(loop_uv(loop), &job->process, &options);
+    job->process.data = job;
+    job->is_running = failure == 0;
     if (failure == 0) return NULL;
-    uv_close((uv_handle_t *)&guest->process, NULL);
+    uv_close((uv_handle_t *)&job->process, NULL);
     return error_new(ERROR_IO, "%s cannot be run: %s", arguments[0], uv_strerror(failure));
 }
 
-void guest_signal(struct guest *guest, int number)
+void foreground_job_signal(struct foreground_job *job, int number)
 {
-    if (guest->is_running) uv_process_kill(&guest->process, number);
+    if (job->is_running) uv_process_kill(&job->process, number);
 }

@@ -1,0 +1,52 @@
+/* controller: the laboratory's screen without its terminal: keys, selection, and progress of the lesson.
+ *
+ * Keys, clicks and `:` lines are all turned into commands (command.h). Those for the cluster are passed to
+ * the session; the others are handled here. Time passes only in controller_advance. */
+#ifndef TUI_LAB_CONTROLLER_H
+#define TUI_LAB_CONTROLLER_H
+
+#include "tui/lab/draw.h"
+#include "tui/lab/session.h"
+#include "tui/screen/input.h"
+
+struct controller;
+
+/* The session is borrowed. */
+struct controller *controller_new(struct session *session, enum lab_language language,
+                                  const struct glyphs *glyphs)
+    __attribute__((returns_nonnull, warn_unused_result));
+void controller_free(struct controller *controller); /* Accepts NULL. */
+
+/* Runs one line as if the user had entered it. An error is shown on the screen, too. */
+struct error *controller_do(struct controller *controller, const char *line)
+    __attribute__((warn_unused_result));
+void controller_handle(struct controller *controller, const struct input *input);
+/* Tells the controller how much real time has passed. */
+void controller_advance(struct controller *controller, int64_t nanoseconds);
+/* Shows an error as if the last key had caused it. */
+void controller_warn(struct controller *controller, const char *text);
+/* The error of the last key; NULL: none. */
+const char *controller_mistake(const struct controller *controller);
+enum lab_language controller_language(const struct controller *controller);
+bool controller_plays(const struct controller *controller);
+/* The text of the current page, line by line; empty: there is no page. */
+void controller_page_text(struct controller *controller, struct buf *out);
+bool controller_has_quit(const struct controller *controller);
+void controller_draw(struct controller *controller, struct canvas *canvas, int width, int height);
+
+enum controller_lesson {
+    CONTROLLER_NO_LESSON,
+    CONTROLLER_WAITS_FOR_ENTER,
+    CONTROLLER_WAITS_FOR_TASK,
+    CONTROLLER_PLAYS_SCENE,
+    CONTROLLER_LESSON_OVER,
+};
+enum controller_lesson controller_lesson(const struct controller *controller);
+/* Whether the page contains a task, which may already be fulfilled. */
+bool controller_has_task(const struct controller *controller);
+/* Counted from 1. */
+size_t controller_page(const struct controller *controller);
+/* Whether the last canvas had no room for all of the page's text. */
+bool controller_is_text_cut(const struct controller *controller);
+
+#endif

@@ -1,0 +1,29 @@
+/* foreground_job: runs etcdctl on our terminal for commands that read from it: the interactive shell, a transaction
+ * typed line by line, a value that ends with Control-D.
+ *
+ * The caller lends the terminal first (screen_lend) and takes it back when the job has ended. Only one
+ * job runs at a time. The event loop continues meanwhile. */
+#ifndef TUI_SCREEN_FOREGROUND_JOB_H
+#define TUI_SCREEN_FOREGROUND_JOB_H
+
+#include "base/error.h"
+#include "net/loop.h"
+
+struct foreground_job {
+    uv_process_t process;
+    bool is_running;
+    /* set by the caller; a status of 128 + n means that signal n ended the job */
+    void (*on_end)(struct foreground_job *job, int status);
+};
+
+/* Finds the etcdctl that belongs to this program: the one in the same folder, else the first in PATH. Free
+ * the result with free(). */
+char *foreground_job_find_etcdctl(void) __attribute__((returns_nonnull, warn_unused_result));
+
+/* `arguments` begins with the program's path. Both lists are NULL terminated and borrowed for the call. */
+struct error *foreground_job_start(struct foreground_job *job, struct loop *loop, char **arguments,
+                                   char **environment) __attribute__((warn_unused_result));
+/* Sends the signal to the job, if it is running. */
+void foreground_job_signal(struct foreground_job *job, int number);
+
+#endif
