@@ -1,6 +1,8 @@
 /* The internals of src/node: the struct that its files share, and the functions they offer each other.
  *
- *   node.c      creation, time, the order of work in node_run, node_collect
+ *   node.c      time, the order of work in node_run, node_collect, the stop
+ *   request.c   requests come in, wait in queues, and leave with their replies
+ *   ready.c     what raft has ready: its state and its messages
  *   propose.c   writes on their way into the log: quota, encoding, waiters, timeouts
  *   apply.c     committed entries: dispatch by kind, effects, answers
  *   stand_in.c  keeps raft going during long work
@@ -10,6 +12,8 @@
  *   fetch.c     reads that wait for pages from the disk, while the node goes on
  *   persist.c   raft's storage messages, sealing the backend
  *   log_memory.c     how much of the log stays in memory
+ *   compaction.c     removes compacted revisions
+ *   expiry.c    revokes expired leases
  *   snapshot.c  snapshots: saved, sent and received
  *   fence.c     messages from peers, and whether this member may take part
  *   members.c   configuration changes, publishing this member
@@ -23,6 +27,7 @@
  *   authentication.c users, roles and logins: the effects of their entries
  *   watching.c  watch requests
  *   recover.c   node_new, and the state built from a backend
+ *   status.c    node_status and the gauges
  *   observe.c   durations, for metrics and warnings
  *   trace.c     where slow requests spent their time
  */
@@ -316,16 +321,13 @@ struct node {
     struct node_metrics metrics;
 };
 
-/* ---- node.c ---- */
+/* ---- request.c ---- */
 /* Carries out a request whose user is known. */
 void node_dispatch(struct node *node, struct node_request *request);
 void node_outbox_put(struct node_outbox *outbox, struct mail *mail);
 struct mail *node_outbox_take(struct node_outbox *outbox);
 /* Clears the results and the private fields of a request that is being submitted. */
 void node_reset_request(struct node_request *request, int64_t now);
-/* The two halves of taking a ready. The stand-in does the second, and leaves the first for later. */
-void node_take_states(struct node *node, const struct raft_ready *ready);
-void node_route_messages(struct node *node, struct raft_messages *messages);
 /* Returns a request to the caller, with an error or, for API_OK, with the response in node->scratch. */
 void node_reply(struct node *node, struct node_request *request, enum api_error error);
 /* Returns it with this response and takes over the reference. */
@@ -336,6 +338,26 @@ void node_queue_remove(struct node_request *request);
 struct kv_header node_kv_header(const struct node *node);
 /* Puts a response header with the current revision into node->scratch. */
 void node_begin_response(struct node *node);
+
+/* ---- ready.c ---- */
+void node_take_ready(struct node *node);
+/* The two halves of taking a ready. The stand-in does the second, and leaves the first for later. */
+void node_take_states(struct node *node, const struct raft_ready *ready);
+void node_route_messages(struct node *node, struct raft_messages *messages);
+
+/* ---- expiry.c ---- */
+/* For the leader only. */
+void node_maintain_leases(struct node *node);
+/* Whether a full portion of revocations has been applied, so that the next one is due. */
+bool node_has_revoked_portion(const struct node *node);
+
+/* ---- compaction.c ---- */
+bool node_can_compact(const struct node *node);
+struct error *node_compact_some(struct node *node) __attribute__((warn_unused_result));
+void node_answer_compactions(struct node *node);
+
+/* ---- status.c ---- */
+void node_update_gauges(struct node *node);
 
 /* ---- propose.c ---- */
 void node_propose(struct node *node, struct node_request *request);

@@ -1,0 +1,75 @@
+/* Removes the rows of compacted revisions a few at a time, and answers the requests that wait for that. */
+#include "node/node_internal.h"
+
+static void log_compaction(struct node *node, int64_t revision, uint64_t took)
+{
+    struct mvcc_hash hashes[MVCC_STORED_HASHES_MAX];
+    size_t count = mvcc_stored_hashes(node->store, hashes);
+    uint64_t size = backend_size(node->backend), in_use = backend_size_in_use(node->backend);
+    bool has_hash = count > 0 && hashes[count - 1].revision == revision;
+    log_info(node->logger, "finished scheduled compaction", LOG_INT("compact-revision", revision),
+             LOG_DURATION("took", took),
+             has_hash ? LOG_UINT("hash", hashes[count - 1].hash)
+                      : (struct log_field){.kind = LOG_FIELD_ABSENT},
+             LOG_UINT("current-db-size-bytes", size), LOG_SIZE("current-db-size", size),
+             LOG_UINT("current-db-size-in-use-bytes", in_use), LOG_SIZE("current-db-size-in-use", in_use));
+}
+
+/* A stop does not wait for a compaction, because the next start continues it. */
+bool node_can_compact(const struct node *node)
+{
+    return !node->stopped && !node_scan_waits(node, NODE_SCAN_COMPACTION) &&
+           mvcc_compact_pending(node->store);
+}
+
+static void end_compaction_batch(struct node *node)
+{
+    node->compaction_rows = 0;
+    node->compaction_next = node->now + node->config.limits.compaction_pause;
+    node->seal_now = true; /* commit after each batch, as etcd does, to free the memory of the deleted rows */
+}
+
+/* A batch takes several runs, so that requests are answered in between, however large it is. */
+struct error *node_compact_some(struct node *node)
+{
+    enum { ROWS_PER_RUN = 125 };
+    if (!node_can_compact(node) || node->now < node->compaction_next) return NULL;
+    int64_t finished = 0;
+    uint64_t before = mvcc_compacted_rows(node->store);
+    uint64_t began = node_clock(node);
+    size_t left = node->config.limits.compaction_rows - node->compaction_rows;
+    size_t rows = left < ROWS_PER_RUN ? left : ROWS_PER_RUN;
+    if (node->compaction_began == 0) node->compaction_began = began;
+    node_cached_begin(node);
+    TRY(node_cached_end(node, mvcc_compact_step(node->store, rows, &finished),
+                        &node->scans[NODE_SCAN_COMPACTION].missed));
+    metric_add(&node->metrics.compacted_keys, mvcc_compacted_rows(node->store) - before);
+    metric_observe(&node->metrics.compaction_pause, node_clock(node) - began);
+    if (node_scan_waits(node, NODE_SCAN_COMPACTION)) return NULL;
+    node->compaction_rows += rows;
+    if (rows == left || finished != 0)
+        end_compaction_batch(node);
+    else
+        node->more = true;
+    if (finished != 0) {
+        log_compaction(node, finished, node_clock(node) - node->compaction_began);
+        metric_observe(&node->metrics.compaction_total, node_clock(node) - node->compaction_began);
+        node->compaction_began = 0;
+        metric_set(&node->metrics.db_compaction_last, (int64_t)(node->wall_ms / 1000));
+    }
+    return NULL;
+}
+
+/* Answers physical compactions once the removal of their rows is committed. */
+void node_answer_compactions(struct node *node)
+{
+    struct node_request *request;
+    while ((request = TAILQ_FIRST(&node->compactions)) != NULL) {
+        if (mvcc_compact_finished(node->store) < request->node.revision) return;
+        if (!node_is_settled(node, request)) return;
+        node_queue_remove(request);
+        node_trace_compaction(node, request);
+        node_begin_response(node);
+        node_reply(node, request, request->error); /* the result of applying the compaction */
+    }
+}

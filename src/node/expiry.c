@@ -1,0 +1,30 @@
+/* The leader's regular work on leases: it revokes those that have expired, and proposes checkpoints. */
+#include "node/node_internal.h"
+
+#include "base/wire.h"
+
+#define LEASE_LOOK_INTERVAL (SECOND / 2)
+
+/* If many leases expire at once, they are revoked in portions, each after the previous one was applied.
+ * Requests of clients then wait for one portion only. */
+bool node_has_revoked_portion(const struct node *node)
+{
+    return node->revoked_until > 0 && node->applied >= node->revoked_until;
+}
+
+void node_maintain_leases(struct node *node)
+{
+    if (node->now < node->expiry_next && !node_has_revoked_portion(node)) return;
+    node->expiry_next = node->now + LEASE_LOOK_INTERVAL;
+    int64_t expired[LESSOR_EXPIRED_MAX];
+    size_t count = lessor_expired(node->lessor, node_renewed_until(node), expired);
+    for (size_t i = 0; i < count; i++) {
+        buf_clear(&node->scratch);
+        wire_uint_field(&node->scratch, 1, (uint64_t)expired[i]);
+        node_propose_internal(node, NODE_FIELD_LEASE_REVOKE, buf_bytes(&node->scratch));
+    }
+    metric_add(&node->metrics.leases_expired, count);
+    bool is_portion = count == LESSOR_EXPIRED_MAX;
+    node->revoked_until = is_portion ? raft_status(node->raft).last_index + node->proposal_count : 0;
+    node_propose_due_checkpoints(node);
+}

@@ -1,0 +1,144 @@
+/* A request's way into the node and out of it: submission, the queues in which it waits, and its reply. */
+#include "node/node_internal.h"
+
+#include <assert.h>
+
+/* ---- queues ---- */
+
+void node_outbox_put(struct node_outbox *outbox, struct mail *mail)
+{
+    mail->next = NULL;
+    if (outbox->oldest == NULL) outbox->end = &outbox->oldest;
+    *outbox->end = mail;
+    outbox->end = &mail->next;
+}
+
+struct mail *node_outbox_take(struct node_outbox *outbox)
+{
+    struct mail *oldest = outbox->oldest;
+    outbox->oldest = NULL;
+    return oldest;
+}
+
+void node_queue_put(struct node_request_queue *queue, struct node_request *request)
+{
+    assert(request->node.queue == NULL);
+    request->node.queue = queue;
+    TAILQ_INSERT_TAIL(queue, request, node.link);
+}
+
+void node_queue_remove(struct node_request *request)
+{
+    if (request->node.queue == NULL) return;
+    TAILQ_REMOVE(request->node.queue, request, node.link);
+    request->node.queue = NULL;
+}
+
+/* ---- replies ---- */
+
+/* Counts the promotion of a learner. If the request is forwarded, the leader counts it. */
+static void count_promotion(struct node *node, const struct node_request *request)
+{
+    if (request->for_leader || request->roll_call.state == NODE_ROLL_CALL_WANTED) return;
+    if (request->error == API_OK)
+        metric_add(&node->metrics.learner_promotes, 1);
+    else
+        metric_add(&node->metrics.learner_promote_failures[request->error], 1);
+}
+
+static void request_leaves(struct node *node, struct node_request *request)
+{
+    assert(request->node.queue == NULL && !request->node.registered && request->node.job == NULL);
+    assert(!request->node.answered);
+    request->node.answered = true;
+    request->auth_revision = auth_revision(node->auth);
+    if (request->operation == NODE_MEMBER_PROMOTE) count_promotion(node, request);
+    node_observe_answer(node, request);
+    node_outbox_put(&node->replies, &request->mail);
+}
+
+void node_reply(struct node *node, struct node_request *request, enum api_error error)
+{
+    request->error = error;
+    if (error == API_OK) request->response = blob_from(buf_bytes(&node->scratch));
+    request_leaves(node, request);
+}
+
+void node_reply_blob(struct node *node, struct node_request *request, struct blob *response)
+{
+    request->error = API_OK;
+    request->response = response;
+    request_leaves(node, request);
+}
+
+void node_reply_text(struct node *node, struct node_request *request, const char *text)
+{
+    request->error_text = text;
+    request_leaves(node, request);
+}
+
+struct kv_header node_kv_header(const struct node *node)
+{
+    return (struct kv_header){
+        .cluster_id = node->config.cluster_id,
+        .member_id = node->config.member_id,
+        .raft_term = node->term,
+    };
+}
+
+void node_begin_response(struct node *node)
+{
+    struct kv_header header = node_kv_header(node);
+    buf_clear(&node->scratch);
+    kv_header_write(&node->scratch, &header, mvcc_revision(node->store));
+}
+
+/* ---- submission ---- */
+
+void node_reset_request(struct node_request *request, int64_t now)
+{
+    request->submitted_at = now;
+    request->error = API_OK;
+    request->error_text = NULL;
+    request->response = NULL;
+    request->response_rest = (struct blob_list){0};
+    request->response_count = 0;
+    request->for_leader = false;
+    request->leader = RAFT_NONE;
+    request->auth_revision = 0;
+    memset(&request->node, 0, sizeof(request->node));
+}
+
+void node_submit(struct node *node, struct node_request *request)
+{
+    node_reset_request(request, node->now);
+    request->node.arrived = node_arrival(node);
+    if (node->stopped) {
+        node_reply(node, request, API_ERROR_STOPPED);
+        return;
+    }
+    if (!node_hold_request(node, request)) node_dispatch(node, request);
+}
+
+void node_dispatch(struct node *node, struct node_request *request)
+{
+    enum api_error error = node_authorize(node, request);
+    if (error == API_OK && request->rate_limit != NULL &&
+        !request->rate_limit->admits(request->rate_limit, node_user(node, &request->identity)))
+        error = API_ERROR_RATE_LIMITED;
+    if (error != API_OK) {
+        node_reply(node, request, error);
+        return;
+    }
+    node_operation_row(request->operation)->submit(node, request);
+}
+
+void node_cancel(struct node *node, struct node_request *request)
+{
+    if (request->node.answered) return; /* it was answered in this run */
+    node_queue_remove(request);
+    if (request->node.registered) node_withdraw(node, request);
+    node_trace_given_up(node, request);
+    if (request->node.job != NULL) node_job_abandon(node, request);
+    node_reply(node, request, API_ERROR_CANCELED);
+}
