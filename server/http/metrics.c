@@ -44,76 +44,74 @@ struct counter_row {
 
 /* Counters and gauges are both 64-bit integers. */
 static const struct counter_row node_rows[] = {
-    GAUGE("etcd_server_has_leader", has_leader, "Whether or not a leader exists. 1 is existence, 0 is not."),
+    GAUGE("etcd_server_has_leader", has_leader, "1 while this member knows a leader. At 0 it can serve no writes."),
     GAUGE("etcd_server_is_leader", is_leader,
-          "Whether or not this member is a leader. 1 if is, 0 otherwise."),
+          "1 on the leader, 0 on all other members."),
     GAUGE("etcd_server_is_learner", is_learner,
-          "Whether or not this member is a learner. 1 if is, 0 otherwise."),
-    COUNTER("etcd_server_leader_changes_seen_total", leader_changes, "The number of leader changes seen."),
+          "1 while this member is a learner, which has no vote."),
+    COUNTER("etcd_server_leader_changes_seen_total", leader_changes, "Times that this member has learned of a new leader."),
     GAUGE("etcd_server_proposals_committed_total", proposals_committed,
-          "The total number of consensus proposals committed."),
+          "Index of the last log entry that this member knows to be committed."),
     GAUGE("etcd_server_proposals_applied_total", proposals_applied,
-          "The total number of consensus proposals applied."),
+          "Index of the last log entry that this member has applied; it should follow the committed index closely."),
     GAUGE("etcd_server_proposals_pending", proposals_pending,
-          "The current number of pending proposals to commit."),
+          "Writes that this member has accepted and not yet answered."),
     COUNTER("etcd_server_proposals_failed_total", proposals_failed,
-            "The total number of failed proposals seen."),
+            "Writes that raft refused, or that timed out before they were applied."),
     COUNTER("etcd_server_read_indexes_failed_total", read_indexes_failed,
-            "The total number of failed read indexes seen."),
+            "Times that linearizable reads failed because no leader confirmed them."),
     COUNTER(
         "etcd_disk_backend_cache_misses_total", cache_misses,
-        "The total number of times that a read waited for a part of the database that was not in memory."),
+        "Times that a read waited for a part of the database that was not in memory."),
     COUNTER("etcd_server_slow_read_indexes_total", slow_read_indexes,
-            "The total number of pending read indexes not in sync with leader's or timed out read index "
-            "requests."),
+            "Times that the leader was slow to confirm linearizable reads and was asked again."),
     COUNTER("etcd_server_slow_apply_total", slow_applies,
-            "The total number of slow apply requests (likely overloaded from "
-            "slow disk)."),
+            "Requests whose execution took longer than --warning-apply-duration."),
     COUNTER("etcd_server_heartbeat_send_failures_total", heartbeat_send_failures,
-            "The total number of leader heartbeat send failures (likely overloaded from slow disk)."),
+            "Heartbeats that this leader sent more than one interval late."),
     COUNTER("etcd_server_learner_promote_successes", learner_promotes,
-            "The total number of successful learner promotions while this member is leader."),
+            "Learners that this member, as leader, has made voters."),
     GAUGE("etcd_server_snapshot_apply_in_progress_total", applying_snapshot,
-          "1 if the server is applying the incoming snapshot. 0 if none."),
-    COUNTER("etcd_mvcc_put_total", puts, "Total number of puts seen by this member."),
-    COUNTER("etcd_mvcc_delete_total", deletes, "Total number of deletes seen by this member."),
-    COUNTER("etcd_mvcc_range_total", ranges, "Total number of ranges seen by this member."),
-    COUNTER("etcd_mvcc_txn_total", txns, "Total number of txns seen by this member."),
-    COUNTER("etcd_debugging_mvcc_put_total", puts, "Total number of puts seen by this member."),
-    COUNTER("etcd_debugging_mvcc_delete_total", deletes, "Total number of deletes seen by this member."),
-    COUNTER("etcd_debugging_mvcc_range_total", ranges, "Total number of ranges seen by this member."),
-    COUNTER("etcd_debugging_mvcc_txn_total", txns, "Total number of txns seen by this member."),
+          "1 while this member replaces its database with the leader's snapshot."),
+    COUNTER("etcd_mvcc_put_total", puts, "Puts applied here, without those inside transactions."),
+    COUNTER("etcd_mvcc_delete_total", deletes, "Deletions applied here, without those inside transactions."),
+    COUNTER("etcd_mvcc_range_total", ranges, "Reads of a key or a range that this member has executed."),
+    COUNTER("etcd_mvcc_txn_total", txns, "Transactions that this member has applied from the log."),
+    COUNTER("etcd_debugging_mvcc_put_total", puts, "Older name of etcd_mvcc_put_total."),
+    COUNTER("etcd_debugging_mvcc_delete_total", deletes, "Older name of etcd_mvcc_delete_total."),
+    COUNTER("etcd_debugging_mvcc_range_total", ranges, "Older name of etcd_mvcc_range_total."),
+    COUNTER("etcd_debugging_mvcc_txn_total", txns, "Older name of etcd_mvcc_txn_total."),
     GAUGE("etcd_mvcc_db_total_size_in_bytes", db_size,
-          "Total size of the underlying database physically allocated in bytes."),
+          "Size of the database with its free pages. The quota limits this."),
     GAUGE("etcd_debugging_mvcc_db_total_size_in_bytes", db_size,
-          "Total size of the underlying database in bytes."),
+          "Older name of etcd_mvcc_db_total_size_in_bytes."),
     GAUGE("etcd_mvcc_db_total_size_in_use_in_bytes", db_size_in_use,
-          "Total size of the underlying database logically in use in bytes."),
+          "Size of the database without its free pages: about what a defragmentation leaves."),
     GAUGE("etcd_mvcc_db_open_read_transactions", open_read_transactions,
-          "The number of currently open read transactions"),
-    GAUGE("etcd_debugging_auth_revision", auth_revision, "The current revision of auth store."),
-    GAUGE("etcd_debugging_mvcc_keys_total", keys, "Total number of keys."),
-    GAUGE("etcd_debugging_mvcc_watch_stream_total", watch_streams, "Total number of watch streams."),
-    GAUGE("etcd_debugging_mvcc_watcher_total", watchers, "Total number of watchers."),
-    GAUGE("etcd_debugging_mvcc_slow_watcher_total", slow_watchers, "Total number of unsynced slow watchers."),
+          "Readers that hold a state of the database, whose pages cannot be reused meanwhile."),
+    GAUGE("etcd_debugging_auth_revision", auth_revision, "Revision of the users and roles; it grows when they change."),
+    GAUGE("etcd_debugging_mvcc_keys_total", keys, "Keys in this member's index."),
+    GAUGE("etcd_debugging_mvcc_watch_stream_total", watch_streams, "Watch streams that are open; each may carry many watchers."),
+    GAUGE("etcd_debugging_mvcc_watcher_total", watchers, "Watchers on all streams of this member."),
+    GAUGE("etcd_debugging_mvcc_slow_watcher_total", slow_watchers, "Watchers that are behind and catch up from the database."),
     GAUGE("etcd_debugging_mvcc_pending_events_total", pending_events,
-          "Total number of pending events to be sent."),
-    COUNTER("etcd_debugging_mvcc_events_total", events, "Total number of events sent by this member."),
-    GAUGE("etcd_debugging_mvcc_current_revision", revision, "The current revision of store."),
+          "Always 0: see etcd_debugging_mvcc_slow_watcher_total for watchers that are behind."),
+    COUNTER("etcd_debugging_mvcc_events_total", events, "Events handed to watchers, counted once for each watcher."),
+    GAUGE("etcd_debugging_mvcc_current_revision", revision, "Newest revision of the keys on this member."),
     GAUGE("etcd_debugging_mvcc_compact_revision", compact_revision,
-          "The revision of the last compaction in store."),
+          "Revision before which the history is compacted."),
     COUNTER("etcd_debugging_mvcc_db_compaction_keys_total", compacted_keys,
-            "Total number of db keys compacted."),
+            "Old versions of keys that compactions have removed."),
     GAUGE("etcd_debugging_mvcc_db_compaction_last", db_compaction_last,
-          "The unix time of the last db compaction. Resets to 0 on start."),
+          "When a compaction last finished, in Unix seconds; 0 if none has since the start."),
     GAUGE("etcd_debugging_mvcc_total_put_size_in_bytes", put_bytes,
-          "The total size of put kv pairs seen by this member."),
-    COUNTER("etcd_debugging_lease_granted_total", leases_granted, "The total number of granted leases."),
-    COUNTER("etcd_debugging_lease_revoked_total", leases_revoked, "The total number of revoked leases."),
+          "Always 0: this server does not add up the sizes of puts."),
+    COUNTER("etcd_debugging_lease_granted_total", leases_granted, "Leases granted since this member started."),
+    COUNTER("etcd_debugging_lease_revoked_total", leases_revoked, "Leases that have ended, on request or by expiry."),
     COUNTER("etcd_debugging_lease_renewed_total", leases_renewed,
-            "The number of renewed leases seen by the leader."),
+            "Renewals of leases that this member has made as leader."),
     COUNTER("etcd_debugging_server_lease_expired_total", leases_expired,
-            "The total number of expired leases."),
+            "Leases that this member, as leader, has found expired."),
 };
 
 struct histogram_row {
@@ -125,17 +123,17 @@ struct histogram_row {
 
 static const struct histogram_row node_histograms[] = {
     {"etcd_mvcc_hash_duration_seconds", offsetof(struct node_metrics, hash), SECONDS,
-     "The latency distribution of storage hash operation."},
+     "Time to hash the whole database for a Hash call."},
     {"etcd_mvcc_hash_rev_duration_seconds", offsetof(struct node_metrics, hash_revision), SECONDS,
-     "The latency distribution of storage hash by revision operation."},
+     "Time to hash the keys up to a revision, as for HashKV."},
     {"etcd_debugging_lease_ttl_total", offsetof(struct node_metrics, lease_ttl), SECONDS,
-     "Bucketed histogram of lease TTLs."},
+     "Seconds for which leases were granted."},
     {"etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
      offsetof(struct node_metrics, compaction_pause), MILLISECONDS,
-     "Bucketed histogram of db compaction pause duration."},
+     "Time of one slice of a compaction, during which requests wait."},
     {"etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
      offsetof(struct node_metrics, compaction_total), MILLISECONDS,
-     "Bucketed histogram of db compaction total duration."},
+     "Time of a whole compaction, with the pauses between its slices."},
 };
 
 static void write_histograms(struct metrics_writer *writer, const struct histogram_row *rows, size_t count,
@@ -159,7 +157,7 @@ static void write_applies(struct metrics_writer *writer, struct node_metrics *no
 {
     char labels[LABELS_MAX];
     metrics_begin(writer, "etcd_server_apply_duration_seconds", "histogram",
-                  "The latency distributions of v2 apply called by backend.");
+                  "Time to apply one committed log entry, by operation.");
     for (size_t kind = 0; kind < NODE_APPLY_KINDS; kind++)
         for (int success = 0; success < 2; success++) {
             if (!is_used(&node->apply[kind][success])) continue;
@@ -168,7 +166,7 @@ static void write_applies(struct metrics_writer *writer, struct node_metrics *no
             metrics_histogram(writer, labels, &node->apply[kind][success], SECONDS);
         }
     metrics_begin(writer, "etcd_server_range_duration_seconds", "histogram",
-                  "The latency distributions of txn.Range");
+                  "Time to read a range from this member's data.");
     for (int success = 0; success < 2; success++)
         if (is_used(&node->range[success]))
             metrics_histogram(writer, success ? "success=\"true\"" : "success=\"false\"",
@@ -179,7 +177,7 @@ static void write_answers(struct metrics_writer *writer, struct node_metrics *no
 {
     char labels[LABELS_MAX];
     metrics_begin(writer, "etcd_server_request_duration_seconds", "histogram",
-                  "Response latency distribution in seconds for each type.");
+                  "Time from a request to its answer, with the wait for consensus.");
     for (size_t kind = 0; kind < NODE_ANSWER_KINDS; kind++)
         for (int success = 0; success < 2; success++) {
             if (!is_used(&node->answers[kind][success])) continue;
@@ -211,15 +209,13 @@ static void write_watches(struct metrics_writer *writer, struct service_watch_me
     }
     static const struct histogram_row rows[] = {
         WATCH("watch_stream_duration", events,
-              "The total duration in seconds of running through the send loop watch stream response all "
-              "events."),
+              "Time to send a watcher one response with events, including the wait for a slow client."),
         WATCH("watch_stream_duration_per_event", per_event,
-              "The average duration in seconds of running through the send loop watch stream response, per "
-              "event."),
+              "Time to send a response with events, divided by their number."),
         WATCH("control_stream_duration", answers,
-              "The total duration in seconds of running through the send loop control stream response."),
+              "Time to send the answer to a request on a watch stream."),
         WATCH("progress_duration", progress,
-              "The total duration in seconds of running through the progress loop control stream response."),
+              "Time to send a watcher a progress notification."),
     };
 #undef WATCH
     write_histograms(writer, rows, sizeof(rows) / sizeof(rows[0]), watches);
@@ -237,42 +233,45 @@ static void seconds(struct metrics_writer *writer, const char *name, const char 
 static void write_disk(struct metrics_writer *writer, struct metrics_sources *sources)
 {
     seconds(writer, "etcd_disk_wal_fsync_duration_seconds",
-            "The latency distributions of fsync called by WAL.", &sources->wal->fsync_duration);
+            "Time of one sync of the write-ahead log. Every write waits for one.", &sources->wal->fsync_duration);
     seconds(writer, "etcd_disk_wal_write_duration_seconds",
-            "The latency distributions of write called by WAL.", &sources->wal->write_duration);
+            "Time of one write to the write-ahead log, without the sync.", &sources->wal->write_duration);
     metrics_single(writer, "etcd_disk_wal_write_bytes_total", "gauge",
-                   "Total number of bytes written in WAL.",
+                   "Bytes appended to the write-ahead log since the start.",
                    (double)metric_gauge_read(&sources->wal->write_bytes));
     seconds(writer, "etcd_disk_backend_commit_duration_seconds",
-            "The latency distributions of commit called by backend.", &sources->backend->commit);
+            "Time to commit one batch of changes to the database file.", &sources->backend->commit);
     seconds(writer, "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
-            "The latency distributions of commit.rebalance called by bboltdb backend.",
+            "Time that a database commit spends merging and splitting tree nodes.",
             &sources->backend->rebalance);
     seconds(writer, "etcd_debugging_disk_backend_commit_spill_duration_seconds",
-            "The latency distributions of commit.spill called by bboltdb backend.", &sources->backend->spill);
+            "Time that a database commit spends assigning pages.", &sources->backend->spill);
     seconds(writer, "etcd_debugging_disk_backend_commit_write_duration_seconds",
-            "The latency distributions of commit.write called by bboltdb backend.", &sources->backend->write);
+            "Time that a database commit spends writing and syncing pages.", &sources->backend->write);
     seconds(writer, "etcd_disk_backend_defrag_duration_seconds",
-            "The latency distribution of backend defragmentation.", &sources->backend->defragment);
+            "Time of one defragmentation.", &sources->backend->defragment);
     seconds(writer, "etcd_disk_backend_snapshot_duration_seconds",
-            "The latency distribution of backend snapshots.", &sources->backend->snapshot);
+            "Time to stream the database to a client, as for etcdctl snapshot save.", &sources->backend->snapshot);
     metrics_single(writer, "etcd_disk_defrag_inflight", "gauge",
-                   "Whether or not defrag is active on the member. 1 means active, 0 means not.",
+                   "1 while this member defragments its database.",
                    (double)metric_gauge_read(&sources->backend->defragmenting));
-    seconds(writer, "etcd_snap_fsync_duration_seconds", "The latency distributions of fsync called by snap.",
+    seconds(writer, "etcd_snap_fsync_duration_seconds", "Time to sync a .snap file.",
             &sources->snap->fsync_duration);
     seconds(writer, "etcd_snap_db_fsync_duration_seconds",
-            "The latency distributions of fsyncing .snap.db file", &sources->snap->db_fsync_duration);
+            "Time to sync a database received from the leader.", &sources->snap->db_fsync_duration);
     seconds(writer, "etcd_snap_db_save_total_duration_seconds",
-            "The total latency distributions of v3 snapshot save", &sources->snap->db_save_duration);
+            "Time to store a database received from the leader.", &sources->snap->db_save_duration);
     seconds(writer, "etcd_debugging_snap_save_marshalling_duration_seconds",
-            "The marshalling cost distributions of save called by snapshot.",
+            "Time to encode a .snap file.",
             &sources->snap->marshalling_duration);
     seconds(writer, "etcd_debugging_snap_save_total_duration_seconds",
-            "The total latency distributions of save called by snapshot.", &sources->snap->save_duration);
+            "Time to encode, write and sync a .snap file.", &sources->snap->save_duration);
 }
 
 /* ---- metrics that dashboards expect, but of features that do not exist here ---- */
+
+static const char no_v2_store[] = "Always 0: this server has no v2 API.";
+static const char only_in_proxy[] = "Always 0 on a member; see the metrics of etcd grpc-proxy.";
 
 static const struct {
     const char *name, *type, *help;
@@ -280,18 +279,17 @@ static const struct {
     unsigned count;
     double unit;
 } idle_rows[] = {
-    {"etcd_debugging_store_expires_total", "counter", "Total number of expired keys.", 0, 0, 1},
-    {"etcd_debugging_store_watch_requests_total", "counter",
-     "Total number of incoming watch requests (new or reestablished).", 0, 0, 1},
-    {"etcd_debugging_store_watchers", "gauge", "Count of currently active watchers.", 0, 0, 1},
-    {"etcd_grpc_proxy_cache_hits_total", "gauge", "Total number of cache hits", 0, 0, 1},
-    {"etcd_grpc_proxy_cache_keys_total", "gauge", "Total number of keys/ranges cached", 0, 0, 1},
-    {"etcd_grpc_proxy_cache_misses_total", "gauge", "Total number of cache misses", 0, 0, 1},
-    {"etcd_grpc_proxy_events_coalescing_total", "counter", "Total number of events coalescing", 0, 0, 1},
-    {"etcd_grpc_proxy_watchers_coalescing_total", "gauge", "Total number of current watchers coalescing", 0,
+    {"etcd_debugging_store_expires_total", "counter", no_v2_store, 0, 0, 1},
+    {"etcd_debugging_store_watch_requests_total", "counter", no_v2_store, 0, 0, 1},
+    {"etcd_debugging_store_watchers", "gauge", no_v2_store, 0, 0, 1},
+    {"etcd_grpc_proxy_cache_hits_total", "gauge", only_in_proxy, 0, 0, 1},
+    {"etcd_grpc_proxy_cache_keys_total", "gauge", only_in_proxy, 0, 0, 1},
+    {"etcd_grpc_proxy_cache_misses_total", "gauge", only_in_proxy, 0, 0, 1},
+    {"etcd_grpc_proxy_events_coalescing_total", "counter", only_in_proxy, 0, 0, 1},
+    {"etcd_grpc_proxy_watchers_coalescing_total", "gauge", only_in_proxy, 0,
      0, 1},
     {"etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", "histogram",
-     "Bucketed histogram of index compaction pause duration.", 500000, 14, MILLISECONDS},
+     "Always empty: the index has no pause of its own in a compaction.", 500000, 14, MILLISECONDS},
 };
 
 static void write_idle(struct metrics_writer *writer)
@@ -304,12 +302,9 @@ static void write_idle(struct metrics_writer *writer)
         else
             metrics_histogram(writer, NULL, &empty, idle_rows[i].unit);
     }
-    /* Metrics of the v2 store. */
-    metrics_begin(writer, "etcd_debugging_store_reads_total", "counter",
-                  "Total number of reads action by (get/getRecursive), local to this member.");
+    metrics_begin(writer, "etcd_debugging_store_reads_total", "counter", no_v2_store);
     metrics_sample(writer, "action=\"getRecursive\"", 0);
-    metrics_begin(writer, "etcd_debugging_store_writes_total", "counter",
-                  "Total number of writes (e.g. set/compareAndDelete) seen by this member.");
+    metrics_begin(writer, "etcd_debugging_store_writes_total", "counter", no_v2_store);
     metrics_sample(writer, "action=\"set\"", 0);
 }
 
@@ -367,7 +362,7 @@ static void write_handled(struct metrics_writer *writer, struct metrics_sources 
 {
     char labels[LABELS_MAX];
     metrics_begin(writer, "grpc_server_handled_total", "counter",
-                  "Total number of RPCs completed on the server, regardless of success or failure.");
+                  "Calls that have ended, by method and status code.");
     for (size_t m = 0; m < sources->method_count; m++)
         for (int code = 0; is_shown(sources, m) && code < GRPC_CODES; code++) {
             size_t offset =
@@ -385,17 +380,17 @@ static void write_grpc(struct metrics_writer *writer, struct metrics_sources *so
         sent += metric_read(&sources->grpc[i]->bytes_sent);
     }
     metrics_single(writer, "etcd_network_client_grpc_received_bytes_total", "counter",
-                   "The total number of bytes received from grpc clients.", (double)received);
+                   "Bytes in gRPC messages from clients, without framing.", (double)received);
     metrics_single(writer, "etcd_network_client_grpc_sent_bytes_total", "counter",
-                   "The total number of bytes sent to grpc clients.", (double)sent);
+                   "Bytes in gRPC messages to clients, without framing.", (double)sent);
     write_method_counters(writer, sources, "grpc_server_started_total",
-                          "Total number of RPCs started on the server.",
+                          "Calls that have begun, by method.",
                           offsetof(struct grpc_method_metrics, started));
     write_method_counters(writer, sources, "grpc_server_msg_received_total",
-                          "Total number of RPC stream messages received on the server.",
+                          "Messages from clients, by method.",
                           offsetof(struct grpc_method_metrics, messages_received));
     write_method_counters(writer, sources, "grpc_server_msg_sent_total",
-                          "Total number of gRPC stream messages sent by the server.",
+                          "Messages to clients, by method.",
                           offsetof(struct grpc_method_metrics, messages_sent));
     write_handled(writer, sources);
 }
@@ -463,21 +458,21 @@ static void write_process(struct metrics_writer *writer, const struct metrics_so
         const char *name, *type, *help;
         double value;
     } rows[] = {
-        {"process_cpu_seconds_total", "counter", "Total user and system CPU time spent in seconds.", cpu},
-        {"process_open_fds", "gauge", "Number of open file descriptors.", open_files},
-        {"process_max_fds", "gauge", "Maximum number of open file descriptors.", most_files},
-        {"process_start_time_seconds", "gauge", "Start time of the process since unix epoch in seconds.",
+        {"process_cpu_seconds_total", "counter", "Processor time that all threads have used, in the kernel too.", cpu},
+        {"process_open_fds", "gauge", "Files and sockets that this process has open.", open_files},
+        {"process_max_fds", "gauge", "Files and sockets that this process may have open.", most_files},
+        {"process_start_time_seconds", "gauge", "When this process started, in Unix seconds.",
          round((double)sources->started_at / 1e7) / 100},
-        {"process_resident_memory_bytes", "gauge", "Resident memory size in bytes.", (double)resident * page},
-        {"process_virtual_memory_bytes", "gauge", "Virtual memory size in bytes.", (double)pages * page},
-        {"process_virtual_memory_max_bytes", "gauge", "Maximum amount of virtual memory available in bytes.",
+        {"process_resident_memory_bytes", "gauge", "Memory of this process that is in RAM, including mapped files.", (double)resident * page},
+        {"process_virtual_memory_bytes", "gauge", "Address space that this process has reserved, used or not.", (double)pages * page},
+        {"process_virtual_memory_max_bytes", "gauge", "Limit on the address space of this process (ulimit -v).",
          limit_of(memory.rlim_cur)},
         {"process_network_receive_bytes_total", "counter",
-         "Number of bytes received by the process over the network.", in},
+         "IP bytes received in this network namespace, by all its processes.", in},
         {"process_network_transmit_bytes_total", "counter",
-         "Number of bytes sent by the process over the network.", out},
-        {"os_fd_used", "gauge", "The number of used file descriptors.", open_files},
-        {"os_fd_limit", "gauge", "The file descriptor limit.", most_files},
+         "IP bytes sent in this network namespace, by all its processes.", out},
+        {"os_fd_used", "gauge", "The same as process_open_fds.", open_files},
+        {"os_fd_limit", "gauge", "The same as process_max_fds.", most_files},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         metrics_single(writer, rows[i].name, rows[i].type, rows[i].help, rows[i].value);
@@ -497,80 +492,49 @@ enum go_value {
     GO_NO_LIMIT
 };
 
+static const char *const go_helps[] = {
+    [GO_ZERO] = "Always 0: this server has no Go runtime.",
+    [GO_THREADS] = "Threads of this process.",
+    [GO_PROCESSORS] = "Processors that this process can use.",
+    [GO_ALLOCATED] = "Bytes that the memory allocator has handed out and not yet got back.",
+    [GO_FREE] = "Bytes that the memory allocator holds in reserve.",
+    [GO_HEAP] = "Bytes that the memory allocator holds, used or in reserve.",
+    [GO_SYSTEM] = "The same as process_resident_memory_bytes.",
+    [GO_PERCENT] = "Always 100: this server has no garbage collector.",
+    [GO_NO_LIMIT] = "Always the largest 64-bit integer: this server has no garbage collector.",
+};
+
 static const struct {
     const char *name, *type;
     enum go_value value;
-    const char *help;
 } go_rows[] = {
-    {"go_gc_gogc_percent", "gauge", GO_PERCENT,
-     "Heap size target percentage configured by the user, otherwise 100. This value is set by the GOGC "
-     "environment variable, and the runtime/debug.SetGCPercent function. Sourced from /gc/gogc:percent."},
-    {"go_gc_gomemlimit_bytes", "gauge", GO_NO_LIMIT,
-     "Go runtime memory limit configured by the user, otherwise math.MaxInt64. This value is set by the "
-     "GOMEMLIMIT environment variable, and the runtime/debug.SetMemoryLimit function. Sourced from "
-     "/gc/gomemlimit:bytes."},
-    {"go_goroutines", "gauge", GO_THREADS, "Number of goroutines that currently exist."},
-    {"go_threads", "gauge", GO_THREADS, "Number of OS threads created."},
-    {"go_sched_gomaxprocs_threads", "gauge", GO_PROCESSORS,
-     "The current runtime.GOMAXPROCS setting, or the number of operating system threads that can execute "
-     "user-level Go code simultaneously. Sourced from /sched/gomaxprocs:threads."},
-    {"go_memstats_alloc_bytes", "gauge", GO_ALLOCATED,
-     "Number of bytes allocated in heap and currently in use. Equals to /memory/classes/heap/objects:bytes."},
-    {"go_memstats_alloc_bytes_total", "counter", GO_ZERO,
-     "Total number of bytes allocated in heap until now, even if released already. Equals to "
-     "/gc/heap/allocs:bytes."},
-    {"go_memstats_buck_hash_sys_bytes", "gauge", GO_ZERO,
-     "Number of bytes used by the profiling bucket hash table. Equals to "
-     "/memory/classes/profiling/buckets:bytes."},
-    {"go_memstats_frees_total", "counter", GO_ZERO,
-     "Total number of heap objects frees. Equals to /gc/heap/frees:objects + /gc/heap/tiny/allocs:objects."},
-    {"go_memstats_gc_sys_bytes", "gauge", GO_ZERO,
-     "Number of bytes used for garbage collection system metadata. Equals to "
-     "/memory/classes/metadata/other:bytes."},
-    {"go_memstats_heap_alloc_bytes", "gauge", GO_ALLOCATED,
-     "Number of heap bytes allocated and currently in use, same as go_memstats_alloc_bytes. Equals to "
-     "/memory/classes/heap/objects:bytes."},
-    {"go_memstats_heap_idle_bytes", "gauge", GO_FREE,
-     "Number of heap bytes waiting to be used. Equals to /memory/classes/heap/released:bytes + "
-     "/memory/classes/heap/free:bytes."},
-    {"go_memstats_heap_inuse_bytes", "gauge", GO_ALLOCATED,
-     "Number of heap bytes that are in use. Equals to /memory/classes/heap/objects:bytes + "
-     "/memory/classes/heap/unused:bytes"},
-    {"go_memstats_heap_objects", "gauge", GO_ZERO,
-     "Number of currently allocated objects. Equals to /gc/heap/objects:objects."},
-    {"go_memstats_heap_released_bytes", "gauge", GO_ZERO,
-     "Number of heap bytes released to OS. Equals to /memory/classes/heap/released:bytes."},
-    {"go_memstats_heap_sys_bytes", "gauge", GO_HEAP,
-     "Number of heap bytes obtained from system. Equals to /memory/classes/heap/objects:bytes + "
-     "/memory/classes/heap/unused:bytes + /memory/classes/heap/released:bytes + "
-     "/memory/classes/heap/free:bytes."},
-    {"go_memstats_last_gc_time_seconds", "gauge", GO_ZERO,
-     "Number of seconds since 1970 of last garbage collection."},
-    {"go_memstats_mallocs_total", "counter", GO_ZERO,
-     "Total number of heap objects allocated, both live and gc-ed. Semantically a counter version for "
-     "go_memstats_heap_objects gauge. Equals to /gc/heap/allocs:objects + /gc/heap/tiny/allocs:objects."},
-    {"go_memstats_mcache_inuse_bytes", "gauge", GO_ZERO,
-     "Number of bytes in use by mcache structures. Equals to /memory/classes/metadata/mcache/inuse:bytes."},
-    {"go_memstats_mcache_sys_bytes", "gauge", GO_ZERO,
-     "Number of bytes used for mcache structures obtained from system. Equals to "
-     "/memory/classes/metadata/mcache/inuse:bytes + /memory/classes/metadata/mcache/free:bytes."},
-    {"go_memstats_mspan_inuse_bytes", "gauge", GO_ZERO,
-     "Number of bytes in use by mspan structures. Equals to /memory/classes/metadata/mspan/inuse:bytes."},
-    {"go_memstats_mspan_sys_bytes", "gauge", GO_ZERO,
-     "Number of bytes used for mspan structures obtained from system. Equals to "
-     "/memory/classes/metadata/mspan/inuse:bytes + /memory/classes/metadata/mspan/free:bytes."},
-    {"go_memstats_next_gc_bytes", "gauge", GO_ZERO,
-     "Number of heap bytes when next garbage collection will take place. Equals to /gc/heap/goal:bytes."},
-    {"go_memstats_other_sys_bytes", "gauge", GO_ZERO,
-     "Number of bytes used for other system allocations. Equals to /memory/classes/other:bytes."},
-    {"go_memstats_stack_inuse_bytes", "gauge", GO_ZERO,
-     "Number of bytes obtained from system for stack allocator in non-CGO environments. Equals to "
-     "/memory/classes/heap/stacks:bytes."},
-    {"go_memstats_stack_sys_bytes", "gauge", GO_ZERO,
-     "Number of bytes obtained from system for stack allocator. Equals to /memory/classes/heap/stacks:bytes "
-     "+ /memory/classes/os-stacks:bytes."},
-    {"go_memstats_sys_bytes", "gauge", GO_SYSTEM,
-     "Number of bytes obtained from system. Equals to /memory/classes/total:byte."},
+    {"go_gc_gogc_percent", "gauge", GO_PERCENT},
+    {"go_gc_gomemlimit_bytes", "gauge", GO_NO_LIMIT},
+    {"go_goroutines", "gauge", GO_THREADS},
+    {"go_threads", "gauge", GO_THREADS},
+    {"go_sched_gomaxprocs_threads", "gauge", GO_PROCESSORS},
+    {"go_memstats_alloc_bytes", "gauge", GO_ALLOCATED},
+    {"go_memstats_alloc_bytes_total", "counter", GO_ZERO},
+    {"go_memstats_buck_hash_sys_bytes", "gauge", GO_ZERO},
+    {"go_memstats_frees_total", "counter", GO_ZERO},
+    {"go_memstats_gc_sys_bytes", "gauge", GO_ZERO},
+    {"go_memstats_heap_alloc_bytes", "gauge", GO_ALLOCATED},
+    {"go_memstats_heap_idle_bytes", "gauge", GO_FREE},
+    {"go_memstats_heap_inuse_bytes", "gauge", GO_ALLOCATED},
+    {"go_memstats_heap_objects", "gauge", GO_ZERO},
+    {"go_memstats_heap_released_bytes", "gauge", GO_ZERO},
+    {"go_memstats_heap_sys_bytes", "gauge", GO_HEAP},
+    {"go_memstats_last_gc_time_seconds", "gauge", GO_ZERO},
+    {"go_memstats_mallocs_total", "counter", GO_ZERO},
+    {"go_memstats_mcache_inuse_bytes", "gauge", GO_ZERO},
+    {"go_memstats_mcache_sys_bytes", "gauge", GO_ZERO},
+    {"go_memstats_mspan_inuse_bytes", "gauge", GO_ZERO},
+    {"go_memstats_mspan_sys_bytes", "gauge", GO_ZERO},
+    {"go_memstats_next_gc_bytes", "gauge", GO_ZERO},
+    {"go_memstats_other_sys_bytes", "gauge", GO_ZERO},
+    {"go_memstats_stack_inuse_bytes", "gauge", GO_ZERO},
+    {"go_memstats_stack_sys_bytes", "gauge", GO_ZERO},
+    {"go_memstats_sys_bytes", "gauge", GO_SYSTEM},
 };
 
 static void write_go(struct metrics_writer *writer)
@@ -590,11 +554,11 @@ static void write_go(struct metrics_writer *writer)
         [GO_NO_LIMIT] = (double)INT64_MAX,
     };
     for (size_t i = 0; i < sizeof(go_rows) / sizeof(go_rows[0]); i++)
-        metrics_single(writer, go_rows[i].name, go_rows[i].type, go_rows[i].help, values[go_rows[i].value]);
-    metrics_begin(writer, "go_info", "gauge", "Information about the Go environment.");
+        metrics_single(writer, go_rows[i].name, go_rows[i].type, go_helps[go_rows[i].value], values[go_rows[i].value]);
+    metrics_begin(writer, "go_info", "gauge", "Always 1, with the version 'none': this server has no Go runtime.");
     metrics_sample(writer, "version=\"none\"", 1);
     metrics_begin(writer, "go_gc_duration_seconds", "summary",
-                  "A summary of the wall-time pause (stop-the-world) duration in garbage collection cycles.");
+                  go_helps[GO_ZERO]);
     metrics_summary(writer, 0, 0);
 }
 
@@ -614,24 +578,24 @@ static void write_identity(struct metrics_writer *writer, struct metrics_sources
     char text[64];
     int64_t cluster = metric_gauge_read(&sources->node->cluster_version);
     one_label(writer, "etcd_server_version",
-              "Which version is running. 1 for 'server_version' label with current version.",
+              "Always 1; the label is the version that this member reports.",
               "server_version", sources->version);
     one_label(
         writer, "etcd_server_go_version",
-        "Which Go version server is running with. 1 for 'server_go_version' label with current version.",
+        "Always 1, with the version 'none': this server has no Go runtime.",
         "server_go_version", "none");
     snprintf(text, sizeof(text), "%llx", (unsigned long long)sources->member_id);
     one_label(writer, "etcd_server_id",
-              "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.",
+              "Always 1; the label is this member's id.",
               "server_id", text);
     if (cluster != 0) {
         snprintf(text, sizeof(text), "%d.%d", (int)(cluster / 1000), (int)(cluster % 1000));
         one_label(writer, "etcd_cluster_version",
-                  "Which version is running. 1 for 'cluster_version' label with current cluster version",
+                  "Always 1; the label is the version on which the members have agreed.",
                   "cluster_version", text);
     }
     metrics_single(writer, "etcd_server_quota_backend_bytes", "gauge",
-                   "Current backend storage quota size in bytes.", (double)sources->quota_bytes);
+                   "Database size at which the NOSPACE alarm is raised (--quota-backend-bytes).", (double)sources->quota_bytes);
     metrics_single(
         writer, "etcd_server_log_write_wait_seconds", "gauge",
         "How long the disk of the WAL has finished no write although some are waiting; 0 if none is.",
@@ -650,8 +614,7 @@ static void write_alarms(struct metrics_writer *writer, struct metrics_sources *
     metric_gauge *const counts[] = {&node->alarm_nospace, &node->alarm_corrupt};
     char labels[LABELS_MAX];
     metrics_begin(writer, "etcd_debugging_server_alarms", "gauge",
-                  "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for "
-                  "'alarm_type' label with type of this alarm");
+                  "1 for each active alarm, labeled with its type and the member that it concerns.");
     for (size_t type = 0; type < 2; type++)
         for (int64_t i = 0; i < metric_gauge_read(counts[type]); i++) {
             snprintf(labels, sizeof(labels), "alarm_type=\"%s\",server_id=\"%llx\"", names[type],
@@ -663,8 +626,7 @@ static void write_alarms(struct metrics_writer *writer, struct metrics_sources *
 static void write_promotions(struct metrics_writer *writer, struct node_metrics *node)
 {
     metrics_begin(writer, "etcd_server_learner_promote_failures", "counter",
-                  "The total number of failed learner promotions (likely learner not ready) while this "
-                  "member is leader.");
+                  "Promotions of learners that this member has refused or could not finish, by reason.");
     for (size_t error = 0; error < API_ERROR_COUNT; error++) {
         uint64_t count = metric_read(&node->learner_promote_failures[error]);
         char labels[LABELS_MAX];
@@ -678,7 +640,7 @@ static void write_gates(struct metrics_writer *writer, const struct metrics_sour
 {
     char labels[LABELS_MAX];
     metrics_begin(writer, "etcd_server_feature_enabled", "gauge",
-                  "Whether or not a feature is enabled. 1 is enabled, 0 is not.");
+                  "1 for each feature gate that is on, 0 for the others.");
     for (unsigned i = 0; i < OPTIONS_GATE_COUNT; i++) {
         snprintf(labels, sizeof(labels), "name=\"%s\",stage=\"%s\"", options_gate_name((enum options_gate)i),
                  options_gate_stage((enum options_gate)i));
@@ -693,10 +655,10 @@ static void write_health(struct metrics_writer *writer, struct metrics_sources *
     struct health_metrics *health = &sources->health;
     char labels[LABELS_MAX];
     metrics_single(writer, "etcd_server_health_success", "counter",
-                   "The total number of successful health checks", (double)metric_read(&health->success));
+                   "Requests to /health that found this member healthy.", (double)metric_read(&health->success));
     metrics_single(writer, "etcd_server_health_failures", "counter",
-                   "The total number of failed health checks", (double)metric_read(&health->failures));
-    metrics_begin(writer, "etcd_server_healthcheck", "gauge", "The result of each kind of healthcheck.");
+                   "Requests to /health that found this member unhealthy.", (double)metric_read(&health->failures));
+    metrics_begin(writer, "etcd_server_healthcheck", "gauge", "1 if this check of /livez or /readyz passed when it last ran, else 0.");
     for (size_t kind = 0; kind < 2; kind++)
         for (size_t i = 0; i < HEALTH_CHECKS; i++) {
             if (metric_read(&health->checks[kind][i][0]) + metric_read(&health->checks[kind][i][1]) == 0)
@@ -705,7 +667,7 @@ static void write_health(struct metrics_writer *writer, struct metrics_sources *
             metrics_sample(writer, labels, (double)metric_gauge_read(&health->latest[kind][i]));
         }
     metrics_begin(writer, "etcd_server_healthchecks_total", "counter",
-                  "The total number of each kind of healthcheck.");
+                  "Runs of each check of /livez and /readyz, by result.");
     for (size_t kind = 0; kind < 2; kind++)
         for (size_t i = 0; i < HEALTH_CHECKS; i++)
             for (size_t result = 0; result < 2; result++) {
@@ -720,9 +682,9 @@ static void write_health(struct metrics_writer *writer, struct metrics_sources *
 static void write_scrapes(struct metrics_writer *writer, struct metrics_sources *sources)
 {
     metrics_single(writer, "promhttp_metric_handler_requests_in_flight", "gauge",
-                   "Current number of scrapes being served.", 1);
+                   "Always 1: the scrape that reads this.", 1);
     metrics_begin(writer, "promhttp_metric_handler_requests_total", "counter",
-                  "Total number of scrapes by HTTP status code.");
+                  "Earlier scrapes of these metrics; all count under code 200.");
     metrics_sample(writer, "code=\"200\"", (double)metric_read(&sources->scrapes));
     metrics_sample(writer, "code=\"500\"", 0);
     metrics_sample(writer, "code=\"503\"", 0);
@@ -762,8 +724,8 @@ static void write_links(struct metrics_writer *writer, struct metrics_sources *s
 {
     char labels[LABELS_MAX];
     static const char *const names[] = {"etcd_network_active_peers", "etcd_network_disconnected_peers_total"};
-    static const char *const helps[] = {"The current number of active peer connections.",
-                                        "The total number of disconnected peers."};
+    static const char *const helps[] = {"1 while this member is connected to the peer, else 0.",
+                                        "Times that this member has lost its connection to the peer."};
     for (size_t family = 0; family < 2 && list->count > 0; family++) {
         metrics_begin(writer, names[family], family == 1 ? "counter" : "gauge", helps[family]);
         for (size_t i = 0; i < list->count; i++) {
@@ -782,7 +744,7 @@ static void write_known(struct metrics_writer *writer, struct metrics_sources *s
                         const struct peer_list *list)
 {
     char labels[LABELS_MAX];
-    metrics_begin(writer, "etcd_network_known_peers", "gauge", "The current number of known peers.");
+    metrics_begin(writer, "etcd_network_known_peers", "gauge", "1 for each member that this one knows, itself included; 0 once it is removed.");
     for (size_t i = 0; i <= list->count; i++) {
         uint64_t remote = i == list->count ? sources->member_id : list->items[i]->id;
         snprintf(labels, sizeof(labels), "Local=\"%llx\",Remote=\"%llx\"",
@@ -791,18 +753,6 @@ static void write_known(struct metrics_writer *writer, struct metrics_sources *s
                        i == list->count ? 1 : (double)metric_gauge_read(&list->items[i]->known));
     }
 }
-
-#define SNAPSHOT_FAMILIES(word)                                                                              \
-    {                                                                                                        \
-        {"etcd_network_snapshot_" word "_success", "Total number of successful snapshot " word "s"},         \
-            {"etcd_network_snapshot_" word "_failures", "Total number of snapshot " word " failures"},       \
-            {"etcd_network_snapshot_" word "_inflights_total",                                               \
-             "Total number of inflight snapshot " word "s"},                                                 \
-        {                                                                                                    \
-            "etcd_network_snapshot_" word "_total_duration_seconds",                                         \
-                "Total latency distributions of v3 snapshot " word "s"                                       \
-        }                                                                                                    \
-    }
 
 enum { SNAPSHOT_SUCCESSES, SNAPSHOT_FAILURES, SNAPSHOT_IN_FLIGHT, SNAPSHOT_DURATION, SNAPSHOT_FAMILY_COUNT };
 
@@ -831,7 +781,17 @@ static void write_snapshots(struct metrics_writer *writer, const struct peer_lis
     static const struct {
         const char *name, *help;
     } families[][SNAPSHOT_FAMILY_COUNT] = {
-        [PEER_SENT] = SNAPSHOT_FAMILIES("send"), [PEER_RECEIVED] = SNAPSHOT_FAMILIES("receive")};
+        [PEER_SENT] = {
+{"etcd_network_snapshot_send_success", "Snapshots that the peer has taken from this member."},
+{"etcd_network_snapshot_send_failures", "Snapshots that did not reach the peer, or that it refused."},
+{"etcd_network_snapshot_send_inflights_total", "Snapshots on their way to the peer now."},
+{"etcd_network_snapshot_send_total_duration_seconds", "Time to send the peer a whole snapshot."}},
+        [PEER_RECEIVED] = {
+{"etcd_network_snapshot_receive_success", "Snapshots that this member has taken from the peer."},
+{"etcd_network_snapshot_receive_failures", "Snapshots from the peer that broke off or were refused."},
+{"etcd_network_snapshot_receive_inflights_total", "Snapshots arriving from the peer now."},
+{"etcd_network_snapshot_receive_total_duration_seconds", "Time to receive and store a whole snapshot from the peer."}},
+};
     static const char *const types[] = {"counter", "counter", "gauge", "histogram"};
     for (size_t direction = 0; direction < 2; direction++)
         for (size_t family = 0; family < SNAPSHOT_FAMILY_COUNT; family++) {
@@ -849,20 +809,20 @@ static void write_peers(struct metrics_writer *writer, struct metrics_sources *s
     write_known(writer, sources, &list);
     if (list.count == 0) return;
     peer_family(writer, &list, "etcd_network_peer_sent_bytes_total",
-                "The total number of bytes sent to peers.", "To", offsetof(struct peer_metrics, sent_bytes));
+                "Bytes of raft messages and snapshots sent to the peer.", "To", offsetof(struct peer_metrics, sent_bytes));
     peer_family(writer, &list, "etcd_network_peer_received_bytes_total",
-                "The total number of bytes received from peers.", "From",
+                "Bytes of raft messages received from the peer.", "From",
                 offsetof(struct peer_metrics, received_bytes));
     peer_family(writer, &list, "etcd_network_peer_sent_failures_total",
-                "The total number of send failures from peers.", "To",
+                "Messages and snapshots for the peer that were dropped or did not arrive.", "To",
                 offsetof(struct peer_metrics, sent_failures));
     peer_family(writer, &list, "etcd_network_peer_received_failures_total",
-                "The total number of receive failures from peers.", "From",
+                "Messages from the peer that were malformed, or dropped because too many were waiting.", "From",
                 offsetof(struct peer_metrics, received_failures));
     write_links(writer, sources, &list);
     write_snapshots(writer, &list);
     metrics_begin(writer, "etcd_network_peer_round_trip_time_seconds", "histogram",
-                  "Round-Trip-Time histogram between peers");
+                  "Time until the peer answers a probe.");
     for (size_t i = 0; i < list.count; i++) {
         snprintf(labels, sizeof(labels), "To=\"%llx\"", (unsigned long long)list.items[i]->id);
         metrics_histogram(writer, labels, &list.items[i]->round_trip, SECONDS);

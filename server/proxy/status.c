@@ -188,21 +188,21 @@ static void write_proxy(struct metrics_writer *writer, struct proxy *proxy)
         const char *name, *type, *help;
         double value;
     } rows[] = {
-        {"etcd_grpc_proxy_cache_hits_total", "gauge", "Total number of cache hits",
+        {"etcd_grpc_proxy_cache_hits_total", "gauge", "Reads that the proxy has answered from its cache.",
          (double)metric_read(&cache->hits)},
-        {"etcd_grpc_proxy_cache_keys_total", "gauge", "Total number of keys/ranges cached",
+        {"etcd_grpc_proxy_cache_keys_total", "gauge", "Answers that the cache holds now.",
          (double)metric_gauge_read(&cache->entries)},
-        {"etcd_grpc_proxy_cache_misses_total", "gauge", "Total number of cache misses",
+        {"etcd_grpc_proxy_cache_misses_total", "gauge", "Reads that the proxy looked for in its cache and did not find.",
          (double)metric_read(&cache->misses)},
-        {"etcd_grpc_proxy_events_coalescing_total", "counter", "Total number of events coalescing",
+        {"etcd_grpc_proxy_events_coalescing_total", "counter", "Watch responses that the members did not have to send, because watchers share a watch.",
          (double)metric_read(&feeds->shared_events)},
         {"etcd_grpc_proxy_owned_keys", "gauge",
-         "Number of keys that this proxy owns (--experimental-leasing-prefix)",
+         "Keys that this proxy owns (--experimental-leasing-prefix).",
          owner == NULL ? 0 : (double)metric_gauge_read(&owner->owned)},
         {"etcd_grpc_proxy_owner_reads_total", "counter",
-         "Total number of reads answered as the owner of the key",
+         "Reads that the proxy has answered as the owner of the key.",
          owner == NULL ? 0 : (double)metric_read(&owner->hits)},
-        {"etcd_grpc_proxy_watchers_coalescing_total", "gauge", "Total number of current watchers coalescing",
+        {"etcd_grpc_proxy_watchers_coalescing_total", "gauge", "Watchers that share another's watch on the cluster.",
          shared > 0 ? (double)shared : 0},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
