@@ -398,7 +398,7 @@ static void count_run(struct stand_in *stand_in)
 }
 
 /* One run of the node, by the thread that has the claim. */
-static void run_node(struct engine *engine, struct error *(*run)(struct node *node))
+static void run_once(struct engine *engine, struct error *(*run)(struct node *node))
 {
     struct node *node = engine->node;
     struct stand_in *stand_in = &engine->stand_in;
@@ -451,7 +451,7 @@ static void *run_node(void *argument)
     int64_t gives_way_at = 0;
     for (;;) {
         size_t seen = claim_count(&engine->node_claim);
-        run_node(engine, node_run);
+        run_once(engine, node_run);
         if (engine->stopping && is_drained(engine)) return NULL;
         if (engine->ready.more) {
             give_way(&gives_way_at);
@@ -469,10 +469,10 @@ static void pass_to_node_thread(struct engine *engine)
 }
 
 /* Runs the node once on a thread that has the claim but also other work. The node thread does the rest. */
-static void run_node_here(struct engine *engine)
+static void run_here(struct engine *engine)
 {
     size_t seen = claim_count(&engine->node_claim);
-    run_node(engine, node_run_briefly);
+    run_once(engine, node_run_briefly);
     bool is_done = !engine->ready.more && !engine->stopping && !atomic_load(&engine->is_due) &&
                    engine->ready.wake_at >= engine->sleeps_until;
     if (!is_done || !claim_return(&engine->node_claim, seen)) pass_to_node_thread(engine);
@@ -486,7 +486,7 @@ static void offer_run(struct engine *engine, bool here)
         return;
     }
     if (here && mailbox_waiting(&engine->node_worker.mailbox) <= engine->tasks_here_max)
-        run_node_here(engine);
+        run_here(engine);
     else
         pass_to_node_thread(engine);
 }
