@@ -44,25 +44,25 @@ struct counter_row {
 
 /* Counters and gauges are both 64-bit integers. */
 static const struct counter_row node_rows[] = {
-    GAUGE("etcd_server_has_leader", has_leader, "1 while this member knows a leader. At 0 it can serve no writes."),
-    GAUGE("etcd_server_is_leader", is_leader,
-          "1 on the leader, 0 on all other members."),
-    GAUGE("etcd_server_is_learner", is_learner,
-          "1 while this member is a learner, which has no vote."),
-    COUNTER("etcd_server_leader_changes_seen_total", leader_changes, "Times that this member has learned of a new leader."),
+    GAUGE("etcd_server_has_leader", has_leader,
+          "1 while this member knows a leader. At 0 it can serve no writes."),
+    GAUGE("etcd_server_is_leader", is_leader, "1 on the leader, 0 on all other members."),
+    GAUGE("etcd_server_is_learner", is_learner, "1 while this member is a learner, which has no vote."),
+    COUNTER("etcd_server_leader_changes_seen_total", leader_changes,
+            "Times that this member has learned of a new leader."),
     GAUGE("etcd_server_proposals_committed_total", proposals_committed,
           "Index of the last log entry that this member knows to be committed."),
     GAUGE("etcd_server_proposals_applied_total", proposals_applied,
-          "Index of the last log entry that this member has applied; it should follow the committed index closely."),
+          "Index of the last log entry that this member has applied; it should follow the committed index "
+          "closely."),
     GAUGE("etcd_server_proposals_pending", proposals_pending,
           "Writes that this member has accepted and not yet answered."),
     COUNTER("etcd_server_proposals_failed_total", proposals_failed,
             "Writes that raft refused, or that timed out before they were applied."),
     COUNTER("etcd_server_read_indexes_failed_total", read_indexes_failed,
             "Times that linearizable reads failed because no leader confirmed them."),
-    COUNTER(
-        "etcd_disk_backend_cache_misses_total", cache_misses,
-        "Times that a read waited for a part of the database that was not in memory."),
+    COUNTER("etcd_disk_backend_cache_misses_total", cache_misses,
+            "Times that a read waited for a part of the database that was not in memory."),
     COUNTER("etcd_server_slow_read_indexes_total", slow_read_indexes,
             "Times that the leader was slow to confirm linearizable reads and was asked again."),
     COUNTER("etcd_server_slow_apply_total", slow_applies,
@@ -89,14 +89,18 @@ static const struct counter_row node_rows[] = {
           "Size of the database without its free pages: about what a defragmentation leaves."),
     GAUGE("etcd_mvcc_db_open_read_transactions", open_read_transactions,
           "Readers that hold a state of the database, whose pages cannot be reused meanwhile."),
-    GAUGE("etcd_debugging_auth_revision", auth_revision, "Revision of the users and roles; it grows when they change."),
+    GAUGE("etcd_debugging_auth_revision", auth_revision,
+          "Revision of the users and roles; it grows when they change."),
     GAUGE("etcd_debugging_mvcc_keys_total", keys, "Keys in this member's index."),
-    GAUGE("etcd_debugging_mvcc_watch_stream_total", watch_streams, "Watch streams that are open; each may carry many watchers."),
+    GAUGE("etcd_debugging_mvcc_watch_stream_total", watch_streams,
+          "Watch streams that are open; each may carry many watchers."),
     GAUGE("etcd_debugging_mvcc_watcher_total", watchers, "Watchers on all streams of this member."),
-    GAUGE("etcd_debugging_mvcc_slow_watcher_total", slow_watchers, "Watchers that are behind and catch up from the database."),
+    GAUGE("etcd_debugging_mvcc_slow_watcher_total", slow_watchers,
+          "Watchers that are behind and catch up from the database."),
     GAUGE("etcd_debugging_mvcc_pending_events_total", pending_events,
           "Always 0: see etcd_debugging_mvcc_slow_watcher_total for watchers that are behind."),
-    COUNTER("etcd_debugging_mvcc_events_total", events, "Events handed to watchers, counted once for each watcher."),
+    COUNTER("etcd_debugging_mvcc_events_total", events,
+            "Events handed to watchers, counted once for each watcher."),
     GAUGE("etcd_debugging_mvcc_current_revision", revision, "Newest revision of the keys on this member."),
     GAUGE("etcd_debugging_mvcc_compact_revision", compact_revision,
           "Revision before which the history is compacted."),
@@ -106,8 +110,10 @@ static const struct counter_row node_rows[] = {
           "When a compaction last finished, in Unix seconds; 0 if none has since the start."),
     GAUGE("etcd_debugging_mvcc_total_put_size_in_bytes", put_bytes,
           "Always 0: this server does not add up the sizes of puts."),
-    COUNTER("etcd_debugging_lease_granted_total", leases_granted, "Leases granted since this member started."),
-    COUNTER("etcd_debugging_lease_revoked_total", leases_revoked, "Leases that have ended, on request or by expiry."),
+    COUNTER("etcd_debugging_lease_granted_total", leases_granted,
+            "Leases granted since this member started."),
+    COUNTER("etcd_debugging_lease_revoked_total", leases_revoked,
+            "Leases that have ended, on request or by expiry."),
     COUNTER("etcd_debugging_lease_renewed_total", leases_renewed,
             "Renewals of leases that this member has made as leader."),
     COUNTER("etcd_debugging_server_lease_expired_total", leases_expired,
@@ -212,10 +218,8 @@ static void write_watches(struct metrics_writer *writer, struct service_watch_me
               "Time to send a watcher one response with events, including the wait for a slow client."),
         WATCH("watch_stream_duration_per_event", per_event,
               "Time to send a response with events, divided by their number."),
-        WATCH("control_stream_duration", answers,
-              "Time to send the answer to a request on a watch stream."),
-        WATCH("progress_duration", progress,
-              "Time to send a watcher a progress notification."),
+        WATCH("control_stream_duration", answers, "Time to send the answer to a request on a watch stream."),
+        WATCH("progress_duration", progress, "Time to send a watcher a progress notification."),
     };
 #undef WATCH
     write_histograms(writer, rows, sizeof(rows) / sizeof(rows[0]), watches);
@@ -233,7 +237,8 @@ static void seconds(struct metrics_writer *writer, const char *name, const char 
 static void write_disk(struct metrics_writer *writer, struct metrics_sources *sources)
 {
     seconds(writer, "etcd_disk_wal_fsync_duration_seconds",
-            "Time of one sync of the write-ahead log. Every write waits for one.", &sources->wal->fsync_duration);
+            "Time of one sync of the write-ahead log. Every write waits for one.",
+            &sources->wal->fsync_duration);
     seconds(writer, "etcd_disk_wal_write_duration_seconds",
             "Time of one write to the write-ahead log, without the sync.", &sources->wal->write_duration);
     metrics_single(writer, "etcd_disk_wal_write_bytes_total", "gauge",
@@ -248,10 +253,11 @@ static void write_disk(struct metrics_writer *writer, struct metrics_sources *so
             "Time that a database commit spends assigning pages.", &sources->backend->spill);
     seconds(writer, "etcd_debugging_disk_backend_commit_write_duration_seconds",
             "Time that a database commit spends writing and syncing pages.", &sources->backend->write);
-    seconds(writer, "etcd_disk_backend_defrag_duration_seconds",
-            "Time of one defragmentation.", &sources->backend->defragment);
+    seconds(writer, "etcd_disk_backend_defrag_duration_seconds", "Time of one defragmentation.",
+            &sources->backend->defragment);
     seconds(writer, "etcd_disk_backend_snapshot_duration_seconds",
-            "Time to stream the database to a client, as for etcdctl snapshot save.", &sources->backend->snapshot);
+            "Time to stream the database to a client, as for etcdctl snapshot save.",
+            &sources->backend->snapshot);
     metrics_single(writer, "etcd_disk_defrag_inflight", "gauge",
                    "1 while this member defragments its database.",
                    (double)metric_gauge_read(&sources->backend->defragmenting));
@@ -261,8 +267,7 @@ static void write_disk(struct metrics_writer *writer, struct metrics_sources *so
             "Time to sync a database received from the leader.", &sources->snap->db_fsync_duration);
     seconds(writer, "etcd_snap_db_save_total_duration_seconds",
             "Time to store a database received from the leader.", &sources->snap->db_save_duration);
-    seconds(writer, "etcd_debugging_snap_save_marshalling_duration_seconds",
-            "Time to encode a .snap file.",
+    seconds(writer, "etcd_debugging_snap_save_marshalling_duration_seconds", "Time to encode a .snap file.",
             &sources->snap->marshalling_duration);
     seconds(writer, "etcd_debugging_snap_save_total_duration_seconds",
             "Time to encode, write and sync a .snap file.", &sources->snap->save_duration);
@@ -286,8 +291,7 @@ static const struct {
     {"etcd_grpc_proxy_cache_keys_total", "gauge", only_in_proxy, 0, 0, 1},
     {"etcd_grpc_proxy_cache_misses_total", "gauge", only_in_proxy, 0, 0, 1},
     {"etcd_grpc_proxy_events_coalescing_total", "counter", only_in_proxy, 0, 0, 1},
-    {"etcd_grpc_proxy_watchers_coalescing_total", "gauge", only_in_proxy, 0,
-     0, 1},
+    {"etcd_grpc_proxy_watchers_coalescing_total", "gauge", only_in_proxy, 0, 0, 1},
     {"etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", "histogram",
      "Always empty: the index has no pause of its own in a compaction.", 500000, 14, MILLISECONDS},
 };
@@ -383,14 +387,12 @@ static void write_grpc(struct metrics_writer *writer, struct metrics_sources *so
                    "Bytes in gRPC messages from clients, without framing.", (double)received);
     metrics_single(writer, "etcd_network_client_grpc_sent_bytes_total", "counter",
                    "Bytes in gRPC messages to clients, without framing.", (double)sent);
-    write_method_counters(writer, sources, "grpc_server_started_total",
-                          "Calls that have begun, by method.",
+    write_method_counters(writer, sources, "grpc_server_started_total", "Calls that have begun, by method.",
                           offsetof(struct grpc_method_metrics, started));
     write_method_counters(writer, sources, "grpc_server_msg_received_total",
                           "Messages from clients, by method.",
                           offsetof(struct grpc_method_metrics, messages_received));
-    write_method_counters(writer, sources, "grpc_server_msg_sent_total",
-                          "Messages to clients, by method.",
+    write_method_counters(writer, sources, "grpc_server_msg_sent_total", "Messages to clients, by method.",
                           offsetof(struct grpc_method_metrics, messages_sent));
     write_handled(writer, sources);
 }
@@ -458,15 +460,18 @@ static void write_process(struct metrics_writer *writer, const struct metrics_so
         const char *name, *type, *help;
         double value;
     } rows[] = {
-        {"process_cpu_seconds_total", "counter", "Processor time that all threads have used, in the kernel too.", cpu},
+        {"process_cpu_seconds_total", "counter",
+         "Processor time that all threads have used, in the kernel too.", cpu},
         {"process_open_fds", "gauge", "Files and sockets that this process has open.", open_files},
         {"process_max_fds", "gauge", "Files and sockets that this process may have open.", most_files},
         {"process_start_time_seconds", "gauge", "When this process started, in Unix seconds.",
          round((double)sources->started_at / 1e7) / 100},
-        {"process_resident_memory_bytes", "gauge", "Memory of this process that is in RAM, including mapped files.", (double)resident * page},
-        {"process_virtual_memory_bytes", "gauge", "Address space that this process has reserved, used or not.", (double)pages * page},
-        {"process_virtual_memory_max_bytes", "gauge", "Limit on the address space of this process (ulimit -v).",
-         limit_of(memory.rlim_cur)},
+        {"process_resident_memory_bytes", "gauge",
+         "Memory of this process that is in RAM, including mapped files.", (double)resident * page},
+        {"process_virtual_memory_bytes", "gauge",
+         "Address space that this process has reserved, used or not.", (double)pages * page},
+        {"process_virtual_memory_max_bytes", "gauge",
+         "Limit on the address space of this process (ulimit -v).", limit_of(memory.rlim_cur)},
         {"process_network_receive_bytes_total", "counter",
          "IP bytes received in this network namespace, by all its processes.", in},
         {"process_network_transmit_bytes_total", "counter",
@@ -554,11 +559,12 @@ static void write_go(struct metrics_writer *writer)
         [GO_NO_LIMIT] = (double)INT64_MAX,
     };
     for (size_t i = 0; i < sizeof(go_rows) / sizeof(go_rows[0]); i++)
-        metrics_single(writer, go_rows[i].name, go_rows[i].type, go_helps[go_rows[i].value], values[go_rows[i].value]);
-    metrics_begin(writer, "go_info", "gauge", "Always 1, with the version 'none': this server has no Go runtime.");
+        metrics_single(writer, go_rows[i].name, go_rows[i].type, go_helps[go_rows[i].value],
+                       values[go_rows[i].value]);
+    metrics_begin(writer, "go_info", "gauge",
+                  "Always 1, with the version 'none': this server has no Go runtime.");
     metrics_sample(writer, "version=\"none\"", 1);
-    metrics_begin(writer, "go_gc_duration_seconds", "summary",
-                  go_helps[GO_ZERO]);
+    metrics_begin(writer, "go_gc_duration_seconds", "summary", go_helps[GO_ZERO]);
     metrics_summary(writer, 0, 0);
 }
 
@@ -577,25 +583,22 @@ static void write_identity(struct metrics_writer *writer, struct metrics_sources
 {
     char text[64];
     int64_t cluster = metric_gauge_read(&sources->node->cluster_version);
-    one_label(writer, "etcd_server_version",
-              "Always 1; the label is the version that this member reports.",
+    one_label(writer, "etcd_server_version", "Always 1; the label is the version that this member reports.",
               "server_version", sources->version);
-    one_label(
-        writer, "etcd_server_go_version",
-        "Always 1, with the version 'none': this server has no Go runtime.",
-        "server_go_version", "none");
+    one_label(writer, "etcd_server_go_version",
+              "Always 1, with the version 'none': this server has no Go runtime.", "server_go_version",
+              "none");
     snprintf(text, sizeof(text), "%llx", (unsigned long long)sources->member_id);
-    one_label(writer, "etcd_server_id",
-              "Always 1; the label is this member's id.",
-              "server_id", text);
+    one_label(writer, "etcd_server_id", "Always 1; the label is this member's id.", "server_id", text);
     if (cluster != 0) {
         snprintf(text, sizeof(text), "%d.%d", (int)(cluster / 1000), (int)(cluster % 1000));
         one_label(writer, "etcd_cluster_version",
-                  "Always 1; the label is the version on which the members have agreed.",
-                  "cluster_version", text);
+                  "Always 1; the label is the version on which the members have agreed.", "cluster_version",
+                  text);
     }
     metrics_single(writer, "etcd_server_quota_backend_bytes", "gauge",
-                   "Database size at which the NOSPACE alarm is raised (--quota-backend-bytes).", (double)sources->quota_bytes);
+                   "Database size at which the NOSPACE alarm is raised (--quota-backend-bytes).",
+                   (double)sources->quota_bytes);
     metrics_single(
         writer, "etcd_server_log_write_wait_seconds", "gauge",
         "How long the disk of the WAL has finished no write although some are waiting; 0 if none is.",
@@ -655,10 +658,13 @@ static void write_health(struct metrics_writer *writer, struct metrics_sources *
     struct health_metrics *health = &sources->health;
     char labels[LABELS_MAX];
     metrics_single(writer, "etcd_server_health_success", "counter",
-                   "Requests to /health that found this member healthy.", (double)metric_read(&health->success));
+                   "Requests to /health that found this member healthy.",
+                   (double)metric_read(&health->success));
     metrics_single(writer, "etcd_server_health_failures", "counter",
-                   "Requests to /health that found this member unhealthy.", (double)metric_read(&health->failures));
-    metrics_begin(writer, "etcd_server_healthcheck", "gauge", "1 if this check of /livez or /readyz passed when it last ran, else 0.");
+                   "Requests to /health that found this member unhealthy.",
+                   (double)metric_read(&health->failures));
+    metrics_begin(writer, "etcd_server_healthcheck", "gauge",
+                  "1 if this check of /livez or /readyz passed when it last ran, else 0.");
     for (size_t kind = 0; kind < 2; kind++)
         for (size_t i = 0; i < HEALTH_CHECKS; i++) {
             if (metric_read(&health->checks[kind][i][0]) + metric_read(&health->checks[kind][i][1]) == 0)
@@ -744,7 +750,8 @@ static void write_known(struct metrics_writer *writer, struct metrics_sources *s
                         const struct peer_list *list)
 {
     char labels[LABELS_MAX];
-    metrics_begin(writer, "etcd_network_known_peers", "gauge", "1 for each member that this one knows, itself included; 0 once it is removed.");
+    metrics_begin(writer, "etcd_network_known_peers", "gauge",
+                  "1 for each member that this one knows, itself included; 0 once it is removed.");
     for (size_t i = 0; i <= list->count; i++) {
         uint64_t remote = i == list->count ? sources->member_id : list->items[i]->id;
         snprintf(labels, sizeof(labels), "Local=\"%llx\",Remote=\"%llx\"",
@@ -781,17 +788,23 @@ static void write_snapshots(struct metrics_writer *writer, const struct peer_lis
     static const struct {
         const char *name, *help;
     } families[][SNAPSHOT_FAMILY_COUNT] = {
-        [PEER_SENT] = {
-{"etcd_network_snapshot_send_success", "Snapshots that the peer has taken from this member."},
-{"etcd_network_snapshot_send_failures", "Snapshots that did not reach the peer, or that it refused."},
-{"etcd_network_snapshot_send_inflights_total", "Snapshots on their way to the peer now."},
-{"etcd_network_snapshot_send_total_duration_seconds", "Time to send the peer a whole snapshot."}},
-        [PEER_RECEIVED] = {
-{"etcd_network_snapshot_receive_success", "Snapshots that this member has taken from the peer."},
-{"etcd_network_snapshot_receive_failures", "Snapshots from the peer that broke off or were refused."},
-{"etcd_network_snapshot_receive_inflights_total", "Snapshots arriving from the peer now."},
-{"etcd_network_snapshot_receive_total_duration_seconds", "Time to receive and store a whole snapshot from the peer."}},
-};
+        [PEER_SENT] = {{"etcd_network_snapshot_send_success",
+                        "Snapshots that the peer has taken from this member."},
+                       {"etcd_network_snapshot_send_failures",
+                        "Snapshots that did not reach the peer, or that it refused."},
+                       {"etcd_network_snapshot_send_inflights_total",
+                        "Snapshots on their way to the peer now."},
+                       {"etcd_network_snapshot_send_total_duration_seconds",
+                        "Time to send the peer a whole snapshot."}},
+        [PEER_RECEIVED] = {{"etcd_network_snapshot_receive_success",
+                            "Snapshots that this member has taken from the peer."},
+                           {"etcd_network_snapshot_receive_failures",
+                            "Snapshots from the peer that broke off or were refused."},
+                           {"etcd_network_snapshot_receive_inflights_total",
+                            "Snapshots arriving from the peer now."},
+                           {"etcd_network_snapshot_receive_total_duration_seconds",
+                            "Time to receive and store a whole snapshot from the peer."}},
+    };
     static const char *const types[] = {"counter", "counter", "gauge", "histogram"};
     for (size_t direction = 0; direction < 2; direction++)
         for (size_t family = 0; family < SNAPSHOT_FAMILY_COUNT; family++) {
@@ -809,7 +822,8 @@ static void write_peers(struct metrics_writer *writer, struct metrics_sources *s
     write_known(writer, sources, &list);
     if (list.count == 0) return;
     peer_family(writer, &list, "etcd_network_peer_sent_bytes_total",
-                "Bytes of raft messages and snapshots sent to the peer.", "To", offsetof(struct peer_metrics, sent_bytes));
+                "Bytes of raft messages and snapshots sent to the peer.", "To",
+                offsetof(struct peer_metrics, sent_bytes));
     peer_family(writer, &list, "etcd_network_peer_received_bytes_total",
                 "Bytes of raft messages received from the peer.", "From",
                 offsetof(struct peer_metrics, received_bytes));
@@ -817,8 +831,8 @@ static void write_peers(struct metrics_writer *writer, struct metrics_sources *s
                 "Messages and snapshots for the peer that were dropped or did not arrive.", "To",
                 offsetof(struct peer_metrics, sent_failures));
     peer_family(writer, &list, "etcd_network_peer_received_failures_total",
-                "Messages from the peer that were malformed, or dropped because too many were waiting.", "From",
-                offsetof(struct peer_metrics, received_failures));
+                "Messages from the peer that were malformed, or dropped because too many were waiting.",
+                "From", offsetof(struct peer_metrics, received_failures));
     write_links(writer, sources, &list);
     write_snapshots(writer, &list);
     metrics_begin(writer, "etcd_network_peer_round_trip_time_seconds", "histogram",
