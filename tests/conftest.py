@@ -1,0 +1,89 @@
+"""The fixtures and the tiers of the tests that start processes. harness/__init__.py tells what else there is."""
+import pytest
+from harness import options
+from harness.certificates import Certificates
+from harness.programs import Release
+from harness.sandbox import Sandbox
+
+
+@pytest.fixture
+def sandbox():
+    """Makes members, clusters, networks and terminals of any kind."""
+    with Sandbox() as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def module_sandbox():
+    """For what the tests of a file share. Each of them must still pass alone."""
+    with Sandbox() as made:
+        yield made
+
+
+@pytest.fixture
+def member(sandbox):
+    """One of ours, serving."""
+    return sandbox.member().start()
+
+
+@pytest.fixture
+def cluster(sandbox):
+    """Three of ours, serving."""
+    return sandbox.cluster().start()
+
+
+@pytest.fixture
+def terminal(sandbox):
+    """terminal(program, *arguments) starts a program on a pseudo-terminal."""
+    return sandbox.terminal
+
+
+@pytest.fixture(scope="session")
+def certificates(tmp_path_factory):
+    """Shared by all tests: one that revokes or replaces certificates makes an Authority of its own."""
+    return Certificates(tmp_path_factory.mktemp("certificates"))
+
+
+def pytest_addoption(parser):
+    parser.addoption("--soak", action="store_true", help="the long sizes, new seeds, and the tests that only the soak has")
+    parser.addoption("--seed", type=int, help="the seed for generators; with --soak, the first")
+    parser.addoption("--seconds", type=int, default=options.seconds, help="how long each generator runs with --soak")
+    parser.addoption("--keep", action="store_true", help="keep the folders of the tests, /tmp/etcd-test-*")
+
+
+def pytest_configure(config):
+    for name in "soak", "seed", "seconds", "keep":
+        setattr(options, name, config.getoption(name))
+
+
+def _releases(value):
+    if isinstance(value, (list, tuple)):
+        return [release for one in value for release in _releases(one)]
+    return [value] if isinstance(value, Release) else []
+
+
+def pytest_make_parametrize_id(val):
+    return "+".join(map(repr, _releases(val))) or None
+
+
+def _is_for_soak(item):
+    parameters = list(item.callspec.params.values()) if hasattr(item, "callspec") else []
+    return item.get_closest_marker("soak") or not all(release.in_check for release in _releases(parameters))
+
+
+def pytest_collection_modifyitems(config, items):
+    if options.soak:
+        for item in items:
+            item.add_marker(pytest.mark.timeout(options.seconds + 2 * 3600))
+        return
+    config.hook.pytest_deselected(items=list(filter(_is_for_soak, items)))
+    items[:] = [item for item in items if not _is_for_soak(item)]
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport():
+    """Adds the ends of the logs to a failure."""
+    report = (yield).get_result()
+    for made in Sandbox.open if report.failed else ():
+        made.failed = True
+        report.sections.append(("logs", made.logs()))

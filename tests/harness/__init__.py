@@ -1,0 +1,33 @@
+"""What the tests that start processes are made of. The fixtures are in ../conftest.py.
+
+    programs      where our programs and etcd's are, and run()
+    sandbox       a test's folder, and all that the test has started
+    member        the process of a member or a proxy
+    cluster       members that belong together
+    client        gRPC calls; users makes them with a login, raw_http2 frame by frame, and wire encodes them by hand
+    load          clients that keep a cluster busy and remember what was acknowledged
+    network       cuts, delay and loss between members; relay does the like in front of one port
+    terminal      a program on a pseudo-terminal, and its screen
+    certificates  authorities, certificates and TLS settings
+    waiting       wait_for(), the way to wait
+    options       the sizes and seeds of `check` and of `soak`
+
+A test that lacks something calls pytest.skip() with the reason. Programs, networks and disks do that by themselves.
+"""
+import os
+import resource
+import signal
+
+import pytest
+
+pytest.register_assert_rewrite(*(f"harness.{name}" for name in ("cluster", "load", "member", "raw_http2", "users")))
+
+# nohup and others ignore SIGHUP; the programs started here must not inherit that.
+signal.signal(signal.SIGHUP, signal.SIG_DFL)
+DESCRIPTOR_LIMIT = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+resource.setrlimit(resource.RLIMIT_NOFILE, (DESCRIPTOR_LIMIT, DESCRIPTOR_LIMIT))
+# Neither the user's proxy nor the user's own cluster may reach a test.
+for _name in list(os.environ):
+    if _name.lower().endswith("_proxy") or _name.startswith(("ETCD_", "ETCDCTL_", "OTEL_")) or _name == "NO_COLOR":
+        del os.environ[_name]
+os.environ.update(UBSAN_OPTIONS="print_stacktrace=1", XDG_CONFIG_HOME="/nonexistent")

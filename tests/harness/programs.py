@@ -1,0 +1,115 @@
+"""The programs under test, and those that they are compared with.
+
+    BUILD_DIR    our build; by default the current folder if it is one, else build-check/ or build/ in the source tree
+    RELEASE_DIR  a build without sanitizers, for tests of memory and system calls; by default build/
+    ETCD34_BIN, ETCD35_BIN, ETCD36_BIN, ETCD37_BIN
+                 folders with the programs of etcd; 3.4 is Debian's in /usr/bin, and tests/get-etcd puts 3.5 in its place
+"""
+import functools
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+SOURCE = Path(__file__).resolve().parents[2]
+
+
+def _build(variable, *usual):
+    if os.environ.get(variable):
+        return Path(os.environ[variable]).resolve()
+    return next((folder for folder in usual if (folder / "config.status").exists()), usual[-1])
+
+
+BUILD = _build("BUILD_DIR", Path.cwd(), SOURCE / "build-check", SOURCE / "build")
+
+
+def run(*words, status=0, env=None, timeout=120, text=True, **options):
+    """Runs a command to its end and returns subprocess's result. status: the exit status that it must have; None: any.
+    env adds to the environment. Without `input` or `stdin` the command reads nothing."""
+    if "input" not in options:
+        options.setdefault("stdin", subprocess.DEVNULL)
+    words = [word if isinstance(word, bytes) else str(word) for word in words]
+    done = subprocess.run(words, env={**os.environ, **(env or {})}, capture_output=True, timeout=timeout, text=text,
+                          errors="replace" if text else None, check=False, **options)
+    check_output(done.stderr if text else done.stderr.decode(errors="replace"))
+    if status is not None and done.returncode != status:
+        pytest.fail(f"{words} ended with {done.returncode}, not {status}:\n{done.stdout[-3000:]}\n{done.stderr[-3000:]}")
+    return done
+
+
+def check_output(text):
+    """Fails on the report of a sanitizer or an assertion."""
+    for word in ("Sanitizer", "runtime error:", "Assertion"):
+        if (at := text.find(word)) >= 0:
+            pytest.fail(text[max(0, at - 500):at + 5000])
+
+
+def built(path):
+    """A program that the build makes for the tests, such as tests/bolt/bolt_tool."""
+    assert (BUILD / path).exists(), f"run `make {path}` in {BUILD}"
+    return BUILD / path
+
+
+def installed(name):
+    """A program of the system."""
+    return shutil.which(name) or pytest.skip(f"{name} is not installed")
+
+
+def need_root(purpose):
+    if os.geteuid() != 0:
+        pytest.skip(f"only root can {purpose}")
+
+
+class Release:
+    """The programs of one version: release.etcd, .etcdctl, .etcdutl, .etcdtop. They are looked for when they are used, and a
+    test is skipped if they are missing. A test with a parameter that is not `in_check` belongs to the soak."""
+
+    def __init__(self, name, find, ours=False, in_check=True):
+        self.name, self._find, self.ours, self.in_check = name, find, ours, in_check
+
+    def __repr__(self):
+        return self.name
+
+    @functools.cached_property
+    def folder(self):
+        return self._find()
+
+    etcd = property(lambda self: self.folder / "etcd")
+    etcdctl = property(lambda self: self.folder / "etcdctl")
+    etcdutl = property(lambda self: self.folder / "etcdutl")
+    etcdtop = property(lambda self: self.folder / "etcdtop")
+
+
+def _optimized():
+    for folder in _build("RELEASE_DIR", SOURCE / "build"), BUILD:
+        if (folder / "etcd").exists() and "-fsanitize" not in (folder / "Makefile").read_text():
+            return folder
+    return pytest.skip("RELEASE_DIR names no build without sanitizers")
+
+
+def _real(version, usual="/nonexistent", in_check=True):
+    variable = f"ETCD{version.replace('.', '')}_BIN"
+
+    def find():
+        folder = Path(os.environ.get(variable) or usual).resolve()
+        if not (folder / "etcd").exists() or f"Version: {version}." not in run(folder / "etcd", "--version").stdout:
+            pytest.skip(f"{variable} names no folder with etcd {version}")
+        return folder
+    return Release(f"etcd{version}", find, in_check=in_check)
+
+
+def _earlier(commit):
+    def find():
+        folder = run(SOURCE / "tests/harness/old_release.sh", commit, cwd=BUILD, timeout=3600).stdout.strip()
+        return Path(folder) if folder else pytest.skip(f"there is no git history with the release {commit}")
+    return Release(commit, find, ours=True, in_check=False)
+
+
+OURS = Release("ours", lambda: built("etcd").parent, ours=True)
+OPTIMIZED = Release("optimized", _optimized, ours=True)
+FIRST_RELEASE, LAST_RELEASE = _earlier("a36cc9e"), _earlier("58d8b03")
+ETCD34 = _real("3.4", "/usr/bin")
+ETCD35 = _real("3.5", SOURCE / "build-etcd-3.5")
+ETCD36, ETCD37 = _real("3.6", in_check=False), _real("3.7", in_check=False)
