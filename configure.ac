@@ -1,5 +1,6 @@
 AC_PREREQ([2.71])
-AC_INIT([cetcd], [0.1.0], [], [cetcd])
+dnl Programs, manual pages and packages take name and version from here. A test compares README and NEWS with them.
+AC_INIT([cetcd], [0.2.0], [], [cetcd])
 AC_CONFIG_SRCDIR([src/base/bytes.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIR([m4])
@@ -75,6 +76,9 @@ AC_ARG_ENABLE([werror], [AS_HELP_STRING([--disable-werror], [do not turn warning
 WARNING_CFLAGS="-Wall -Wextra -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wvla -Wundef"
 AS_IF([test "x$enable_werror" = xyes], [WARNING_CFLAGS="$WARNING_CFLAGS -Werror"])
 AC_SUBST([WARNING_CFLAGS])
+
+dnl The programs print their own completion scripts, so `make install` has to run them.
+AM_CONDITIONAL([CAN_RUN_PROGRAMS], [test "x$cross_compiling" != xyes])
 
 dnl Assertions are part of the product's safety: they stay on in every build.
 AC_CONFIG_FILES([Makefile])

@@ -40,6 +40,7 @@ static void catch_signals(struct shell *shell, const struct words *words)
 struct plain_start {
     const char *file; /* file of commands; "" if none was given */
     bool keeps_going;
+    bool wants_version;
 };
 
 /* Returns false if the line contains a command, or a mistake that shell_run then reports. */
@@ -55,7 +56,8 @@ static bool is_plain_start(const struct words *words, struct arena *arena, struc
     command_flags(&path, arena, true, &flags);
     enum flag_outcome outcome = flag_set_parse(&flags, &rest, &left, &reason);
     buf_deinit(&reason);
-    *start = (struct plain_start){flag_string(&flags, "file"), flag_bool(&flags, "keep-going")};
+    *start = (struct plain_start){flag_string(&flags, "file"), flag_bool(&flags, "keep-going"),
+                                  flag_bool(&flags, "version")};
     return outcome == FLAG_PARSED && left.count == 0;
 }
 
@@ -73,6 +75,10 @@ static bool has_input(struct buf *start)
 static int run_without_command(struct shell *shell, const struct words *words,
                                const struct plain_start *start)
 {
+    if (start->wants_version) {
+        shell_print(shell, "%s", help_version(&command_root, true, shell->arena));
+        return SHELL_OK;
+    }
     if (start->file[0] != 0) return repl_run_file(shell, words, start->file, start->keeps_going, BYTES_EMPTY);
     if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) return repl_run(shell, words);
     struct buf input = {0};

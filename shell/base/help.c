@@ -235,6 +235,12 @@ void help_usage(struct buf *out, const struct command_path *path, struct arena *
         buf_printf(out, "\nUse \"%s [command] --help\" for more information about a command.\n", program);
 }
 
+const char *help_version(const struct command *root, bool with_release, struct arena *arena)
+{
+    return arena_printf(arena, "%s version: %s\nAPI version: %s\n%s", root->name, ETCD_VERSION,
+                        ETCD_API_LEVEL, with_release ? PACKAGE_NAME " release: " PACKAGE_VERSION "\n" : "");
+}
+
 /* The commands by topic, on a few lines. */
 static void write_overview(struct buf *out, const struct command *root)
 {
@@ -354,7 +360,7 @@ void help_man_page(struct buf *out, const struct help_manual *manual, struct are
     command_flags(&path, arena, true, &flags);
     buf_printf(out, ".\\\" Made from %s's command table; do not edit.\n.TH ", name);
     upper_case(out, name);
-    buf_printf(out, " 1 \"\" \"etcd %s\" \"User Commands\"\n", ETCD_API_LEVEL);
+    buf_append_string(out, " 1 \"\" \"" PACKAGE_NAME "\" \"User Commands\"\n");
     buf_printf(out, ".SH NAME\n%s \\- %s\n", name, manual->title);
     buf_printf(out, ".SH SYNOPSIS\n.B %s\n%s\n", name, manual->synopsis);
     buf_printf(out, ".SH DESCRIPTION\n.B %s\n%s", name, manual->description);

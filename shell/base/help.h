@@ -17,6 +17,14 @@ void help_global_options(struct buf *out, struct arena *arena);
 void help_operation_usage(struct buf *out, const struct command_path *path, struct arena *arena);
 /* The usage of a command or group, in etcdutl's layout. */
 void help_usage(struct buf *out, const struct command_path *path, struct arena *arena);
+/* The output of `version` and `--version`. Scripts read the two lines of `version`, which are etcd's, so only
+ * `--version` adds our own release. */
+const char *help_version(const struct command *root, bool with_release, struct arena *arena);
+/* The row of `--version` among the flags of a root. */
+#define HELP_VERSION_FLAG                                                                                    \
+    {                                                                                                        \
+        "version", 0, FLAG_BOOL, "false", "print the version and the release", NULL                          \
+    }
 /* The parts of a manual page that are not in the table, in man(7) markup. */
 struct help_section {
     const char *title; /* NULL ends a list */

@@ -4,12 +4,10 @@
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 
-#include <config.h>
-
 static int run_version(struct shell *shell, const struct invocation *line)
 {
     (void)line;
-    shell_print(shell, "etcdctl version: %s\nAPI version: %s\n", ETCD_VERSION, ETCD_API_LEVEL);
+    shell_print(shell, "%s", help_version(&command_root, false, shell->arena));
     return SHELL_OK;
 }
 

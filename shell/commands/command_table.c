@@ -71,6 +71,7 @@ static const struct flag root_flags[] = {
      "run the commands in this file (-: standard input) instead of one from the command line", NULL},
     {"keep-going", 0, FLAG_BOOL, "false",
      "with --file or commands on standard input: go on after a command that failed", NULL},
+    HELP_VERSION_FLAG,
     {0},
 };
 

@@ -5,7 +5,6 @@
 #include "base/text.h"
 #include "shell/base/help.h"
 
-#include <config.h>
 #include <errno.h>
 #include <locale.h>
 #include <openssl/sha.h>
@@ -29,10 +28,13 @@ static const struct command *const root_children[] = {
     &etcdutl_migrate,    &etcdutl_snapshot, &version_command, NULL,
 };
 
+static const struct flag root_flags[] = {HELP_VERSION_FLAG, {0}};
+
 static const struct command root = {
     .name = "etcdutl",
     .usage = "",
     .summary = "An administrative command line tool for etcd3.",
+    .flags = root_flags,
     .inherited = global_flags,
     .children = root_children,
 };
@@ -92,7 +94,7 @@ int etcdutl_require(struct shell *shell, const struct invocation *line, const ch
 static int run_version(struct shell *shell, const struct invocation *line)
 {
     (void)line;
-    shell_print(shell, "etcdutl version: %s\nAPI version: %s\n", ETCD_VERSION, ETCD_API_LEVEL);
+    shell_print(shell, "%s", help_version(&root, false, shell->arena));
     return SHELL_OK;
 }
 
@@ -199,6 +201,8 @@ static int run_found(struct shell *shell, const struct command_path *path, const
     enum flag_outcome outcome = flag_set_parse(&line.flags, rest, &line.words, &reason);
     if (outcome == FLAG_MISTAKE)
         status = misuse(shell, path, buf_string(&reason));
+    else if (outcome == FLAG_PARSED && line.command == &root && flag_bool(&line.flags, "version"))
+        shell_print(shell, "%s", help_version(&root, true, shell->arena));
     else if (outcome == FLAG_HELP || line.command->run == NULL)
         status = show_help(shell, path);
     else
