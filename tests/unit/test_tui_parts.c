@@ -1,4 +1,4 @@
-/* The dashboard's input and its results: keys that arrive in pieces, transactions, streams and names. */
+/* The dashboard's input and its results: keys, transactions, streams and names. */
 #include "base/memory.h"
 #include "base/wire.h"
 #include "shell/base/command.h"
@@ -12,9 +12,10 @@
 #include "tui/data/recording.h"
 #include "tui/data/stream.h"
 #include "tui/data/txn_form.h"
-#include "tui/screen/escape.h"
+#include "tui/screen/screen.h"
 #include "tui/screen/term_line.h"
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -25,35 +26,54 @@
 
 #include <cmocka.h>
 
-/* ---- Keys that come in pieces ---- */
+/* ---- Keys ---- */
 
-static void expect_keys(const char *typed, const uint32_t *expected, size_t count)
+/* Types on a pseudo-terminal of this type. Returns the number of keys that the screen has read. */
+static size_t read_typed(const char *type, const char *typed, uint32_t *keys, size_t max)
 {
-    struct escape escape = {.count = 0};
-    struct input ready[64 + ESCAPE_HELD_MAX];
-    size_t got = 0;
-    for (const char *at = typed; *at != 0; at++) {
-        struct input input = {.key = (uint32_t)(unsigned char)*at};
-        got += escape_take(&escape, &input, ready + got);
-    }
-    got += escape_give_up(&escape, ready + got);
-    assert_int_equal(got, count);
-    for (size_t i = 0; i < count; i++) assert_int_equal(ready[i].key, expected[i]);
+    int keyboard = posix_openpt(O_RDWR | O_NOCTTY);
+    assert_true(keyboard >= 0 && unlockpt(keyboard) == 0);
+    int terminal = open(ptsname(keyboard), O_RDWR | O_NOCTTY);
+    int in = dup(STDIN_FILENO), out = dup(STDOUT_FILENO);
+    setenv("TERM", type, 1);
+    setenv("NCURSES_GPM_TERMS", "", 1); /* leaves the mouse daemon of a Linux console alone */
+    fflush(stdout);
+    dup2(terminal, STDIN_FILENO);
+    dup2(terminal, STDOUT_FILENO);
+    struct error *error = screen_open(false);
+    size_t count = 0;
+    struct input input;
+    if (error == NULL && write(keyboard, typed, strlen(typed)) > 0)
+        while (count < max && screen_read(&input)) keys[count++] = input.key;
+    screen_close();
+    dup2(in, STDIN_FILENO);
+    dup2(out, STDOUT_FILENO);
+    close(in);
+    close(out);
+    close(terminal);
+    close(keyboard);
+    assert_null(error);
+    return count;
 }
 
-static void arrow_keys_may_arrive_in_pieces(void **state)
+static void common_keys_work_whatever_the_terminal_is_called(void **state)
 {
     (void)state;
-    const uint32_t moves[] = {INPUT_UP, INPUT_DOWN, 'x', INPUT_HOME, INPUT_PAGE_DOWN};
-    expect_keys("\033[A\033OBx\033[H\033[6~", moves, 5);
-    const uint32_t alone[] = {INPUT_ESCAPE, 'q'};
-    expect_keys("\033q", alone, 2);
-    const uint32_t twice[] = {INPUT_ESCAPE, INPUT_ESCAPE};
-    expect_keys("\033\033", twice, 2);
-    const uint32_t broken[] = {INPUT_ESCAPE, '[', 'k', 'j'};
-    expect_keys("\033[kj", broken, 4);
-    const uint32_t late[] = {INPUT_ESCAPE, INPUT_LEFT};
-    expect_keys("\033\033[D", late, 2);
+    static const char *const types[] = {"xterm-256color", "screen", "linux", "vt100"};
+    static const char typed[] = "\033[A\033OBx\033[H\033[6~\033[21~" /* in both modes */
+                                "\033q"                              /* Alt-q */
+                                "\033[kj"                            /* no key */
+                                "\033\033[D"                         /* Escape, Left */
+                                "\033";
+    static const uint32_t expected[] = {INPUT_UP,        INPUT_DOWN,  'x',          INPUT_HOME,
+                                        INPUT_PAGE_DOWN, INPUT_F(10), INPUT_ESCAPE, 'q',
+                                        INPUT_ESCAPE,    '[',         'k',          'j',
+                                        INPUT_ESCAPE,    INPUT_LEFT,  INPUT_ESCAPE};
+    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
+        uint32_t keys[32];
+        assert_int_equal(read_typed(types[i], typed, keys, 32), sizeof(expected) / sizeof(expected[0]));
+        assert_memory_equal(keys, expected, sizeof(expected));
+    }
 }
 
 /* ---- Transactions ---- */
@@ -718,7 +738,7 @@ static void a_key_means_the_same_everywhere(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(arrow_keys_may_arrive_in_pieces),
+        cmocka_unit_test(common_keys_work_whatever_the_terminal_is_called),
         cmocka_unit_test(lines_are_checked_as_they_change),
         cmocka_unit_test(a_form_filled_from_keys_can_be_sent),
         cmocka_unit_test(the_word_before_the_cursor_is_completed),

@@ -10,7 +10,11 @@
 #include <term.h>
 #include <unistd.h>
 
-enum { ESCAPE_DELAY_MILLISECONDS = 25, COPY_MAX = 256 * 1024 };
+/* How long an ESC may be the beginning of a longer key. Pieces arrive faster than this on a slow line, and
+ * the wait is too short to notice. */
+enum { ESCAPE_DELAY_MILLISECONDS = 200 };
+
+enum { COPY_MAX = 256 * 1024 };
 
 #define MOUSE_EVENTS (BUTTON1_PRESSED | BUTTON4_PRESSED | BUTTON5_PRESSED)
 
@@ -45,6 +49,27 @@ void screen_set_theme(const struct theme *chosen)
     screen_redraw();
 }
 
+/* terminfo describes one mode of the terminal that TERM names, which is often not the one that sends the keys.
+ * So the keys of xterm, the Linux console and rxvt are added, unless terminfo gives them another meaning. */
+static void define_common_keys(void)
+{
+    static const struct {
+        const char *text;
+        int code;
+    } common[] = {
+        {"\033[A", KEY_UP},     {"\033[B", KEY_DOWN},   {"\033[C", KEY_RIGHT},   {"\033[D", KEY_LEFT},
+        {"\033OA", KEY_UP},     {"\033OB", KEY_DOWN},   {"\033OC", KEY_RIGHT},   {"\033OD", KEY_LEFT},
+        {"\033[H", KEY_HOME},   {"\033[F", KEY_END},    {"\033OH", KEY_HOME},    {"\033OF", KEY_END},
+        {"\033[1~", KEY_HOME},  {"\033[4~", KEY_END},   {"\033[7~", KEY_HOME},   {"\033[8~", KEY_END},
+        {"\033[5~", KEY_PPAGE}, {"\033[6~", KEY_NPAGE}, {"\033[3~", KEY_DC},     {"\033[2~", KEY_IC},
+        {"\033[Z", KEY_BTAB},   {"\033OP", KEY_F(1)},   {"\033OQ", KEY_F(2)},    {"\033OR", KEY_F(3)},
+        {"\033OS", KEY_F(4)},   {"\033[15~", KEY_F(5)}, {"\033[17~", KEY_F(6)},  {"\033[18~", KEY_F(7)},
+        {"\033[19~", KEY_F(8)}, {"\033[20~", KEY_F(9)}, {"\033[21~", KEY_F(10)},
+    };
+    for (size_t i = 0; i < sizeof(common) / sizeof(common[0]); i++)
+        if (key_defined(common[i].text) == 0) define_key(common[i].text, common[i].code);
+}
+
 struct error *screen_open(bool colour)
 {
     /* Checked first, because newterm leaks memory when it fails. */
@@ -61,7 +86,8 @@ struct error *screen_open(bool colour)
     raw();
     noecho();
     nonl();
-    keypad(stdscr, TRUE);
+    keypad(stdscr, TRUE); /* loads the keys from terminfo */
+    define_common_keys();
     nodelay(stdscr, TRUE);
     curs_set(0);
     start_colours(colour);

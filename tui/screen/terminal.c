@@ -1,15 +1,10 @@
 #include "tui/screen/terminal.h"
 
-#include "base/duration.h"
 #include "tui/screen/screen.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
-
-/* How long an ESC may be the beginning of a longer key. Pieces arrive faster than this on a slow line, and
- * the wait is too short to notice. */
-#define ESCAPE_PATIENCE (200 * MILLISECOND)
 
 static const int signal_numbers[TERMINAL_SIGNALS] = {SIGWINCH, SIGINT, SIGTERM, SIGHUP, SIGCONT};
 
@@ -30,35 +25,15 @@ void terminal_show(struct terminal *terminal, const struct canvas *canvas)
 
 /* ---- Input ---- */
 
-static void hand_on(struct terminal *terminal, const struct input *ready, size_t count)
-{
-    for (size_t i = 0; i < count; i++) terminal->handler.on_input(terminal->handler.context, &ready[i]);
-}
-
-static void on_escape_timer(struct loop *loop, struct loop_timer *timer)
-{
-    (void)loop;
-    struct terminal *terminal =
-        (struct terminal *)(void *)((char *)timer - offsetof(struct terminal, escape_timer));
-    struct input ready[ESCAPE_HELD_MAX + 1];
-    hand_on(terminal, ready, escape_give_up(&terminal->escape, ready));
-    redraw(terminal);
-}
-
 static void read_keys(struct terminal *terminal)
 {
-    struct input input, ready[ESCAPE_HELD_MAX + 1];
+    struct input input;
     bool any = false;
     while (terminal->lent == TERMINAL_OURS && screen_read(&input)) {
         if (input.key == INPUT_NONE) continue;
-        size_t count = escape_take(&terminal->escape, &input, ready);
-        hand_on(terminal, ready, count);
-        any |= count > 0;
+        terminal->handler.on_input(terminal->handler.context, &input);
+        any = true;
     }
-    if (terminal->escape.count > 0)
-        loop_timer_set(terminal->loop, &terminal->escape_timer, clock_monotonic() + ESCAPE_PATIENCE);
-    else
-        loop_timer_clear(terminal->loop, &terminal->escape_timer);
     if (any && terminal->lent == TERMINAL_OURS) redraw(terminal);
 }
 
@@ -161,7 +136,6 @@ void terminal_open(struct terminal *terminal, struct loop *loop, const struct te
     uv_loop_t *uv = loop_uv(loop);
     terminal->loop = loop;
     terminal->handler = *handler;
-    terminal->escape_timer.run = on_escape_timer;
     uv_poll_init(uv, &terminal->keyboard, STDIN_FILENO);
     terminal->keyboard.data = terminal;
     listen_to_keys(terminal);
@@ -174,7 +148,6 @@ void terminal_open(struct terminal *terminal, struct loop *loop, const struct te
 
 void terminal_close(struct terminal *terminal)
 {
-    loop_timer_clear(terminal->loop, &terminal->escape_timer);
     if (terminal->job.is_running) uv_close((uv_handle_t *)&terminal->job.process, NULL);
     uv_close((uv_handle_t *)&terminal->keyboard, NULL);
     for (size_t i = 0; i < TERMINAL_SIGNALS; i++) uv_close((uv_handle_t *)&terminal->signals[i], NULL);

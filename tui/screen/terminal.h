@@ -6,7 +6,6 @@
 #define TUI_SCREEN_TERMINAL_H
 
 #include "tui/screen/canvas.h"
-#include "tui/screen/escape.h"
 #include "tui/screen/foreground_job.h"
 #include "tui/screen/input.h"
 
@@ -28,8 +27,6 @@ struct terminal {
     struct terminal_handler handler;
     uv_poll_t keyboard;
     uv_signal_t signals[TERMINAL_SIGNALS];
-    struct loop_timer escape_timer;
-    struct escape escape;
     struct foreground_job job;
     enum terminal_lent lent;
     bool waits; /* after the job has ended, wait for Enter so that its output can be read */
