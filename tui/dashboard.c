@@ -1,20 +1,18 @@
 #include "tui/dashboard.h"
 
+#include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/loop.h"
 #include "shell/commands/txn_grammar.h"
 #include "triage/examine.h"
 #include "triage/report.h"
-#include "tui/app/app.h"
 #include "tui/app/ask.h"
-#include "tui/app/edges.h"
 #include "tui/app/runner.h"
 #include "tui/data/follow.h"
 #include "tui/data/recording.h"
+#include "tui/frontend.h"
 #include "tui/once.h"
-#include "tui/screen/screen.h"
-#include "tui/screen/terminal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,17 +37,13 @@ struct core {
 };
 
 struct dashboard {
+    struct frontend frontend; /* first */
     struct core core;
-    struct options *options;
-    struct app *app;
     struct runner *runner;
     struct follower *follower;
     struct recorder *recorder; /* or NULL */
-    struct canvas canvas;
-    struct terminal terminal;
     struct loop_timer round_timer, refresh_timer, frame_timer, route_timer;
     struct buf route; /* the endpoints that the clients have; empty: nothing may be sent */
-    int status;
 };
 
 static struct error *core_open(struct core *core, const struct options *options,
@@ -81,11 +75,6 @@ static void core_close(struct core *core)
     loop_free(core->loop);
 }
 
-static struct dashboard *dashboard_of_timer(struct loop_timer *timer, size_t offset)
-{
-    return (struct dashboard *)(void *)((char *)timer - offset);
-}
-
 /* ---- Requests ---- */
 
 /* Requests what has just become visible. */
@@ -93,13 +82,13 @@ static void send_requests(struct dashboard *dashboard)
 {
     struct key_request request;
     if (dashboard->route.size == 0) return;
-    while (app_next_request(dashboard->app, &request)) asker_ask(dashboard->core.asker, &request);
+    while (app_next_request(dashboard->frontend.app, &request)) asker_ask(dashboard->core.asker, &request);
 }
 
 static void on_route_timer(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    struct dashboard *dashboard = dashboard_of_timer(timer, offsetof(struct dashboard, route_timer));
+    struct dashboard *dashboard = CONTAINER(timer, struct dashboard, route_timer);
     struct route route = route_choose(dashboard->core.model);
     struct buf text = {0};
     route_write(&route, route.serving, &text);
@@ -120,13 +109,12 @@ static void route_soon(struct dashboard *dashboard)
 
 /* ---- Frames ---- */
 
-static void draw(struct dashboard *dashboard)
+static void draw(void *context)
 {
-    int width, height;
+    struct dashboard *dashboard = context;
     loop_timer_clear(dashboard->core.loop, &dashboard->frame_timer);
-    screen_size(&width, &height);
-    app_draw(dashboard->app, &dashboard->canvas, width, height);
-    terminal_show(&dashboard->terminal, &dashboard->canvas);
+    frontend_draw(&dashboard->frontend, &dashboard->frontend.canvas);
+    terminal_show(&dashboard->frontend.terminal, &dashboard->frontend.canvas);
     send_requests(dashboard);
 }
 
@@ -149,25 +137,25 @@ static void refresh(struct dashboard *dashboard)
 {
     loop_timer_clear(dashboard->core.loop, &dashboard->refresh_timer);
     refresh_model(dashboard);
-    app_tick(dashboard->app);
+    app_tick(dashboard->frontend.app);
     draw(dashboard);
 }
 
 static void on_refresh_timer(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    refresh(dashboard_of_timer(timer, offsetof(struct dashboard, refresh_timer)));
+    refresh(CONTAINER(timer, struct dashboard, refresh_timer));
 }
 
 static void on_frame_timer(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    draw(dashboard_of_timer(timer, offsetof(struct dashboard, frame_timer)));
+    draw(CONTAINER(timer, struct dashboard, frame_timer));
 }
 
 static void on_round_timer(struct loop *loop, struct loop_timer *timer)
 {
-    struct dashboard *dashboard = dashboard_of_timer(timer, offsetof(struct dashboard, round_timer));
+    struct dashboard *dashboard = CONTAINER(timer, struct dashboard, round_timer);
     int64_t now = clock_monotonic(), interval = dashboard->core.interval;
     loop_timer_set(loop, timer, now + interval);
     int64_t patience = interval / 2 < FRAME_PATIENCE ? interval / 2 : FRAME_PATIENCE;
@@ -193,42 +181,42 @@ static void on_answer(void *context, const struct answer *answer)
 static void on_key_answer(void *context, const struct key_answer *answer)
 {
     struct dashboard *dashboard = context;
-    app_answer(dashboard->app, answer);
+    app_answer(dashboard->frontend.app, answer);
     draw_soon(dashboard);
 }
 
 static void on_change_done(void *context, const char *what, const char *error)
 {
     struct dashboard *dashboard = context;
-    app_change_done(dashboard->app, what, error);
+    app_change_done(dashboard->frontend.app, what, error);
     draw_soon(dashboard);
 }
 
 static void on_command_output(void *context, struct bytes text)
 {
     struct dashboard *dashboard = context;
-    app_command_output(dashboard->app, text);
+    app_command_output(dashboard->frontend.app, text);
     draw_soon(dashboard);
 }
 
 static void on_command_question(void *context, const char *question)
 {
     struct dashboard *dashboard = context;
-    app_command_asks(dashboard->app, question);
+    app_command_asks(dashboard->frontend.app, question);
     draw_soon(dashboard);
 }
 
 static void on_command_secret(void *context, const char *prompt)
 {
     struct dashboard *dashboard = context;
-    app_command_asks_secret(dashboard->app, prompt);
+    app_command_asks_secret(dashboard->frontend.app, prompt);
     draw_soon(dashboard);
 }
 
 static void on_command_end(void *context, int status)
 {
     struct dashboard *dashboard = context;
-    app_command_ended(dashboard->app, status);
+    app_command_ended(dashboard->frontend.app, status);
     draw_soon(dashboard);
 }
 
@@ -236,17 +224,11 @@ static void on_command_end(void *context, int status)
 static void on_stream_news(void *context)
 {
     struct dashboard *dashboard = context;
-    if (app_shows_streams(dashboard->app) && !loop_timer_is_set(&dashboard->frame_timer))
+    if (app_shows_streams(dashboard->frontend.app) && !loop_timer_is_set(&dashboard->frame_timer))
         loop_timer_set(dashboard->core.loop, &dashboard->frame_timer, clock_monotonic() + STREAM_GATHER);
 }
 
 /* ---- The app's edges ---- */
-
-static void edge_quit(void *context)
-{
-    struct dashboard *dashboard = context;
-    loop_stop(dashboard->core.loop);
-}
 
 static void edge_change(void *context, const struct app_change *change)
 {
@@ -255,7 +237,7 @@ static void edge_change(void *context, const struct app_change *change)
     if (refusal == NULL)
         asker_change(dashboard->core.asker, change);
     else
-        app_message(dashboard->app, MODEL_WARNING, "%s", refusal);
+        app_message(dashboard->frontend.app, MODEL_WARNING, "%s", refusal);
 }
 
 static void edge_command(void *context, const char *line, struct bytes input, size_t columns)
@@ -268,8 +250,8 @@ static void edge_command(void *context, const char *line, struct bytes input, si
         runner_start(dashboard->runner, buf_string(&text), line, input, columns);
     } else {
         buf_printf(&text, "Error: %s\n", route.refusal);
-        app_command_output(dashboard->app, buf_bytes(&text));
-        app_command_ended(dashboard->app, SHELL_FAILED);
+        app_command_output(dashboard->frontend.app, buf_bytes(&text));
+        app_command_ended(dashboard->frontend.app, SHELL_FAILED);
     }
     buf_deinit(&text);
 }
@@ -303,16 +285,16 @@ static bool names_endpoints(const struct words *words)
 static void edge_terminal(void *context, const char *line)
 {
     struct dashboard *dashboard = context;
-    const struct options *options = dashboard->options;
+    const struct options *options = dashboard->frontend.options;
     struct route route = route_choose(dashboard->core.model);
     if (route.refusal != NULL) {
-        app_message(dashboard->app, MODEL_WARNING, "%s", route.refusal);
+        app_message(dashboard->frontend.app, MODEL_WARNING, "%s", route.refusal);
         return;
     }
     struct arena *arena = arena_new();
     struct words words = {.items = NULL};
     if (line != NULL && !txn_split_words(bytes_from_string(line), arena, &words)) {
-        app_message(dashboard->app, MODEL_WARNING, "a quoted text is malformed");
+        app_message(dashboard->frontend.app, MODEL_WARNING, "a quoted text is malformed");
         arena_free(arena);
         return;
     }
@@ -328,8 +310,9 @@ static void edge_terminal(void *context, const char *line)
         arguments[count++] = (char *)(uintptr_t)options->connection[i];
     for (size_t i = 0; i < words.count; i++) arguments[count++] = (char *)(uintptr_t)word_string(&words, i);
     const char *title = line == NULL ? NULL : arena_printf(arena, "etcdctl %s", line);
-    struct error *error = terminal_lend(&dashboard->terminal, arguments, options->environment, title);
-    if (error != NULL) app_message(dashboard->app, MODEL_ALERT, "%s", error->text);
+    struct error *error =
+        terminal_lend(&dashboard->frontend.terminal, arguments, options->environment, title);
+    if (error != NULL) app_message(dashboard->frontend.app, MODEL_ALERT, "%s", error->text);
     error_free(error);
     free(program);
     arena_free(arena);
@@ -353,7 +336,7 @@ static bool edge_save(void *context, struct stream *stream, const char *path)
     struct dashboard *dashboard = context;
     struct error *error = follower_save(dashboard->follower, stream, path);
     if (error == NULL) return true;
-    app_message(dashboard->app, MODEL_ALERT, "%s", error->text);
+    app_message(dashboard->frontend.app, MODEL_ALERT, "%s", error->text);
     error_free(error);
     return false;
 }
@@ -378,73 +361,34 @@ static void edge_pause(void *context, bool paused)
     }
 }
 
-static void edge_keep_settings(void *context)
-{
-    struct dashboard *dashboard = context;
-    edge_keep(dashboard->app, &dashboard->options->settings);
-}
-
-static void edge_draw_picture(void *context, const char *path)
-{
-    struct dashboard *dashboard = context;
-    edge_picture(dashboard->app, path);
-}
-
-/* ---- The terminal ---- */
-
-static void on_input(void *context, const struct input *input)
-{
-    struct dashboard *dashboard = context;
-    app_handle(dashboard->app, input);
-}
-
-static void on_draw(void *context)
-{
-    draw(context);
-}
-
-static void on_end(void *context, int status)
-{
-    struct dashboard *dashboard = context;
-    dashboard->status = status;
-    loop_stop(dashboard->core.loop);
-}
-
 struct error *dashboard_run(struct options *options, int *status)
 {
-    screen_set_theme(options->theme);
-    struct dashboard dashboard = {.options = options};
+    struct dashboard dashboard = {.round_timer.run = on_round_timer,
+                                  .refresh_timer.run = on_refresh_timer,
+                                  .frame_timer.run = on_frame_timer,
+                                  .route_timer.run = on_route_timer};
     const struct collect_handler collect = {&dashboard, on_round, on_answer};
     const struct ask_handler answers = {&dashboard, on_key_answer, on_change_done};
     const struct runner_handler runner = {&dashboard, on_command_output, on_command_question,
                                           on_command_secret, on_command_end};
-    const struct terminal_handler terminal = {&dashboard, on_input, on_draw, on_end};
-    const struct app_edges edges = {.context = &dashboard,
-                                    .quit = edge_quit,
-                                    .copy = edge_copy,
-                                    .redraw = edge_redraw,
-                                    .change = edge_change,
+    const struct app_edges edges = {.change = edge_change,
                                     .command = edge_command,
                                     .stop_command = edge_stop_command,
                                     .answer_command = edge_answer_command,
                                     .give_command = edge_give_command,
                                     .terminal = edge_terminal,
-                                    .place = runner_place,
-                                    .read_watch = runner_read_watch,
                                     .follow = edge_follow,
                                     .drop = edge_drop,
                                     .save = edge_save,
-                                    .set_theme = edge_set_theme,
                                     .set_interval = edge_set_interval,
-                                    .pause = edge_pause,
-                                    .keep_settings = edge_keep_settings,
-                                    .picture = edge_draw_picture,
-                                    .complete = runner_complete};
+                                    .pause = edge_pause};
     struct error *error = core_open(&dashboard.core, options, &collect, &answers);
     if (error != NULL) return error;
     if (options->record != NULL)
         error = recorder_open(options->record, dashboard.core.model, &dashboard.recorder);
-    if (error == NULL) error = screen_open(options->colour);
+    if (error == NULL)
+        error = frontend_open(&dashboard.frontend, options, dashboard.core.loop, dashboard.core.model, &edges,
+                              draw);
     if (error != NULL) {
         core_close(&dashboard.core);
         error_free(recorder_close(dashboard.recorder));
@@ -453,31 +397,20 @@ struct error *dashboard_run(struct options *options, int *status)
     dashboard.runner = runner_new(dashboard.core.loop, options->connection, options->connection_count,
                                   options->environment, options->read_only, &runner);
     dashboard.follower = follower_new(dashboard.core.loop, &options->client, on_stream_news, &dashboard);
-    dashboard.app = app_new(dashboard.core.model, &edges, glyphs_get(options->ascii), options->read_only,
-                            &options->settings);
-    dashboard.round_timer.run = on_round_timer;
-    dashboard.refresh_timer.run = on_refresh_timer;
-    dashboard.frame_timer.run = on_frame_timer;
-    dashboard.route_timer.run = on_route_timer;
-    terminal_open(&dashboard.terminal, dashboard.core.loop, &terminal);
     refresh_model(&dashboard);
     draw(&dashboard); /* the first frame does not wait for answers */
     on_round_timer(dashboard.core.loop, &dashboard.round_timer);
-    loop_run(dashboard.core.loop);
+    *status = frontend_run(&dashboard.frontend);
 
-    screen_close();
     loop_timer_clear(dashboard.core.loop, &dashboard.round_timer);
     loop_timer_clear(dashboard.core.loop, &dashboard.refresh_timer);
     loop_timer_clear(dashboard.core.loop, &dashboard.frame_timer);
     loop_timer_clear(dashboard.core.loop, &dashboard.route_timer);
     buf_deinit(&dashboard.route);
-    terminal_close(&dashboard.terminal);
     runner_free(dashboard.runner);
     follower_free(dashboard.follower);
-    app_free(dashboard.app);
-    canvas_deinit(&dashboard.canvas);
+    frontend_close(&dashboard.frontend);
     core_close(&dashboard.core);
-    *status = dashboard.status;
     return recorder_close(dashboard.recorder);
 }
 

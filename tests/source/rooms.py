@@ -55,7 +55,7 @@ tui/data         base api fs net client triage shell/present shell/commands tui/
 tui/app          base api fs net http client triage shell/base shell/commands tui/screen tui/data
 tui/views        base api triage shell/present tui/screen tui/data tui/app
 tui/lab          base api raft fs wal mvcc node sim net client shell/base tui/screen tui/app
-tui              base api net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab
+tui              base api fs net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab
 """
 
 

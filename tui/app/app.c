@@ -66,7 +66,7 @@ void app_message(struct app *app, enum model_severity severity, const char *form
 
 void app_copy(struct app *app, struct bytes text)
 {
-    app->edges.copy(app->edges.context, text);
+    app->edges.copy(text);
 }
 
 void app_change(struct app *app, const struct app_change *change)

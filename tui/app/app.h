@@ -52,9 +52,9 @@ enum app_place { APP_HERE, APP_TERMINAL, APP_FORM, APP_WATCH, APP_NOWHERE };
 struct app_edges {
     void *context;
     void (*quit)(void *context);
-    void (*copy)(void *context, struct bytes text); /* to the terminal's clipboard */
+    void (*copy)(struct bytes text); /* to the terminal's clipboard */
     /* redraws everything, because another program may have written to the terminal */
-    void (*redraw)(void *context);
+    void (*redraw)(void);
     void (*change)(void *context, const struct app_change *change);
     /* Runs a command that reads `input`. Its output arrives through app_command_output, formatted for people
      * in so many columns or, if 0, for programs. */
@@ -72,7 +72,7 @@ struct app_edges {
     void (*drop)(void *context, struct stream *stream);
     /* Saves the stream to this file. NULL stops saving. Returns false after showing the reason. */
     bool (*save)(void *context, struct stream *stream, const char *path);
-    void (*set_theme)(void *context, const struct theme *theme);
+    void (*set_theme)(const struct theme *theme);
     void (*set_interval)(void *context, int64_t interval); /* between refreshes */
     void (*pause)(void *context, bool paused);             /* stops refreshing until it is resumed */
     /* In a recording: moves by so many refreshes; negative: back. NULL: this is not a recording. */

@@ -165,7 +165,7 @@ void app_change_theme(struct app *app, const char *name)
         buf_deinit(&all);
         return;
     }
-    app->edges.set_theme(app->edges.context, theme);
+    app->edges.set_theme(theme);
     app_remember(app, "theme", theme->name);
     app_message(app, MODEL_NOTE, "theme %s: %s", theme->name, theme->description);
 }
@@ -179,7 +179,7 @@ static void run_shell(struct view *view, struct app *app)
 static void run_redraw(struct view *view, struct app *app)
 {
     (void)view;
-    app->edges.redraw(app->edges.context);
+    app->edges.redraw();
 }
 
 static const struct binding common[] = {

@@ -1,0 +1,110 @@
+#include "tui/frontend.h"
+
+#include "fs/replacement.h"
+#include "tui/app/runner.h"
+#include "tui/screen/screen.h"
+#include "tui/screen/svg.h"
+
+#include <unistd.h>
+
+void frontend_draw(struct frontend *frontend, struct canvas *canvas)
+{
+    int width, height;
+    screen_size(&width, &height);
+    app_draw(frontend->app, canvas, width, height);
+}
+
+/* ---- From the terminal ---- */
+
+static void on_input(void *context, const struct input *input)
+{
+    struct frontend *frontend = context;
+    app_handle(frontend->app, input);
+}
+
+static void on_end(void *context, int status)
+{
+    struct frontend *frontend = context;
+    frontend->status = status;
+    loop_stop(frontend->loop);
+}
+
+/* ---- The app's edges ---- */
+
+static void edge_quit(void *context)
+{
+    struct frontend *frontend = context;
+    loop_stop(frontend->loop);
+}
+
+static void edge_keep_settings(void *context)
+{
+    struct frontend *frontend = context;
+    struct error *error = settings_save(&frontend->options->settings);
+    if (error != NULL) app_message(frontend->app, MODEL_WARNING, "%s", error->text);
+    error_free(error);
+}
+
+static void edge_picture(void *context, const char *path)
+{
+    struct frontend *frontend = context;
+    struct app *app = frontend->app;
+    const char *ending = strrchr(path, '.');
+    if ((ending == NULL || strcmp(ending, ".svg") != 0) && access(path, F_OK) == 0) {
+        app_message(app, MODEL_WARNING, "not done: only a .svg file is replaced, and %s exists", path);
+        return;
+    }
+    struct canvas canvas = {.width = 0};
+    struct buf picture = {0};
+    frontend_draw(frontend, &canvas);
+    svg_write(&canvas, &picture);
+    struct error *error = replacement_write(path, 0, buf_bytes(&picture));
+    if (error == NULL)
+        app_message(app, MODEL_NOTE, "the picture is in %s", path);
+    else
+        app_message(app, MODEL_WARNING, "%s cannot be written: %s", path,
+                    error->system != 0 ? strerror(error->system) : error->text);
+    error_free(error);
+    buf_deinit(&picture);
+    canvas_deinit(&canvas);
+}
+
+/* ---- Life ---- */
+
+struct error *frontend_open(struct frontend *frontend, struct options *options, struct loop *loop,
+                            const struct model *model, const struct app_edges *edges,
+                            void (*draw)(void *context))
+{
+    screen_set_theme(options->theme);
+    TRY(screen_open(options->colour));
+    struct app_edges all = *edges;
+    all.context = frontend;
+    all.quit = edge_quit;
+    all.keep_settings = edge_keep_settings;
+    all.picture = edge_picture;
+    all.copy = screen_copy;
+    all.redraw = screen_redraw;
+    all.set_theme = screen_set_theme;
+    all.place = runner_place;
+    all.read_watch = runner_read_watch;
+    all.complete = runner_complete;
+    bool read_only = options->read_only || edges->change == NULL;
+    *frontend = (struct frontend){.options = options, .loop = loop};
+    frontend->app = app_new(model, &all, glyphs_get(options->ascii), read_only, &options->settings);
+    terminal_open(&frontend->terminal, loop, &(struct terminal_handler){frontend, on_input, draw, on_end});
+    return NULL;
+}
+
+int frontend_run(struct frontend *frontend)
+{
+    loop_run(frontend->loop);
+    screen_close();
+    terminal_close(&frontend->terminal);
+    return frontend->status;
+}
+
+void frontend_close(struct frontend *frontend)
+{
+    app_free(frontend->app);
+    canvas_deinit(&frontend->canvas);
+}

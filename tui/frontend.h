@@ -1,0 +1,34 @@
+/* frontend: the app on the terminal, whether its model comes from a running cluster (dashboard.h) or from a
+ * recording (replay.h).
+ *
+ * Each of the two embeds a frontend as its first member, which is the context of all callbacks. */
+#ifndef TUI_FRONTEND_H
+#define TUI_FRONTEND_H
+
+#include "tui/app/app.h"
+#include "tui/options.h"
+#include "tui/screen/terminal.h"
+
+struct frontend {
+    struct options *options;
+    struct loop *loop;
+    struct app *app;
+    struct canvas canvas;
+    struct terminal terminal;
+    int status;
+};
+
+/* Takes control of the terminal and makes the app. `edges` are those that reach the source of the model; the
+ * others are added here. Without `change`, the app is read-only. `draw` is called when the terminal needs a frame. Options, loop and model are
+ * borrowed. */
+struct error *frontend_open(struct frontend *frontend, struct options *options, struct loop *loop,
+                            const struct model *model, const struct app_edges *edges,
+                            void (*draw)(void *context)) __attribute__((warn_unused_result));
+/* Runs the loop until the user quits or a signal arrives, and restores the terminal. Returns the exit status. */
+int frontend_run(struct frontend *frontend);
+/* Call this after frontend_run, and before the loop is freed. */
+void frontend_close(struct frontend *frontend);
+/* Draws a frame of the terminal's size. terminal_show shows it. */
+void frontend_draw(struct frontend *frontend, struct canvas *canvas);
+
+#endif
