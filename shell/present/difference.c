@@ -18,7 +18,9 @@ struct lines {
 
 static struct lines split(struct bytes text)
 {
-    struct lines lines = {mem_zalloc(text.size + 1, sizeof(struct bytes)), 0};
+    size_t newlines = 0;
+    for (size_t i = 0; i < text.size; i++) newlines += text.data[i] == '\n';
+    struct lines lines = {mem_zalloc(newlines + 1, sizeof(struct bytes)), 0};
     while (text.size > 0) {
         const uint8_t *end = memchr(text.data, '\n', text.size);
         size_t size = end == NULL ? text.size : (size_t)(end - text.data);
@@ -29,90 +31,93 @@ static struct lines split(struct bytes text)
     return lines;
 }
 
-/* The marks of the lines, in the order of the output. */
-struct script {
-    char *marks;
-    struct bytes *lines;
-    size_t count;
-};
-
-static void add(struct script *script, char mark, struct bytes line)
+static void add(struct difference *difference, char sign, struct bytes text)
 {
-    script->marks[script->count] = mark;
-    script->lines[script->count++] = line;
+    difference->lines[difference->count++] = (struct difference_line){sign, text};
 }
 
-/* The longest common subsequence of the middle. lengths[i][j] is the one of the lines from i and from j
- * on. */
-static void compare_middle(struct script *script, const struct bytes *before, size_t before_count,
-                           const struct bytes *after, size_t after_count)
+/* Compares by the longest common subsequence. lengths[i][j] is the one of the lines from i and from j on. */
+static void compare_middle(struct difference *difference, struct lines before, struct lines after,
+                           size_t lines_max)
 {
-    size_t i = 0, j = 0, width = after_count + 1;
-    bool fits = before_count * after_count <= PAIRS_MAX;
-    uint32_t *lengths = fits ? mem_zalloc((before_count + 1) * width, sizeof(*lengths)) : NULL;
-    for (size_t row = before_count; fits && row-- > 0;)
-        for (size_t column = after_count; column-- > 0;) {
+    size_t i = 0, j = 0, width = after.count + 1;
+    bool fits =
+        before.count <= lines_max && after.count <= lines_max && before.count * after.count <= PAIRS_MAX;
+    uint32_t *lengths = fits ? mem_zalloc((before.count + 1) * width, sizeof(*lengths)) : NULL;
+    for (size_t row = before.count; fits && row-- > 0;)
+        for (size_t column = after.count; column-- > 0;) {
             uint32_t down = lengths[(row + 1) * width + column], right = lengths[row * width + column + 1];
-            lengths[row * width + column] = bytes_equal(before[row], after[column])
+            lengths[row * width + column] = bytes_equal(before.items[row], after.items[column])
                                                 ? lengths[(row + 1) * width + column + 1] + 1
                                                 : (down > right ? down : right);
         }
-    while (fits && i < before_count && j < after_count) {
-        if (bytes_equal(before[i], after[j])) {
-            add(script, ' ', before[i++]);
+    while (fits && i < before.count && j < after.count) {
+        if (bytes_equal(before.items[i], after.items[j])) {
+            add(difference, ' ', before.items[i++]);
             j++;
         } else if (lengths[(i + 1) * width + j] >= lengths[i * width + j + 1]) {
-            add(script, '-', before[i++]);
+            add(difference, '-', before.items[i++]);
         } else {
-            add(script, '+', after[j++]);
+            add(difference, '+', after.items[j++]);
         }
     }
-    while (i < before_count) add(script, '-', before[i++]);
-    while (j < after_count) add(script, '+', after[j++]);
+    while (i < before.count) add(difference, '-', before.items[i++]);
+    while (j < after.count) add(difference, '+', after.items[j++]);
     free(lengths);
 }
 
-static void write_script(struct buf *out, const struct script *script)
+/* Replaces each run of common lines that are far from a change by one '@'. */
+static void keep_context(struct difference *difference, size_t context)
 {
-    size_t next_change = 0, last_change = SIZE_MAX;
-    bool skipped = false;
-    for (size_t i = 0; i < script->count; i++) {
+    size_t count = difference->count, next_change = 0, shown_until = 0;
+    bool skips = false;
+    difference->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct difference_line line = difference->lines[i];
         if (next_change < i) next_change = i;
-        while (next_change < script->count && script->marks[next_change] == ' ') next_change++;
-        if (script->marks[i] != ' ') last_change = i;
-        bool near = (next_change < script->count && next_change - i <= DIFFERENCE_CONTEXT) ||
-                    (last_change != SIZE_MAX && i - last_change <= DIFFERENCE_CONTEXT);
-        if (near) {
-            if (skipped) buf_append_string(out, "  ...\n");
-            buf_append_byte(out, (uint8_t)script->marks[i]);
-            buf_append_byte(out, ' ');
-            buf_append_bytes(out, script->lines[i]);
-            buf_append_byte(out, '\n');
-        }
-        skipped = !near;
+        while (next_change < count && difference->lines[next_change].sign == ' ') next_change++;
+        if (line.sign != ' ') shown_until = i + context + 1;
+        bool near = i < shown_until || (next_change < count && next_change - i <= context);
+        if (near)
+            add(difference, line.sign, line.text);
+        else if (!skips)
+            add(difference, '@', BYTES_EMPTY);
+        skips = !near;
     }
+}
+
+struct difference difference_of(struct bytes before, struct bytes after, size_t context, size_t lines_max)
+{
+    struct lines a = split(before), b = split(after);
+    struct difference difference = {mem_zalloc(a.count + b.count + 1, sizeof(*difference.lines)), 0};
+    size_t head = 0, tail = 0, least = a.count < b.count ? a.count : b.count;
+    while (head < least && bytes_equal(a.items[head], b.items[head])) head++;
+    while (tail < least - head && bytes_equal(a.items[a.count - tail - 1], b.items[b.count - tail - 1]))
+        tail++;
+    for (size_t i = 0; i < head; i++) add(&difference, ' ', a.items[i]);
+    compare_middle(&difference, (struct lines){a.items + head, a.count - head - tail},
+                   (struct lines){b.items + head, b.count - head - tail}, lines_max);
+    for (size_t i = a.count - tail; i < a.count; i++) add(&difference, ' ', a.items[i]);
+    keep_context(&difference, context);
+    free(a.items);
+    free(b.items);
+    return difference;
 }
 
 void difference_lines(struct buf *out, struct bytes before, struct bytes after)
 {
-    if (bytes_equal(before, after)) return;
-    struct lines old = split(before), new = split(after);
-    struct script script = {mem_zalloc(old.count + new.count + 1, 1),
-                            mem_zalloc(old.count + new.count + 1, sizeof(struct bytes)), 0};
-    size_t start = 0, end = 0;
-    while (start < old.count && start < new.count &&bytes_equal(old.items[start], new.items[start])) start++;
-    while (end < old.count - start && end < new.count - start &&bytes_equal(old.items[old.count - 1 - end],
-                                                                            new.items[new.count - 1 - end]))
-        end++;
-    for (size_t i = 0; i < start; i++) add(&script, ' ', old.items[i]);
-    compare_middle(&script, old.items + start, old.count - start - end, new.items + start,
-                   new.count - start - end);
-    for (size_t i = old.count - end; i < old.count; i++) add(&script, ' ', old.items[i]);
-    write_script(out, &script);
-    free(old.items);
-    free(new.items);
-    free(script.marks);
-    free(script.lines);
+    struct difference difference = difference_of(before, after, DIFFERENCE_CONTEXT, SIZE_MAX);
+    for (size_t i = 0; i < difference.count; i++) {
+        const struct difference_line *line = &difference.lines[i];
+        if (line->sign != '@') {
+            buf_printf(out, "%c ", line->sign);
+            buf_append_bytes(out, line->text);
+            buf_append_byte(out, '\n');
+        } else if (i + 1 < difference.count) {
+            buf_append_string(out, "  ...\n");
+        }
+    }
+    free(difference.lines);
 }
 
 void difference_values(struct buf *out, struct bytes before, struct bytes after)

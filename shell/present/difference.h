@@ -4,6 +4,21 @@
 
 #include "base/buf.h"
 
+struct difference_line {
+    char sign;         /* ' ' in both texts, '-' only before, '+' only after, '@' for common lines left out */
+    struct bytes text; /* without its newline; points into one of the texts */
+};
+
+struct difference {
+    struct difference_line *lines; /* the caller frees them */
+    size_t count;
+};
+
+/* The lines of both texts in order, with `context` common lines around each change. The search for common lines
+ * takes quadratic time. So if the part between the common ends has more than `lines_max` lines in one text, or
+ * millions of pairs of lines, all of it counts as changed. */
+struct difference difference_of(struct bytes before, struct bytes after, size_t context, size_t lines_max);
+
 enum { DIFFERENCE_CONTEXT = 2 };
 
 /* Appends the lines of both texts, preceded by "-" (only before), "+" (only after) or " " (in both). Common

@@ -59,6 +59,26 @@ static void the_names_of_kubernetes_objects_are_shown(void **state)
     buf_deinit(&text);
 }
 
+static void expect_signs(const char *before, const char *after, size_t lines_max, const char *expected)
+{
+    struct difference difference =
+        difference_of(bytes_from_string(before), bytes_from_string(after), 1, lines_max);
+    struct buf signs = {0};
+    for (size_t i = 0; i < difference.count; i++) buf_append_byte(&signs, (uint8_t)difference.lines[i].sign);
+    assert_string_equal(buf_string(&signs), expected);
+    buf_deinit(&signs);
+    free(difference.lines);
+}
+
+static void differences_mark_gaps_and_limit_their_search(void **state)
+{
+    (void)state;
+    expect_signs("a\nb\n", "a\nb\n", 9, "@");
+    expect_signs("a\nb\nc\nd\ne\nf\ng\n", "a\nb\nc\nD\ne\nf\ng\n", 9, "@ -+ @");
+    expect_signs("a\nb\nc\n", "A\nb\nC\n", 3, "-+ -+");
+    expect_signs("a\nb\nc\n", "A\nb\nC\n", 2, "---+++");
+}
+
 static void differences_show_the_changes_and_little_else(void **state)
 {
     (void)state;
@@ -149,6 +169,7 @@ int main(void)
         cmocka_unit_test(advice_names_the_nearest_command),
         cmocka_unit_test(control_characters_become_visible),
         cmocka_unit_test(the_names_of_kubernetes_objects_are_shown),
+        cmocka_unit_test(differences_mark_gaps_and_limit_their_search),
         cmocka_unit_test(differences_show_the_changes_and_little_else),
         cmocka_unit_test(progress_shows_percentage_rate_and_time),
         cmocka_unit_test(records_read_back_from_json_and_yaml),

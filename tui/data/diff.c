@@ -1,6 +1,6 @@
 #include "tui/data/diff.h"
 
-#include "base/memory.h"
+#include "shell/present/difference.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -92,113 +92,13 @@ struct diff_change diff_next(struct bytes *before, struct bytes *after)
                                 bytes_of(new.data + same, new_size)};
 }
 
-/* ---- Lines ---- */
-
-struct lines {
-    struct bytes *items; /* without their newlines */
-    size_t count;
-};
-
-static struct lines split(struct bytes text)
-{
-    struct lines lines = {.items = NULL};
-    while (text.size > 0) {
-        const uint8_t *end = memchr(text.data, '\n', text.size);
-        size_t size = end == NULL ? text.size : (size_t)(end - text.data);
-        if ((lines.count & (lines.count - 1)) == 0) {
-            size_t room = lines.count == 0 ? 1 : lines.count * 2;
-            lines.items = mem_realloc(lines.items, room * sizeof(*lines.items));
-        }
-        lines.items[lines.count++] = bytes_of(text.data, size);
-        if (end != NULL) size++;
-        text = bytes_of(text.data + size, text.size - size);
-    }
-    return lines;
-}
-
-/* The signs of the result, one per line, and the line that each stands for. */
-struct script {
-    char *signs;
-    size_t *lines; /* of `after` for ' ' and '+', of `before` for '-' */
-    size_t count;
-};
-
-static void add(struct script *script, char sign, size_t line)
-{
-    script->signs[script->count] = sign;
-    script->lines[script->count++] = line;
-}
-
-/* Compares the lines between the common ends by their longest common subsequence. */
-static void compare(const struct lines *a, const struct lines *b, size_t head, size_t tail,
-                    struct script *script)
-{
-    size_t rows = a->count - head - tail, columns = b->count - head - tail;
-    bool is_large = rows > DIFF_LINES_MAX || columns > DIFF_LINES_MAX;
-    uint16_t *longest = is_large ? NULL : mem_zalloc((rows + 1) * (columns + 1), sizeof(*longest));
-#define LONGEST(i, j) longest[(i) * (columns + 1) + (j)]
-    for (size_t i = rows; !is_large && i-- > 0;)
-        for (size_t j = columns; j-- > 0;) {
-            uint16_t down = LONGEST(i + 1, j), right = LONGEST(i, j + 1);
-            bool same = bytes_equal(a->items[head + i], b->items[head + j]);
-            LONGEST(i, j) = same ? (uint16_t)(LONGEST(i + 1, j + 1) + 1) : down > right ? down : right;
-        }
-    size_t i = 0, j = 0;
-    while (i < rows || j < columns) {
-        bool both = !is_large && i < rows && j < columns;
-        if (both && bytes_equal(a->items[head + i], b->items[head + j])) {
-            add(script, ' ', head + j++);
-            i++;
-        } else if (i < rows && (!both || LONGEST(i + 1, j) >= LONGEST(i, j + 1))) {
-            add(script, '-', head + i++);
-        } else {
-            add(script, '+', head + j++);
-        }
-    }
-#undef LONGEST
-    free(longest);
-}
-
-static bool is_near_change(const struct script *script, size_t at, size_t context)
-{
-    size_t from = at > context ? at - context : 0;
-    for (size_t i = from; i <= at + context && i < script->count; i++)
-        if (script->signs[i] != ' ') return true;
-    return false;
-}
-
-static void write_script(const struct script *script, const struct lines *a, const struct lines *b,
-                         size_t context, struct buf *out)
-{
-    bool skips = false;
-    for (size_t i = 0; i < script->count; i++) {
-        if (!is_near_change(script, i, context)) {
-            if (!skips) buf_append_string(out, "@\n");
-            skips = true;
-            continue;
-        }
-        skips = false;
-        buf_append_byte(out, (uint8_t)script->signs[i]);
-        buf_append_bytes(out, (script->signs[i] == '-' ? a : b)->items[script->lines[i]]);
-        buf_append_byte(out, '\n');
-    }
-}
-
 void diff_lines(struct bytes before, struct bytes after, size_t context, struct buf *out)
 {
-    struct lines a = split(before), b = split(after);
-    size_t head = 0, tail = 0, least = a.count < b.count ? a.count : b.count;
-    while (head < least && bytes_equal(a.items[head], b.items[head])) head++;
-    while (tail < least - head && bytes_equal(a.items[a.count - tail - 1], b.items[b.count - tail - 1]))
-        tail++;
-    struct script script = {.signs = mem_alloc(a.count + b.count + 1),
-                            .lines = mem_alloc((a.count + b.count + 1) * sizeof(size_t))};
-    for (size_t i = 0; i < head; i++) add(&script, ' ', i);
-    compare(&a, &b, head, tail, &script);
-    for (size_t i = b.count - tail; i < b.count; i++) add(&script, ' ', i);
-    write_script(&script, &a, &b, context, out);
-    free(script.signs);
-    free(script.lines);
-    free(a.items);
-    free(b.items);
+    struct difference difference = difference_of(before, after, context, DIFF_LINES_MAX);
+    for (size_t i = 0; i < difference.count; i++) {
+        buf_append_byte(out, (uint8_t)difference.lines[i].sign);
+        buf_append_bytes(out, difference.lines[i].text);
+        buf_append_byte(out, '\n');
+    }
+    free(difference.lines);
 }

@@ -16,9 +16,7 @@ struct diff_change diff_next(struct bytes *before, struct bytes *after);
 
 enum { DIFF_LINES_MAX = 600 }; /* in each text; longer ones are compared line by line from both ends */
 
-/* Appends the lines of both texts in order, each with its newline and a sign in front: ' ' in both, '-' only
- * before, '+' only after. Of the common lines, only `context` lines around a change are written; "@" stands
- * for the others. */
+/* Appends the lines of difference_of (shell/present/difference.h), each with its sign in front and a newline. */
 void diff_lines(struct bytes before, struct bytes after, size_t context, struct buf *out);
 
 #endif
