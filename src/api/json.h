@@ -23,6 +23,7 @@
 #ifndef API_JSON_H
 #define API_JSON_H
 
+#include "api/json_scan.h"
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/error.h"
@@ -54,36 +55,5 @@ bool json_write_members(struct buf *out, const ProtobufCMessage *message, enum j
 ProtobufCMessage *json_parse(const ProtobufCMessageDescriptor *descriptor, struct bytes text,
                              enum json_dialect dialect, struct arena *arena, size_t *used,
                              struct error **error) __attribute__((warn_unused_result));
-
-/* ---- scanning a stream of values as it arrives ---- */
-
-/* Maximum depth of nested arrays and objects. Go's limit is 10000, but etcd's messages never exceed 100. */
-enum { JSON_DEPTH_MAX = 1024 };
-
-enum json_scan {
-    JSON_SCAN_MORE,  /* all bytes were used, but the value is incomplete */
-    JSON_SCAN_VALUE, /* the value is complete */
-    JSON_SCAN_ERROR, /* invalid JSON: see scanner->reason */
-};
-
-/* Zero-initialised means that a new value begins. */
-struct json_scanner {
-    uint8_t state;
-    bool at_key;                         /* the string is a key, or the colon after a key is next */
-    uint8_t hex_left;                    /* missing digits of a \u escape */
-    unsigned depth;                      /* number of open brackets */
-    const char *word;                    /* missing characters of true, false or null */
-    const char *whole;                   /* the complete word */
-    uint8_t objects[JSON_DEPTH_MAX / 8]; /* one bit per open bracket: it is a brace */
-    char reason[96];
-};
-
-/* Reads up to the end of a value, including blanks before it. *used is the number of bytes read. After
- * JSON_SCAN_VALUE, the next call begins a new value; after JSON_SCAN_ERROR, do not call it again. The scanner
- * does not keep the bytes. */
-enum json_scan json_scan(struct json_scanner *scanner, struct bytes text, size_t *used);
-/* Call this at the end of the input. Returns JSON_SCAN_VALUE if this completes a value, which only a number
- * can need, and JSON_SCAN_MORE if there were only blanks after the last value. */
-enum json_scan json_scan_end(struct json_scanner *scanner);
 
 #endif

@@ -23,11 +23,6 @@ struct token {
     struct bytes raw;
 };
 
-static bool is_blank(uint8_t byte)
-{
-    return byte == ' ' || byte == '\t' || byte == '\n' || byte == '\r';
-}
-
 /* ---- errors ---- */
 
 /* Fails with the text in `what`, and frees it. */
@@ -132,25 +127,17 @@ static bool count_field(struct parse *parse)
 
 static uint8_t peek(struct parse *parse)
 {
-    while (is_blank(parse->text.data[parse->at])) parse->at++;
+    while (json_is_blank(parse->text.data[parse->at])) parse->at++;
     return parse->text.data[parse->at];
 }
 
 /* Reads the next token. Colons and commas are tokens too. The text is valid JSON, so it cannot end early. */
 static struct token next_token(struct parse *parse)
 {
-    uint8_t first = peek(parse);
-    size_t begin = parse->at, end = begin + 1;
-    const uint8_t *text = parse->text.data;
-    if (first == '"') {
-        for (; text[end] != '"'; end++)
-            if (text[end] == '\\') end++;
-        end++;
-    } else if (strchr("{}[],:", first) == NULL) {
-        while (end < parse->text.size && !is_blank(text[end]) && strchr("}],", text[end]) == NULL) end++;
-    }
-    parse->at = end;
-    return (struct token){.at = begin, .raw = bytes_of(text + begin, end - begin)};
+    struct bytes rest = bytes_of(parse->text.data + parse->at, parse->text.size - parse->at),
+                 raw = json_token(&rest);
+    parse->at = parse->text.size - rest.size;
+    return (struct token){.at = parse->at - raw.size, .raw = raw};
 }
 
 static void skip_value(struct parse *parse)
@@ -165,38 +152,6 @@ static void skip_value(struct parse *parse)
 
 /* ---- strings ---- */
 
-static bool is_hex4(const uint8_t *digits)
-{
-    for (int i = 0; i < 4; i++)
-        if (digits[i] == 0 || strchr("0123456789abcdefABCDEF", digits[i]) == NULL) return false;
-    return true;
-}
-
-static uint32_t hex4(const uint8_t *digits)
-{
-    uint32_t value = 0;
-    for (int i = 0; i < 4; i++) {
-        uint8_t c = digits[i];
-        value = value << 4 | (uint32_t)(c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10);
-    }
-    return value;
-}
-
-static bool is_surrogate(uint32_t c)
-{
-    return c >= 0xd800 && c <= 0xdfff;
-}
-
-/* Combines a surrogate with the second one, which must be at the start of `in`. Returns 0 if it is not
- * there. */
-static uint32_t join_pair(uint32_t high, struct bytes in)
-{
-    if (high > 0xdbff || in.data[0] != '\\' || in.data[1] != 'u' || !is_hex4(in.data + 2)) return 0;
-    uint32_t low = hex4(in.data + 2);
-    if (low < 0xdc00 || low > 0xdfff) return 0;
-    return 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00);
-}
-
 static bool bad_escape(struct parse *parse, const struct token *token, struct bytes escape)
 {
     struct buf text = {0}, quoted = {0};
@@ -210,48 +165,31 @@ static bool bad_escape(struct parse *parse, const struct token *token, struct by
     return false;
 }
 
-/* Decodes "\uXXXX" at the start of `in`, or two of them if they form a surrogate pair. *size is the number of
- * bytes used. Like Go, the second one is expected in the following bytes, whatever they are. */
-static bool decode_escape(struct parse *parse, const struct token *token, struct bytes in, struct buf *out,
-                          size_t *size)
+/* Refuses half a surrogate pair that ends at `after`. Like Go, shows the six bytes in which the other half was
+ * expected, whatever they are. */
+static bool half_pair(struct parse *parse, const struct token *token, const uint8_t *after)
 {
-    uint32_t c = hex4(in.data + 2);
-    *size = 6;
-    if (is_surrogate(c)) {
-        const uint8_t *end = parse->text.data + parse->text.size;
-        struct bytes rest = bytes_of(in.data + 6, (size_t)(end - in.data) - 6);
-        if (rest.size < 6) {
-            struct buf text = {0};
-            buf_append_string(&text, "proto: unexpected EOF");
-            return fail_with(parse, &text);
-        }
-        c = join_pair(c, rest);
-        if (c == 0) return bad_escape(parse, token, bytes_of(rest.data, 6));
-        *size = 12;
-    }
-    text_utf8_encode(out, c);
-    return true;
+    if (parse->text.data + parse->text.size - after >= 6) return bad_escape(parse, token, bytes_of(after, 6));
+    struct buf text = {0};
+    buf_append_string(&text, "proto: unexpected EOF");
+    return fail_with(parse, &text);
 }
 
 /* Decodes the characters between the quotes. */
 static bool decode_string(struct parse *parse, const struct token *token, struct buf *out)
 {
-    static const char letters[] = "bfnrt", meanings[] = "\b\f\n\r\t";
     struct bytes in = bytes_of(token->raw.data + 1, token->raw.size - 2);
     while (in.size > 0) {
         uint32_t c;
-        size_t size = 2;
-        const char *letter;
+        size_t size;
         if (in.data[0] != '\\') {
             size = text_utf8_decode(in, &c);
             if (size == 0) return syntax_error(parse, token, "invalid UTF-8 in string", BYTES_EMPTY);
             buf_append(out, in.data, size);
-        } else if (in.data[1] == 'u') {
-            if (!decode_escape(parse, token, in, out, &size)) return false;
-        } else if ((letter = strchr(letters, in.data[1])) != NULL) {
-            buf_append_byte(out, (uint8_t)meanings[letter - letters]);
         } else {
-            buf_append_byte(out, in.data[1]);
+            size = json_unescape(in, &c);
+            if (json_is_surrogate(c)) return half_pair(parse, token, in.data + size);
+            text_utf8_encode(out, c);
         }
         in = bytes_of(in.data + size, in.size - size);
     }
@@ -643,7 +581,7 @@ ProtobufCMessage *json_parse(const ProtobufCMessageDescriptor *descriptor, struc
     enum json_scan scan = json_scan(&scanner, text, &size);
     bool ended = scan == JSON_SCAN_MORE;
     if (ended) scan = json_scan_end(&scanner);
-    while (blanks < size && is_blank(text.data[blanks])) blanks++;
+    while (blanks < size && json_is_blank(text.data[blanks])) blanks++;
     if (scan == JSON_SCAN_ERROR) {
         parse.error = error_new(ERROR_INVALID, "%s", scanner.reason);
     } else if (scan == JSON_SCAN_MORE) {

@@ -1,6 +1,7 @@
-/* Finds the end of JSON values. Like Go's encoding/json, this is a state machine that reads one byte at a
+/* Like that of Go's encoding/json, the scanner is a state machine that reads one byte at a
  * time, with the same error messages. */
-#include "api/json.h"
+#include "api/json_scan.h"
+
 #include "base/text.h"
 
 #include <assert.h>
@@ -25,11 +26,6 @@ enum state {
     NUMBER_E_SIGN,
     NUMBER_EXPONENT,
 };
-
-static bool is_blank(uint8_t byte)
-{
-    return byte == ' ' || byte == '\t' || byte == '\n' || byte == '\r';
-}
 
 static bool is_digit(uint8_t byte)
 {
@@ -148,7 +144,7 @@ static enum json_scan after_value(struct json_scanner *scanner, uint8_t byte)
 
 static enum json_scan between(struct json_scanner *scanner, uint8_t byte)
 {
-    if (is_blank(byte)) return JSON_SCAN_MORE;
+    if (json_is_blank(byte)) return JSON_SCAN_MORE;
     switch ((enum state)scanner->state) {
     case BEGIN_ELEMENT:
         return byte == ']' ? close_bracket(scanner) : begin_value(scanner, byte);
@@ -273,4 +269,72 @@ enum json_scan json_scan_end(struct json_scanner *scanner)
     if (scanner->depth == 0 && state > IN_WORD && digit_wanted(state) == NULL) return value_over(scanner);
     snprintf(scanner->reason, sizeof(scanner->reason), "unexpected EOF");
     return JSON_SCAN_ERROR;
+}
+
+/* ---- tokens ---- */
+
+/* The size of the string at the start, with its quotes; that of the text if the string does not end. */
+static size_t string_size(struct bytes text)
+{
+    const uint8_t *quote = text.data, *end = text.data + text.size;
+    while ((quote = memchr(quote + 1, '"', (size_t)(end - quote) - 1)) != NULL) {
+        const uint8_t *backslashes = quote;
+        while (backslashes[-1] == '\\') backslashes--; /* at most back to the opening quote */
+        if ((quote - backslashes) % 2 == 0) return (size_t)(quote - text.data) + 1;
+    }
+    return text.size;
+}
+
+static bool ends_value(uint8_t byte)
+{
+    return byte == ',' || byte == '}' || byte == ']';
+}
+
+static size_t token_size(struct bytes text)
+{
+    uint8_t first = text.data[0];
+    size_t size = 1;
+    if (first == '"') return string_size(text);
+    if (first == '{' || first == '[' || first == ':' || ends_value(first)) return size;
+    while (size < text.size && !json_is_blank(text.data[size]) && !ends_value(text.data[size])) size++;
+    return size;
+}
+
+struct bytes json_token(struct bytes *rest)
+{
+    struct bytes text = *rest = json_skip_blanks(*rest);
+    if (text.size == 0) return text;
+    size_t size = token_size(text);
+    *rest = bytes_of(text.data + size, text.size - size);
+    return bytes_of(text.data, size);
+}
+
+enum { UNIT_SIZE = 6, PAIR_SIZE = 12 }; /* of \uXXXX, and of two of them */
+
+static uint32_t unit_at(const uint8_t *escape)
+{
+    uint32_t unit = 0;
+    for (size_t i = 2; i < UNIT_SIZE; i++)
+        unit = unit << 4 | (uint32_t)(is_digit(escape[i]) ? escape[i] - '0' : (escape[i] | 0x20) - 'a' + 10);
+    return unit;
+}
+
+size_t json_unescape(struct bytes text, uint32_t *code_point)
+{
+    static const char letters[] = "bfnrt", meanings[] = "\b\f\n\r\t";
+    assert(text.size >= 2 && text.data[0] == '\\');
+    if (text.data[1] != 'u') {
+        const char *letter = strchr(letters, text.data[1]);
+        *code_point = letter == NULL ? text.data[1] : (uint8_t)meanings[letter - letters];
+        return 2;
+    }
+    assert(text.size >= UNIT_SIZE);
+    uint32_t high = *code_point = unit_at(text.data);
+    if (high < 0xd800 || high > 0xdbff) return UNIT_SIZE;
+    if (!bytes_starts_with(bytes_of(text.data + UNIT_SIZE, text.size - UNIT_SIZE), BYTES_LITERAL("\\u")))
+        return UNIT_SIZE;
+    uint32_t low = unit_at(text.data + UNIT_SIZE);
+    if (low < 0xdc00 || low > 0xdfff) return UNIT_SIZE;
+    *code_point = 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00);
+    return PAIR_SIZE;
 }

@@ -1,7 +1,7 @@
 /* json_reader: reads the JSON that Go programs store about members.
  *
  * Member ids use all 64 bits, which JSON libraries for C do not support, so these small documents are read
- * token by token. Like Go's decoder, null leaves a value unchanged and invalid UTF-8 is kept. The caller
+ * value by value, from the tokens of api/json_scan.h. Like Go's decoder, null leaves a value unchanged and invalid UTF-8 is kept. The caller
  * skips unknown fields.
  *
  *     json_enter(&reader, '{');
@@ -15,7 +15,7 @@
 
 #include "base/buf.h"
 
-enum { JSON_DEPTH_MAX = 256 }; /* keys of the v2 API may be deeply nested */
+enum { JSON_READER_DEPTH_MAX = 256 }; /* keys of the v2 API may be deeply nested */
 
 struct json_reader {
     struct bytes rest;

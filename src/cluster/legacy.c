@@ -280,7 +280,7 @@ static void take_node(struct v2_reader *reader, struct bytes value)
 
 static void read_node(struct v2_reader *reader);
 
-/* Reads child nodes; their names extend the path. JSON_DEPTH_MAX limits the recursion. */
+/* Reads child nodes; their names extend the path. JSON_READER_DEPTH_MAX limits the recursion. */
 static void read_children(struct v2_reader *reader)
 {
     struct buf name = {0};

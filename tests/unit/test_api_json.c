@@ -387,6 +387,17 @@ static void what_is_no_json_is_told_in_gos_words(void **state)
     expect_scan_error("1.", "unexpected EOF");
 }
 
+static void any_text_is_cut_into_tokens(void **state)
+{
+    (void)state;
+    struct bytes rest = BYTES_LITERAL(" {\"a\\\\\" :[-1e3,nul ],\"\\\"}\":\"\"}\"open\\\"");
+    struct buf cut = {0};
+    for (struct bytes token; (token = json_token(&rest)).size > 0;)
+        buf_printf(&cut, "%.*s|", (int)token.size, (const char *)token.data);
+    assert_string_equal(buf_string(&cut), "{|\"a\\\\\"|:|[|-1e3|,|nul|]|,|\"\\\"}\"|:|\"\"|}|\"open\\\"|");
+    buf_deinit(&cut);
+}
+
 static void a_stream_of_values_is_cut_one_by_one(void **state)
 {
     (void)state;
@@ -446,6 +457,7 @@ int main(void)
         TEST(strings_are_decoded_and_checked),
         TEST(numbers_may_have_points_and_exponents),
         TEST(what_is_no_json_is_told_in_gos_words),
+        TEST(any_text_is_cut_into_tokens),
         TEST(a_stream_of_values_is_cut_one_by_one),
         TEST(readable_requests_have_text_for_bytes),
     };

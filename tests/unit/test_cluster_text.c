@@ -134,6 +134,17 @@ static void json_is_read_as_go_does(void **state)
     buf_deinit(&text);
 }
 
+/* The gateway refuses both; what members have stored must open. */
+static void json_strings_survive_half_pairs_and_invalid_utf8(void **state)
+{
+    (void)state;
+    struct json_reader reader = json_reader_of(BYTES_LITERAL("\"\\ud83d\\u0041\xff\\ude00\\ud83d\""));
+    struct buf text = {0};
+    assert_true(json_read_string(&reader, &text) && json_at_end(&reader));
+    expect_text(&text, "\uFFFDA\xff\uFFFD\uFFFD");
+    buf_deinit(&text);
+}
+
 static void json_numbers_may_be_negative(void **state)
 {
     (void)state;
@@ -484,6 +495,7 @@ int main(void)
         cmocka_unit_test(url_lists_are_trimmed_checked_and_sorted),
         cmocka_unit_test(listening_needs_an_ip_address),
         cmocka_unit_test(json_is_read_as_go_does),
+        cmocka_unit_test(json_strings_survive_half_pairs_and_invalid_utf8),
         cmocka_unit_test(json_numbers_may_be_negative),
         cmocka_unit_test(malformed_json_is_refused),
         cmocka_unit_test(members_are_written_as_go_does),
