@@ -460,14 +460,12 @@ bool options_pass_over_v2_keys(const struct options *options)
 
 void options_usage(struct buf *out)
 {
-    buf_append_string(out,
-                      "Usage:\n\n  etcd [flags]\n    Start an etcd server.\n\n  etcd --version\n    Show the "
-                      "version of etcd.\n\n  etcd -h | --help\n    Show the help information about etcd.\n\n"
-                      "  etcd --config-file\n    Path to the server configuration file. Note that if a "
-                      "configuration file is provided, other command line flags and environment variables "
-                      "will be ignored.\n\n  etcd gateway\n    Run a TCP proxy that forwards connections to "
-                      "the members of a cluster.\n\n  etcd grpc-proxy\n    Run a gRPC proxy that combines "
-                      "the calls of many clients.\n");
+    buf_append_string(
+        out, "Usage:\n\n  etcd [flags]\n    Run one member of a cluster.\n\n  etcd --version\n    Tell which "
+             "release this is.\n\n  etcd -h | --help\n    List all options.\n\n  etcd --config-file FILE\n   "
+             " Take the options from a YAML file alone, not from flags or variables.\n\n  etcd gateway\n    "
+             "Run a TCP proxy that forwards connections to the members of a cluster.\n\n  etcd grpc-proxy\n  "
+             "  Run a gRPC proxy that combines the calls of many clients.\n");
 }
 
 static const char not_in_etcd[] = " Not in etcd.";

@@ -63,9 +63,10 @@
 
 const struct option option_table[] = {
     /* Member */
-    LIVE("name", OPTION_STRING, name, "default", "Human-readable name of this member."),
+    LIVE("name", OPTION_STRING, name, "default",
+         "Name by which --initial-cluster and the member list know this member."),
     LIVE("data-dir", OPTION_STRING, data_dir, "",
-         "Path to the data directory; empty: NAME.etcd in the working directory."),
+         "Directory for this member's data; empty: NAME.etcd in the working directory."),
     LIVE("wal-dir", OPTION_STRING, wal_dir, "",
          "Separate directory for the write-ahead log; empty: inside the data directory."),
     LIVE("snapshot-count", OPTION_UINT, snapshot_count, "10000",
@@ -80,13 +81,13 @@ const struct option option_table[] = {
     LIVE("initial-election-tick-advance", OPTION_BOOL, initial_election_tick_advance, "true",
          "Shorten the first election timeout after startup, so that a leader is elected sooner."),
     LIVE("listen-peer-urls", OPTION_URLS, listen_peer_urls, "http://localhost:2380",
-         "URLs to listen on for other members."),
+         "URLs at which this member accepts connections from the others."),
     LIVE("listen-client-urls", OPTION_URLS, listen_client_urls, "http://localhost:2379",
-         "URLs to listen on for clients. They serve gRPC, and also HTTP unless --listen-client-http-urls is "
-         "set. With unix or unixs, a URL names a socket file: unix:///PATH, or unix://NAME:PORT in the "
-         "working directory."),
+         "URLs at which this member accepts clients. They serve gRPC, and also HTTP unless "
+         "--listen-client-http-urls is set. With unix or unixs, a URL names a socket file: unix:///PATH, or "
+         "unix://NAME:PORT in the working directory."),
     LIVE("listen-client-http-urls", OPTION_OPTIONAL_URLS, listen_client_http_urls, "",
-         "URLs to listen on for HTTP only. The --listen-client-urls then serve gRPC only."),
+         "URLs that serve clients by HTTP only. The --listen-client-urls then serve gRPC only."),
     LIVE("listen-metrics-urls", OPTION_OPTIONAL_URLS, listen_metrics_urls, "",
          "Additional URLs that serve /metrics, /health, /livez and /readyz."),
     {.name = "max-snapshots",
@@ -94,10 +95,10 @@ const struct option option_table[] = {
      .use = OPTION_LIVE,
      .offset = offsetof(struct options, max_snapshots),
      .initial = "5",
-     .help = "Maximum number of snapshot files to keep; 0: all.",
+     .help = "How many .snap files to keep; 0: all.",
      .notice = "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8."},
     LIVE("max-wals", OPTION_UINT, max_wals, "5",
-         "Maximum number of WAL files to keep; 0: all. Those since the last snapshot always stay."),
+         "How many WAL files to keep; 0: all. Those since the last snapshot always stay."),
     LIVE("quota-backend-bytes", OPTION_INT, quota_backend_bytes, "0",
          "Database size in bytes at which the NOSPACE alarm is raised and the cluster rejects writes; 0: 2 "
          "GiB, negative: no limit."),
@@ -397,7 +398,7 @@ const struct option option_table[] = {
     FLAG_ONLY(
         "config-file", OPTION_STRING, config_file, "",
         "Path to a YAML file with options. All other flags and environment variables are then ignored."),
-    FLAG_ONLY("version", OPTION_BOOL, version, "false", "Print the version and exit."),
+    FLAG_ONLY("version", OPTION_BOOL, version, "false", "Only tell which release this is."),
     FLAG_ONLY("help", OPTION_BOOL, help, "false", NULL),
     FLAG_ONLY("h", OPTION_BOOL, help, "false", NULL),
 

@@ -158,7 +158,7 @@ void help_global_options(struct buf *out, struct arena *arena)
     struct command_path path = {.steps = {&command_root}, .depth = 1};
     struct flag_set flags;
     command_flags(&path, arena, true, &flags);
-    buf_append_string(out, "The following options can be passed to any command:\n\n");
+    buf_append_string(out, "Every command takes these options:\n\n");
     write_options(out, &flags, true, arena);
 }
 
@@ -232,7 +232,7 @@ void help_usage(struct buf *out, const struct command_path *path, struct arena *
     if (path->depth > 1) buf_append_string(out, "\nGlobal Flags:\n");
     write_flag_lines(out, &flags, true, true, arena);
     if (command->children != NULL)
-        buf_printf(out, "\nUse \"%s [command] --help\" for more information about a command.\n", program);
+        buf_printf(out, "\n\"%s [command] --help\" explains one of them.\n", program);
 }
 
 const char *help_version(const struct command *root, bool with_release, struct arena *arena)

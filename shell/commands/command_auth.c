@@ -80,17 +80,18 @@ static int run_status(struct shell *shell, const struct invocation *line)
                                &present_auth_status, NULL);
 }
 
-static const struct command auth_enable = {.name = "enable",
-                                           .usage = "",
-                                           .summary = "Enables authentication",
-                                           .run = run_enable};
+static const struct command auth_enable = {
+    .name = "enable",
+    .usage = "",
+    .summary = "Makes clients log in; the user root must exist, with the role root",
+    .run = run_enable};
 static const struct command auth_disable = {.name = "disable",
                                             .usage = "",
-                                            .summary = "Disables authentication",
+                                            .summary = "Lets every client do everything, without a login",
                                             .run = run_disable};
 static const struct command auth_status = {.name = "status",
                                            .usage = "",
-                                           .summary = "Returns authentication status",
+                                           .summary = "Tells whether clients must log in",
                                            .run = run_status};
 static const struct command *const auth_children[] = {&auth_enable, &auth_disable, &auth_status, NULL};
 
@@ -98,7 +99,7 @@ const struct command command_auth = {
     .name = "auth",
     .topic = TOPIC_USERS,
     .usage = "<enable or disable>",
-    .summary = "Enable or disable authentication",
+    .summary = "Turns logins and permissions on or off",
     .children = auth_children,
 };
 
@@ -300,39 +301,39 @@ static int run_user_revoke_role(struct shell *shell, const struct invocation *li
 }
 
 static const struct command user_add = {.name = "add",
-                                        .usage = "<user name or user:password> [options]",
-                                        .summary = "Adds a new user",
+                                        .usage = "<user name>[:<password>] [options]",
+                                        .summary = "Creates a user, who has no roles yet",
                                         .flags = user_add_flags,
                                         .run = run_user_add};
 static const struct command user_delete = {.name = "delete",
                                            .usage = "<user name>",
-                                           .summary = "Deletes a user",
+                                           .summary = "Removes a user for good",
                                            .run = run_user_delete,
                                            .takes = {WORD_USER}};
 static const struct command user_get = {.name = "get",
                                         .usage = "<user name> [options]",
-                                        .summary = "Gets detailed information of a user",
+                                        .summary = "Shows the roles of a user",
                                         .flags = user_get_flags,
                                         .run = run_user_get,
                                         .takes = {WORD_USER}};
 static const struct command user_list = {.name = "list",
                                          .usage = "",
-                                         .summary = "Lists all users",
+                                         .summary = "Prints the name of each user",
                                          .run = run_user_list};
 static const struct command user_passwd = {.name = "passwd",
                                            .usage = "<user name> [options]",
-                                           .summary = "Changes password of user",
+                                           .summary = "Gives a user a new password",
                                            .flags = passwd_flags,
                                            .run = run_user_passwd,
                                            .takes = {WORD_USER}};
 static const struct command user_grant_role = {.name = "grant-role",
                                                .usage = "<user name> <role name>",
-                                               .summary = "Grants a role to a user",
+                                               .summary = "Gives a user the permissions of a role",
                                                .run = run_user_grant_role,
                                                .takes = {WORD_USER, WORD_ROLE}};
 static const struct command user_revoke_role = {.name = "revoke-role",
                                                 .usage = "<user name> <role name>",
-                                                .summary = "Revokes a role from a user",
+                                                .summary = "Takes a role away from a user",
                                                 .run = run_user_revoke_role,
                                                 .takes = {WORD_USER, WORD_ROLE}};
 static const struct command *const user_children[] = {
@@ -343,7 +344,7 @@ const struct command command_user = {
     .name = "user",
     .topic = TOPIC_USERS,
     .usage = "<subcommand>",
-    .summary = "User related commands",
+    .summary = "Manages users, their passwords and their roles",
     .children = user_children,
 };
 
@@ -474,31 +475,32 @@ static int run_role_revoke(struct shell *shell, const struct invocation *line)
 
 static const struct command role_add = {.name = "add",
                                         .usage = "<role name>",
-                                        .summary = "Adds a new role",
+                                        .summary = "Creates a role, which permits nothing yet",
                                         .run = run_role_add};
 static const struct command role_delete = {.name = "delete",
                                            .usage = "<role name>",
-                                           .summary = "Deletes a role",
+                                           .summary = "Removes a role, also from the users that have it",
                                            .run = run_role_delete,
                                            .takes = {WORD_ROLE}};
 static const struct command role_get = {.name = "get",
                                         .usage = "<role name>",
-                                        .summary = "Gets detailed information of a role",
+                                        .summary = "Shows which keys a role may read and write",
                                         .run = run_role_get,
                                         .takes = {WORD_ROLE}};
 static const struct command role_list = {.name = "list",
                                          .usage = "",
-                                         .summary = "Lists all roles",
+                                         .summary = "Prints the name of each role",
                                          .run = run_role_list};
 static const struct command role_grant = {.name = "grant-permission",
-                                          .usage = "[options] <role name> <permission type> <key> [endkey]",
-                                          .summary = "Grants a key to a role",
+                                          .usage =
+                                              "[options] <role name> <read|write|readwrite> <key> [endkey]",
+                                          .summary = "Lets a role read or write a key or a range",
                                           .flags = permission_flags,
                                           .run = run_role_grant,
                                           .takes = {WORD_ROLE, WORD_PERMISSION, WORD_KEY, WORD_KEY}};
 static const struct command role_revoke = {.name = "revoke-permission",
                                            .usage = "<role name> <key> [endkey]",
-                                           .summary = "Revokes a key from a role",
+                                           .summary = "Takes away a role's permission for a key or a range",
                                            .flags = permission_flags,
                                            .run = run_role_revoke,
                                            .takes = {WORD_ROLE, WORD_KEY, WORD_KEY}};
@@ -510,6 +512,6 @@ const struct command command_role = {
     .name = "role",
     .topic = TOPIC_USERS,
     .usage = "<subcommand>",
-    .summary = "Role related commands",
+    .summary = "Manages roles and what they permit",
     .children = role_children,
 };

@@ -29,14 +29,14 @@ static const struct model data_scale_models[] = {
 enum { MODELS = 4 };
 
 static const struct flag perf_flags[] = {
-    {"load", 0, FLAG_STRING, "s", "how much: s(small), m(medium), l(large), xl(xLarge)", "s m l xl"},
+    {"load", 0, FLAG_STRING, "s", "size of the load, from light to heavy: s, m, l or xl", "s m l xl"},
     {"prefix", 0, FLAG_STRING, "/etcdctl-check-perf/", "what the keys written start with", NULL},
     {"auto-compact", 0, FLAG_BOOL, "false", "compact the history afterwards", NULL},
     {"auto-defrag", 0, FLAG_BOOL, "false", "defragment the members afterwards", NULL},
     {0},
 };
 static const struct flag data_scale_flags[] = {
-    {"load", 0, FLAG_STRING, "s", "how much: s(small), m(medium), l(large), xl(xLarge)", "s m l xl"},
+    {"load", 0, FLAG_STRING, "s", "size of the load, from light to heavy: s, m, l or xl", "s m l xl"},
     {"prefix", 0, FLAG_STRING, "/etcdctl-check-datascale/", "what the keys written start with", NULL},
     {"auto-compact", 0, FLAG_BOOL, "false", "compact the history afterwards", NULL},
     {"auto-defrag", 0, FLAG_BOOL, "false", "defragment the members afterwards", NULL},
@@ -242,13 +242,14 @@ static int run_data_scale(struct shell *shell, const struct invocation *line)
 
 static const struct command check_perf = {.name = "perf",
                                           .usage = "[options]",
-                                          .summary = "Check the performance of the etcd cluster",
+                                          .summary =
+                                              "Writes keys for a minute and judges throughput and latency",
                                           .flags = perf_flags,
                                           .run = run_perf};
 static const struct command check_data_scale = {
     .name = "datascale",
     .usage = "[options]",
-    .summary = "Check the memory usage of holding data for different workloads on a given server endpoint.",
+    .summary = "Writes many keys and tells how much memory they take on a member",
     .description = "The first endpoint's memory is looked at, as its metrics tell it.",
     .flags = data_scale_flags,
     .run = run_data_scale};
@@ -257,6 +258,6 @@ static const struct command *const check_children[] = {&check_data_scale, &check
 const struct command command_check = {
     .name = "check",
     .usage = "<subcommand>",
-    .summary = "commands for checking properties of the etcd cluster",
+    .summary = "Puts a test load on the cluster",
     .children = check_children,
 };

@@ -240,12 +240,12 @@ static int run_health(struct shell *shell, const struct invocation *line)
 static const struct command endpoint_health = {
     .name = "health",
     .usage = "",
-    .summary = "Checks the healthiness of endpoints specified in `--endpoints` flag",
+    .summary = "Tells for each endpoint whether it answers a read and is free of alarms",
     .run = run_health};
 static const struct command endpoint_status = {
     .name = "status",
     .usage = "",
-    .summary = "Prints out the status of endpoints specified in `--endpoints` flag",
+    .summary = "Shows version, database size and raft state of each endpoint",
     .description =
         "The simple format's columns are: endpoint, ID, version, storage version, db size, in use,\n"
         "percentage not in use, quota, is leader, is learner, raft term, raft index, raft applied index,\n"
@@ -254,7 +254,7 @@ static const struct command endpoint_status = {
 static const struct command endpoint_hash = {
     .name = "hashkv",
     .usage = "",
-    .summary = "Prints the KV history hash for each endpoint in --endpoints",
+    .summary = "Prints a hash of each endpoint's keys and their history, to compare members",
     .flags = hash_flags,
     .run = run_hash};
 
@@ -264,7 +264,7 @@ static const struct command *const endpoint_children[] = {&endpoint_health, &end
 const struct command command_endpoint = {
     .name = "endpoint",
     .usage = "<subcommand>",
-    .summary = "Endpoint related commands",
+    .summary = "Asks each endpoint about itself",
     .inherited = endpoint_flags,
     .children = endpoint_children,
 };

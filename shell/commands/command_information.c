@@ -15,7 +15,7 @@ const struct command command_version = {
     .name = "version",
     .topic = TOPIC_SHELL,
     .usage = "",
-    .summary = "Prints the version of etcdctl",
+    .summary = "Tells which release this program is",
     .run = run_version,
 };
 
@@ -40,7 +40,7 @@ const struct command command_completion = {
     .name = "completion",
     .topic = TOPIC_SHELL,
     .usage = "[bash|zsh|fish]",
-    .summary = "Generate completion script",
+    .summary = "Prints a script that lets a shell complete commands and options",
     .description = "Bash:  source <(etcdctl completion bash)\n"
                    "Zsh:   source <(etcdctl completion zsh)\n"
                    "Fish:  etcdctl completion fish | source",
@@ -88,7 +88,7 @@ const struct command command_help = {
     .name = "help",
     .topic = TOPIC_SHELL,
     .usage = "[command]",
-    .summary = "Help about any command",
+    .summary = "Explains a command and its options",
     .run = run_help,
     .takes = {WORD_COMMAND, WORD_COMMAND},
 };

@@ -67,8 +67,8 @@ static int run_put(struct shell *shell, const struct invocation *line)
 const struct command command_put = {
     .name = "put",
     .topic = TOPIC_KEYS,
-    .usage = "[options] <key> <value> (<value> can also be given from stdin)",
-    .summary = "Puts the given key into the store",
+    .usage = "[options] <key> [value]",
+    .summary = "Sets the value of a key, and creates the key if it is new",
     .description =
         "Without a value on the line (and without --ignore-value) all of standard input is the value.\n"
         "A value that begins with a dash is taken for an option; put -- before it:\n"
@@ -247,7 +247,7 @@ const struct command command_get = {
     .name = "get",
     .topic = TOPIC_KEYS,
     .usage = "[options] <key> [range_end]",
-    .summary = "Gets the key or a range of keys",
+    .summary = "Reads one key, a range or a prefix",
     .flags = kv_get_flags,
     .run = run_get,
     .takes = {WORD_KEY, WORD_KEY},
@@ -314,7 +314,7 @@ const struct command command_del = {
     .name = "del",
     .topic = TOPIC_KEYS,
     .usage = "[options] <key> [range_end]",
-    .summary = "Removes the specified key or range of keys [key, range_end)",
+    .summary = "Deletes one key, a prefix, or the keys from key up to but not including range_end",
     .flags = kv_del_flags,
     .run = run_del,
     .takes = {WORD_KEY, WORD_KEY},
@@ -354,7 +354,7 @@ const struct command command_compaction = {
     .name = "compaction",
     .topic = TOPIC_KEYS,
     .usage = "[options] <revision>",
-    .summary = "Compacts the event history in etcd",
+    .summary = "Discards the history before a revision",
     .flags = compaction_flags,
     .run = run_compaction,
 };

@@ -84,7 +84,7 @@ static int run_revoke(struct shell *shell, const struct invocation *line)
 }
 
 static const struct flag time_to_live_flags[] = {
-    {"keys", 0, FLAG_BOOL, "false", "show the keys attached to the lease, too", NULL},
+    {"keys", 0, FLAG_BOOL, "false", "also show which keys have this lease", NULL},
     {0},
 };
 
@@ -165,28 +165,29 @@ static int run_keep_alive(struct shell *shell, const struct invocation *line)
     return status;
 }
 
-static const struct command lease_grant = {.name = "grant",
-                                           .usage = "<ttl>",
-                                           .summary = "Creates leases",
-                                           .run = run_grant};
+static const struct command lease_grant = {
+    .name = "grant",
+    .usage = "<ttl>",
+    .summary = "Creates a lease that ends after ttl seconds unless it is renewed",
+    .run = run_grant};
 static const struct command lease_revoke = {.name = "revoke",
                                             .usage = "<leaseID>",
-                                            .summary = "Revokes leases",
+                                            .summary = "Ends a lease now and deletes its keys",
                                             .run = run_revoke,
                                             .takes = {WORD_LEASE}};
 static const struct command lease_time_to_live = {.name = "timetolive",
                                                   .usage = "<leaseID> [options]",
-                                                  .summary = "Get lease information",
+                                                  .summary = "Tells how many seconds a lease has left",
                                                   .flags = time_to_live_flags,
                                                   .run = run_time_to_live,
                                                   .takes = {WORD_LEASE}};
 static const struct command lease_list = {.name = "list",
                                           .usage = "",
-                                          .summary = "List all active leases",
+                                          .summary = "Prints the id of each lease",
                                           .run = run_list};
 static const struct command lease_keep_alive = {.name = "keep-alive",
                                                 .usage = "[options] <leaseID>",
-                                                .summary = "Keeps leases alive (renew)",
+                                                .summary = "Renews a lease until interrupted",
                                                 .flags = keep_alive_flags,
                                                 .run = run_keep_alive,
                                                 .takes = {WORD_LEASE},
@@ -200,6 +201,6 @@ const struct command command_lease = {
     .name = "lease",
     .topic = TOPIC_LEASES,
     .usage = "<subcommand>",
-    .summary = "Lease related commands",
+    .summary = "Manages leases, which delete their keys when they end",
     .children = lease_children,
 };

@@ -90,8 +90,8 @@ static int run_lock(struct shell *shell, const struct invocation *line)
 const struct command command_lock = {
     .name = "lock",
     .topic = TOPIC_LEASES,
-    .usage = "<lockname> [exec-command arg1 arg2 ...]",
-    .summary = "Acquires a named lock",
+    .usage = "<lockname> [command [argument ...]]",
+    .summary = "Waits for a lock and holds it",
     .description =
         "With a command: holds the lock while it runs, with ETCD_LOCK_KEY and ETCD_LOCK_REV in its\n"
         "environment, and ends with its status. Without: holds the lock until interrupted.",
@@ -176,7 +176,7 @@ const struct command command_elect = {
     .name = "elect",
     .topic = TOPIC_LEASES,
     .usage = "<election-name> [proposal]",
-    .summary = "Observes and participates in leader election",
+    .summary = "Stands in an election among clients, or follows who leads it",
     .flags = elect_flags,
     .run = run_elect,
     .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS,

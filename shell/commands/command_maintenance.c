@@ -48,18 +48,20 @@ static int run_alarm_disarm(struct shell *shell, const struct invocation *line)
 
 static const struct command alarm_list = {.name = "list",
                                           .usage = "",
-                                          .summary = "Lists all alarms",
+                                          .summary =
+                                              "Shows which members have raised an alarm, and which one",
                                           .run = run_alarm_list};
 static const struct command alarm_disarm = {.name = "disarm",
                                             .usage = "",
-                                            .summary = "Disarms all alarms",
+                                            .summary =
+                                                "Clears every alarm; remove its cause first, or it returns",
                                             .run = run_alarm_disarm};
 static const struct command *const alarm_children[] = {&alarm_disarm, &alarm_list, NULL};
 
 const struct command command_alarm = {
     .name = "alarm",
     .usage = "<subcommand>",
-    .summary = "Alarm related commands",
+    .summary = "Shows and clears the alarms NOSPACE and CORRUPT",
     .children = alarm_children,
 };
 
@@ -116,7 +118,7 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
 const struct command command_defrag = {
     .name = "defrag",
     .usage = "",
-    .summary = "Defragments the storage of the etcd members with given endpoints",
+    .summary = "Rewrites the database of each endpoint, to return its free space to the disk",
     .flags = defrag_flags,
     .run = run_defrag,
 };
@@ -193,7 +195,7 @@ static int run_move_leader(struct shell *shell, const struct invocation *line)
 const struct command command_move_leader = {
     .name = "move-leader",
     .usage = "<transferee-member-id>",
-    .summary = "Transfers leadership to another etcd cluster member.",
+    .summary = "Makes another member the leader; the present one must be among the endpoints",
     .flags = move_leader_flags,
     .run = run_move_leader,
     .takes = {WORD_MEMBER},
@@ -245,15 +247,16 @@ static int run_downgrade_cancel(struct shell *shell, const struct invocation *li
 static const struct command downgrade_validate = {
     .name = "validate",
     .usage = "<TARGET_VERSION>",
-    .summary = "Validate downgrade capability before starting downgrade",
+    .summary = "Tells whether the cluster can go back to this version, and changes nothing",
     .run = run_downgrade_validate};
-static const struct command downgrade_enable = {.name = "enable",
-                                                .usage = "<TARGET_VERSION>",
-                                                .summary = "Start a downgrade action to cluster",
-                                                .run = run_downgrade_enable};
+static const struct command downgrade_enable = {
+    .name = "enable",
+    .usage = "<TARGET_VERSION>",
+    .summary = "Lowers the cluster's version, so that older programs can replace the members",
+    .run = run_downgrade_enable};
 static const struct command downgrade_cancel = {.name = "cancel",
                                                 .usage = "",
-                                                .summary = "Cancel the ongoing downgrade action to cluster",
+                                                .summary = "Calls off a downgrade that has not finished",
                                                 .run = run_downgrade_cancel};
 static const struct command *const downgrade_children[] = {&downgrade_validate, &downgrade_enable,
                                                            &downgrade_cancel, NULL};
@@ -261,6 +264,6 @@ static const struct command *const downgrade_children[] = {&downgrade_validate, 
 const struct command command_downgrade = {
     .name = "downgrade",
     .usage = "<TARGET_VERSION>",
-    .summary = "Downgrade related commands",
+    .summary = "Takes the cluster back to the previous minor version",
     .children = downgrade_children,
 };

@@ -75,7 +75,8 @@ static int check_peer_urls(struct shell *shell, const struct peer_urls *urls)
 /* ---- list ---- */
 
 static const struct flag list_flags[] = {
-    {"consistency", 0, FLAG_STRING, "l", "linearizable (l) or serializable (s)", "l s"},
+    {"consistency", 0, FLAG_STRING, "l",
+     "l: linearizable, confirmed by a quorum; s: serializable, may be stale", "l s"},
     {0},
 };
 
@@ -201,31 +202,33 @@ static int run_promote(struct shell *shell, const struct invocation *line)
                                &present_member_promote, &detail);
 }
 
-static const struct command member_add = {.name = "add",
-                                          .usage = "<memberName> [options]",
-                                          .summary = "Adds a member into the cluster",
-                                          .flags = add_flags,
-                                          .run = run_add};
-static const struct command member_remove = {.name = "remove",
-                                             .usage = "<memberID>",
-                                             .summary = "Removes a member from the cluster",
-                                             .flags = named_flags,
-                                             .run = run_remove,
-                                             .takes = {WORD_MEMBER}};
+static const struct command member_add = {
+    .name = "add",
+    .usage = "<memberName> [options]",
+    .summary = "Announces a new member, and prints the settings to start it with",
+    .flags = add_flags,
+    .run = run_add};
+static const struct command member_remove = {
+    .name = "remove",
+    .usage = "<memberID>",
+    .summary = "Takes a member out for good; it cannot return with its old data",
+    .flags = named_flags,
+    .run = run_remove,
+    .takes = {WORD_MEMBER}};
 static const struct command member_update = {.name = "update",
                                              .usage = "<memberID> [options]",
-                                             .summary = "Updates a member in the cluster",
+                                             .summary = "Changes the peer URLs of a member",
                                              .flags = update_flags,
                                              .run = run_update,
                                              .takes = {WORD_MEMBER}};
 static const struct command member_list = {.name = "list",
                                            .usage = "",
-                                           .summary = "Lists all members in the cluster",
+                                           .summary = "Shows the id, name and URLs of each member",
                                            .flags = list_flags,
                                            .run = run_list};
 static const struct command member_promote = {.name = "promote",
                                               .usage = "<memberID>",
-                                              .summary = "Promotes a non-voting member in the cluster",
+                                              .summary = "Gives a vote to a learner that has caught up",
                                               .flags = named_flags,
                                               .run = run_promote,
                                               .takes = {WORD_MEMBER}};
@@ -237,6 +240,6 @@ static const struct command *const member_children[] = {
 const struct command command_member = {
     .name = "member",
     .usage = "<subcommand>",
-    .summary = "Membership related commands",
+    .summary = "Shows and changes who belongs to the cluster",
     .children = member_children,
 };

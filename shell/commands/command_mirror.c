@@ -311,7 +311,7 @@ static int run_make_mirror(struct shell *shell, const struct invocation *line)
 const struct command command_make_mirror = {
     .name = "make-mirror",
     .usage = "[options] <destination>",
-    .summary = "Makes a mirror at the destination etcd cluster",
+    .summary = "Copies keys to another cluster, and then every change to them",
     .flags = mirror_flags,
     .run = run_make_mirror,
     .properties = COMMAND_ENDLESS,

@@ -220,8 +220,7 @@ static int run_save(struct shell *shell, const struct invocation *line)
 
 static const struct command snapshot_save = {.name = "save",
                                              .usage = "<filename>",
-                                             .summary =
-                                                 "Stores an etcd node backend snapshot to a given file",
+                                             .summary = "Saves one member's database in a file, as a backup",
                                              .flags = save_flags,
                                              .run = run_save,
                                              .takes = {WORD_FILE}};
@@ -237,7 +236,7 @@ static int run_status(struct shell *shell, const struct invocation *line)
 static const struct command snapshot_status = {
     .name = "status",
     .usage = "<filename>",
-    .summary = "[deprecated] Gets backend snapshot status of a given file; use etcdutl",
+    .summary = "Deprecated name of etcdutl snapshot status",
     .run = run_status,
     .takes = {WORD_FILE},
 };
@@ -251,7 +250,7 @@ static int run_restore(struct shell *shell, const struct invocation *line)
 static const struct command snapshot_restore = {
     .name = "restore",
     .usage = "<filename> [options]",
-    .summary = "[deprecated] Restores an etcd member snapshot to an etcd directory; use etcdutl",
+    .summary = "Deprecated name of etcdutl snapshot restore",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
     .takes = {WORD_FILE},
@@ -263,6 +262,6 @@ static const struct command *const snapshot_children[] = {&snapshot_save, &snaps
 const struct command command_snapshot = {
     .name = "snapshot",
     .usage = "<subcommand>",
-    .summary = "Manages etcd node snapshots",
+    .summary = "Works with snapshots, the backups of a cluster",
     .children = snapshot_children,
 };

@@ -4,9 +4,9 @@
 
 const struct flag command_global_flags[] = {
     {"endpoints", 0, FLAG_STRINGS, "127.0.0.1:2379", "addresses of the members, comma separated", NULL},
-    {"write-out", 'w', FLAG_STRING, "simple", "set the output format (fields, json, protobuf, simple, table)",
+    {"write-out", 'w', FLAG_STRING, "simple", "how to print results: simple, table, fields, json or protobuf",
      "simple fields json protobuf table"},
-    {"hex", 0, FLAG_BOOL, "false", "print byte strings as hex encoded strings", NULL},
+    {"hex", 0, FLAG_BOOL, "false", "show keys and values in hexadecimal", NULL},
     {"dial-timeout", 0, FLAG_DURATION, "2s", "how long a client connection and its login may take", NULL},
     {"command-timeout", 0, FLAG_DURATION, "5s", "how long a short command may take (without connecting)",
      NULL},
@@ -78,7 +78,7 @@ static const struct flag root_flags[] = {
 const struct command command_root = {
     .name = "etcdctl",
     .usage = "",
-    .summary = "command line client for etcd; without a command on a terminal an interactive shell",
+    .summary = "works with a running etcd cluster; without a command on a terminal, an interactive shell",
     .flags = root_flags,
     .inherited = command_global_flags,
     .children = root_children,

@@ -146,7 +146,7 @@ const struct command command_txn = {
     .name = "txn",
     .topic = TOPIC_KEYS,
     .usage = "[options]",
-    .summary = "Txn processes all the requests in one transaction",
+    .summary = "Checks conditions and runs one of two lists of requests, all in one step",
     .description =
         "Reads compares, requests for success and requests for failure, each ended by an empty line:\n"
         "\n"

@@ -310,8 +310,8 @@ static int run_watch(struct shell *shell, const struct invocation *line)
 const struct command command_watch = {
     .name = "watch",
     .topic = TOPIC_KEYS,
-    .usage = "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
-    .summary = "Watches events stream on keys or prefixes",
+    .usage = "[options] [key [range_end]] [-- command [argument ...]]",
+    .summary = "Prints the changes to a key, a range or a prefix as they happen",
     .description = "The words after -- are a command that is run for each event, with ETCD_WATCH_REVISION,\n"
                    "ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE (quoted) in its environment.",
     .flags = watch_flags,

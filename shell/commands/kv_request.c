@@ -17,7 +17,8 @@ const struct flag kv_put_flags[] = {
 
 const struct flag kv_get_flags[] = {
     READABLE_FLAG,
-    {"consistency", 0, FLAG_STRING, "l", "linearizable (l) or serializable (s)", "l s"},
+    {"consistency", 0, FLAG_STRING, "l",
+     "l: linearizable, confirmed by a quorum; s: serializable, may be stale", "l s"},
     {"order", 0, FLAG_STRING, "", "order of the results: ASCEND or DESCEND", "ASCEND DESCEND"},
     {"sort-by", 0, FLAG_STRING, "", "what to sort by: CREATE, KEY, MODIFY, VALUE or VERSION",
      "CREATE KEY MODIFY VALUE VERSION"},

@@ -17,8 +17,8 @@ static const struct command version_command, completion_command, help_command;
 
 static const struct flag global_flags[] = {
     {"timeout", 0, FLAG_DURATION, "10s",
-     "time to wait to obtain a file lock on db file, 0 to block indefinitely", NULL},
-    {"write-out", 'w', FLAG_STRING, "simple", "set the output format (fields, json, protobuf, simple, table)",
+     "How long to wait while another program has the database open (0: for ever)", NULL},
+    {"write-out", 'w', FLAG_STRING, "simple", "How to print results: simple, table, fields, json or protobuf",
      "simple fields json protobuf table"},
     {0},
 };
@@ -33,7 +33,7 @@ static const struct flag root_flags[] = {HELP_VERSION_FLAG, {0}};
 static const struct command root = {
     .name = "etcdutl",
     .usage = "",
-    .summary = "An administrative command line tool for etcd3.",
+    .summary = "Works on snapshots and on the data directories of stopped members",
     .flags = root_flags,
     .inherited = global_flags,
     .children = root_children,
@@ -101,7 +101,7 @@ static int run_version(struct shell *shell, const struct invocation *line)
 static const struct command version_command = {
     .name = "version",
     .usage = "",
-    .summary = "Prints the version of etcdutl",
+    .summary = "Tells which release this program is",
     .run = run_version,
 };
 
@@ -125,7 +125,7 @@ static int run_completion(struct shell *shell, const struct invocation *line)
 static const struct command completion_command = {
     .name = "completion",
     .usage = "[bash|zsh|fish]",
-    .summary = "Generate completion script",
+    .summary = "Prints a script that lets a shell complete commands and options",
     .run = run_completion,
 };
 
@@ -152,7 +152,7 @@ static int run_help(struct shell *shell, const struct invocation *line)
 static const struct command help_command = {
     .name = "help",
     .usage = "[command]",
-    .summary = "Help about any command",
+    .summary = "Explains a command and its options",
     .run = run_help,
 };
 

@@ -75,7 +75,7 @@ static struct error *open_patiently(struct patience *patience, const struct back
 /* ---- defrag ---- */
 
 static const struct flag defrag_flags[] = {
-    {"data-dir", 0, FLAG_STRING, "", "Required. Defragments a data directory not in use by etcd.", NULL},
+    {"data-dir", 0, FLAG_STRING, "", "Data directory of the stopped member (required)", NULL},
     {0},
 };
 
@@ -114,7 +114,7 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
 const struct command etcdutl_defrag = {
     .name = "defrag",
     .usage = "",
-    .summary = "Defragments the storage of the etcd",
+    .summary = "Rewrites the database of a stopped member, to return its free space to the disk",
     .flags = defrag_flags,
     .run = run_defrag,
 };
@@ -234,7 +234,7 @@ static int run_hashkv(struct shell *shell, const struct invocation *line)
 const struct command etcdutl_hashkv = {
     .name = "hashkv",
     .usage = "<filename>",
-    .summary = "Prints the KV history hash of a given file",
+    .summary = "Prints a hash of the keys and their history in a database or snapshot",
     .flags = hashkv_flags,
     .run = run_hashkv,
 };
@@ -242,7 +242,7 @@ const struct command etcdutl_hashkv = {
 /* ---- migrate ---- */
 
 static const struct flag migrate_flags[] = {
-    {"data-dir", 0, FLAG_STRING, "", "Path to the etcd data dir", NULL},
+    {"data-dir", 0, FLAG_STRING, "", "Data directory of the stopped member (required)", NULL},
     {"force", 0, FLAG_BOOL, "false",
      "Change the version although the log or this release speaks against it; not recommended", NULL},
     {"target-version", 0, FLAG_STRING, "", "X.Y of the etcd that is to take the directory, from 3.5 on",

@@ -95,7 +95,7 @@ static int run_status(struct shell *shell, const struct invocation *line)
 const struct command etcdutl_snapshot_status = {
     .name = "status",
     .usage = "<filename>",
-    .summary = "Gets backend snapshot status of a given file",
+    .summary = "Shows the hash, revision, number of keys and size of a snapshot",
     .run = run_status,
 };
 
@@ -136,7 +136,7 @@ static int run_verify(struct shell *shell, const struct invocation *line)
 
 static const struct flag verify_flags[] = {
     {"skip-hash-check", 0, FLAG_BOOL, "false",
-     "Ignore snapshot integrity hash value (required if copied from data directory)", NULL},
+     "Do not check the checksum; a db file copied from a data directory has none", NULL},
     {0},
 };
 
@@ -151,26 +151,25 @@ static const struct command snapshot_verify = {
 /* ---- restore ---- */
 
 const struct flag etcdutl_restore_flags[] = {
-    {"bump-revision", 0, FLAG_UINT, "0", "How much to increase the latest revision after restore", NULL},
-    {"data-dir", 0, FLAG_STRING, "", "Path to the output data directory (NAME.etcd if none given)", NULL},
+    {"bump-revision", 0, FLAG_UINT, "0",
+     "Add this to the revision, so that clients never see it go back; needs --mark-compacted", NULL},
+    {"data-dir", 0, FLAG_STRING, "", "Data directory to create (empty: NAME.etcd)", NULL},
     {"initial-advertise-peer-urls", 0, FLAG_STRING, "http://localhost:2380",
-     "List of this member's peer URLs to advertise to the rest of the cluster", NULL},
+     "URLs at which the other members will reach this one", NULL},
     {"initial-cluster", 0, FLAG_STRING, "default=http://localhost:2380",
-     "Initial cluster configuration for restore bootstrap", NULL},
+     "All members of the new cluster, as name=URL,name=URL", NULL},
     {"initial-cluster-token", 0, FLAG_STRING, "etcd-cluster",
-     "Initial cluster token for the etcd cluster during restore bootstrap", NULL},
+     "Token that sets the new cluster apart; give all its members the same", NULL},
     {"initial-memory-map-size", 0, FLAG_UINT, "10737418240",
      "Bytes of address space to reserve for the database; 0 means the default", NULL},
     {"mark-compacted", 0, FLAG_BOOL, "false",
-     "Mark the latest revision after restore as the point of scheduled compaction (required if "
-     "--bump-revision > "
-     "0, disallowed otherwise)",
-     NULL},
-    {"name", 0, FLAG_STRING, "default", "Human-readable name for this member", NULL},
+     "Count all earlier revisions as compacted, so that watchers start afresh; needs --bump-revision", NULL},
+    {"name", 0, FLAG_STRING, "default", "Which member of --initial-cluster this is", NULL},
     PROGRESS_FLAG,
     {"skip-hash-check", 0, FLAG_BOOL, "false",
-     "Ignore snapshot integrity hash value (required if copied from data directory)", NULL},
-    {"wal-dir", 0, FLAG_STRING, "", "Path to the WAL directory (use --data-dir if none given)", NULL},
+     "Do not check the checksum; a db file copied from a data directory has none", NULL},
+    {"wal-dir", 0, FLAG_STRING, "",
+     "Separate directory for the write-ahead log (empty: inside the data directory)", NULL},
     {0},
 };
 
@@ -218,8 +217,8 @@ static int run_restore(struct shell *shell, const struct invocation *line)
 
 const struct command etcdutl_snapshot_restore = {
     .name = "restore",
-    .usage = "<filename> --data-dir {output dir} [options]",
-    .summary = "Restores an etcd member snapshot to an etcd directory",
+    .usage = "<filename> [options]",
+    .summary = "Makes the data directory for one member of a new cluster from a snapshot",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
 };
@@ -230,6 +229,6 @@ static const struct command *const snapshot_children[] = {&etcdutl_snapshot_rest
 const struct command etcdutl_snapshot = {
     .name = "snapshot",
     .usage = "<subcommand>",
-    .summary = "Manages etcd node snapshots",
+    .summary = "Works with snapshots, the backups of a cluster",
     .children = snapshot_children,
 };

@@ -8,10 +8,10 @@ static void print_group_help(FILE *stream, const struct start_command *command)
 {
     const char *name = command->name;
     fprintf(stream,
-            "%s related command\n\nUsage:\n  etcd %s [command]\n\nAvailable Commands:\n"
+            "Runs the %s\n\nUsage:\n  etcd %s [command]\n\nAvailable Commands:\n"
             "  start       start the %s\n\nFlags:\n  -h, --help   help for %s\n\n"
-            "Use \"etcd %s [command] --help\" for more information about a command.\n",
-            name, name, command->title, name, name);
+            "\"etcd %s start --help\" lists the options.\n",
+            command->title, name, command->title, name, name);
 }
 
 static void print_start_help(FILE *stream, const struct start_command *command)

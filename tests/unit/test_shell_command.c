@@ -93,8 +93,8 @@ static void groups_and_help_print_help(void **state)
     assert_int_equal(RUN("get", "-h"), 0);
     assert_true(
         starts(&captured.out,
-               "NAME:\n\tget - Gets the key or a range of keys\n\nUSAGE:\n\tetcdctl get [options] <key> "
-               "[range_end] [flags]\n\nOPTIONS:\n      --consistency=\"l\"\t\t\tlinearizable"));
+               "NAME:\n\tget - Reads one key, a range or a prefix\n\nUSAGE:\n\tetcdctl get [options] <key> "
+               "[range_end] [flags]\n\nOPTIONS:\n      --consistency=\"l\"\t\t\tl: linearizable"));
     assert_int_equal(RUN("help", "nope"), 0);
     assert_string_equal(buf_string(&captured.err), "Unknown help topic [`nope`]\n");
     assert_true(starts(&captured.out, "NAME:\n\tetcdctl - "));
