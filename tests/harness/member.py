@@ -10,7 +10,6 @@ import subprocess
 from pathlib import Path
 
 from .client import Client, grpc
-from .ports import free_port
 from .programs import OURS, check_output, run
 from .waiting import LIMIT, wait_for
 
@@ -104,7 +103,7 @@ class Server(Process):
 
     def __init__(self, sandbox, name, release=OURS, env=None, host="127.0.0.1", security=None):
         super().__init__(sandbox, name, release, env)
-        self.host, self.port, self.security = host, free_port(), security
+        self.host, self.port, self.security = host, sandbox.port(), security
         self.data = sandbox.path(name)
         self._client = None
 
@@ -180,7 +179,7 @@ class Member(Server):
         super().__init__(sandbox, name, release, env, place.address if place else "127.0.0.1", security)
         self.flags = [*flags, *(security.flags if security else ())]
         self.place, self.wrapper = place, [*(place.command if place else ()), *wrapper]
-        self.peer_host, self.peer_port = place.peer_address if place else self.host, free_port()
+        self.peer_host, self.peer_port = place.peer_address if place else self.host, sandbox.port()
         self.initial_cluster = None
 
     @property

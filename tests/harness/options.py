@@ -20,10 +20,11 @@ def first_seed(usual=1):
     return chosen
 
 
-def seeds(usual):
-    """Yields the seeds for a generator: the usual ones, or the one of --seed; in the soak, new ones for --seconds."""
+def seeds(usual, share=1):
+    """Yields the seeds for a generator: the usual ones, or the one of --seed; in the soak, new ones for --seconds.
+    The cases of one generator each take a `share` of that time."""
     if not soak:
         yield from usual if seed is None else [seed]
         return
-    end = time.monotonic() + seconds
+    end = time.monotonic() + seconds * share
     yield from itertools.takewhile(lambda _: time.monotonic() < end, itertools.count(first_seed()))

@@ -6,6 +6,7 @@ the server listens, or while it restarts. These ports come from below that range
 Tests run side by side, and a port looks free while its server is down. So each process reserves whole blocks of ports, by binding
 a Unix socket that is named after the block. The system releases the name when the process ends, however it ends.
 """
+import collections
 import contextlib
 import os
 import random
@@ -14,7 +15,8 @@ import sys
 import threading
 
 _FIRST, _LAST, _BLOCK = 10000, 32000, 100
-_reservations = []
+_RESTING = 1000  # ports that were given back, and whose old connections may linger
+_reservations, _given_back = [], collections.deque()
 
 
 def _binds(listener, address):
@@ -52,7 +54,15 @@ _ports, _lock = _own_ports(), threading.Lock()
 
 def free_port():
     with _lock:
+        while len(_given_back) > _RESTING:
+            if _is_free(port := _given_back.popleft()):
+                return port
         return next(_ports)
+
+
+def give_back(port):
+    """A generator that starts servers for hours would use up all ports."""
+    _given_back.append(port)
 
 
 def free_ports(count):

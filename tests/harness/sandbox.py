@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from . import options
+from . import options, ports
 from .cluster import Cluster
 from .member import Member, Process, Proxy
 from .network import Network
@@ -35,6 +35,12 @@ class Sandbox:
 
     def path(self, name):
         return self.folder / name
+
+    def port(self):
+        """A free port, until the end."""
+        port = ports.free_port()
+        self._premises.callback(ports.give_back, port)
+        return port
 
     def defer(self, function, *arguments):
         """Calls it at the end, before the processes are stopped."""
