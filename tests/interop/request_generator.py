@@ -1,4 +1,4 @@
-"""Draws requests of the KV, lease, auth, watch, cluster and maintenance calls, for random_requests.py.
+"""Draws requests of the KV, lease, auth, watch, cluster and maintenance calls, for test_random_requests.py.
 
 Values come from small sets, so that requests meet each other's keys, leases and users, and now and then from the boundaries
 of their type. What is drawn depends only on the seed and on what our server has answered.

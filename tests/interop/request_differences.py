@@ -1,14 +1,14 @@
-"""Where the answers of our server differ from those of a reference, and why; for random_requests.py.
+"""Where the answers of our server differ from those of a reference, and why; for test_random_requests.py.
 
 Each entry names the references that it concerns, and its docstring gives the reason. `mine` and `other` are the answers of our
 server and of the reference.
 """
 import dataclasses
 
-from auth_client import BAD_TOKEN, DENIED, USER_EMPTY
+from harness.users import BAD_TOKEN, DENIED, USER_EMPTY
+from harness.wire import read_fields
 from request_encodings import parts
 from request_generator import LEARNER
-from wire import read_fields
 
 ETCD = ("3.5", "3.6")
 ALL = (*ETCD, "last")

@@ -1,9 +1,9 @@
 """The messages of proto/ as dicts by field name, in their canonical encoding and in odd ones that mean the same to etcd."""
 import collections
-import os
 import re
 
-from wire import read_fields, varint
+from harness.programs import SOURCE
+from harness.wire import read_fields, varint
 
 Field = collections.namedtuple("Field", "name number type is_repeated in_oneof")
 VARINT, FIXED64, LENGTH, START_GROUP, END_GROUP, FIXED32 = range(6)
@@ -13,11 +13,10 @@ WIDE = ("int64", "uint64")
 def _read_schema():
     messages = {}
     for name in ("rpc", "kv", "auth"):
-        with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), f"../../proto/{name}.proto"), encoding="utf-8") as file:
-            for message, body in re.findall(r"^message (\w+) \{(.*?)^\}", file.read(), re.M | re.S):
-                found = re.findall(r"^( +)(repeated )?(?:\w+\.)?(\w+) (\w+) = (\d+)", body, re.M)
-                messages[message] = [Field(field, int(number), kind, bool(repeated), len(indent) > 2)
-                                     for indent, repeated, kind, field, number in found]
+        for message, body in re.findall(r"^message (\w+) \{(.*?)^\}", (SOURCE / f"proto/{name}.proto").read_text(), re.M | re.S):
+            found = re.findall(r"^( +)(repeated )?(?:\w+\.)?(\w+) (\w+) = (\d+)", body, re.M)
+            messages[message] = [Field(field, int(number), kind, bool(repeated), len(indent) > 2)
+                                 for indent, repeated, kind, field, number in found]
     return messages
 
 

@@ -1,44 +1,27 @@
-#!/usr/bin/python3
-"""Sends random requests, many of them oddly encoded, to our server and to a reference.
-
-    apart      both get each request. Answers, error codes and texts must be equal, and so must be the resulting state.
-    together   both are members of one cluster, and one of them gets each request. Their states must stay equal.
-
-The references are the folders in ETCD35_BIN, ETCD36_BIN and LAST_RELEASE_BIN (an earlier release of this server). Every
-difference is a fault, unless request_differences.py gives its reason.
-
-A round begins with new servers and has one seed. REQUESTS_SEED is the first seed, and rounds follow each other for
-REQUESTS_SECONDS. REQUESTS_ONLY=3.5-apart selects one comparison.
-"""
-import sys
-
-sys.dont_write_bytecode = True
-
+"""Sends random requests, many of them oddly encoded, to our server and to a reference. Every difference is a fault, unless
+request_differences.py gives its reason. A round begins with new servers and has one seed."""
 import contextlib
 import dataclasses
-import functools
 import itertools
-import os
 import queue
-import subprocess
 import threading
-import time
 
-import etcd
+import pytest
 import request_differences as differences
-from auth_client import BAD_TOKEN, DENIED, OK, USER_EMPTY, User
-from clusters import LIMIT, RETRIED, Cluster, wait_for
-from etcd import expect, grpc
+from harness.client import grpc
+from harness.options import seeds
+from harness.programs import ETCD35, ETCD36, LAST_RELEASE, OURS, built, run
+from harness.sandbox import Sandbox
+from harness.users import BAD_TOKEN, DENIED, OK, USER_EMPTY
+from harness.waiting import LIMIT, wait_for
 from request_encodings import Encoder, decode
 from request_generator import LEARNER, LONG_TTL, NEW_URL, PEER_URL, ROOT_PASSWORD, SELF, Generator, Request
 
-SEED = etcd.setting("REQUESTS_SEED", 1)
-SECONDS = etcd.setting("REQUESTS_SECONDS", 0)
-STEPS = etcd.setting("REQUESTS_STEPS", 1000)
-STEPS_PER_LOOK = etcd.setting("REQUESTS_LOOK", 50)  # at the whole state; 1 finds the request that has changed it
-REFERENCES = {"3.5": etcd.ETCD35, "3.6": os.environ.get("ETCD36_BIN"), "last": os.environ.get("LAST_RELEASE_BIN")}
+STEPS = 1000
+STEPS_PER_LOOK = 50  # at the whole state; 1 finds the request that has changed it
+REFERENCES = {ETCD35: "3.5", ETCD36: "3.6", LAST_RELEASE: "last"}  # as request_differences.py calls them
 FLAGS = ["--bcrypt-cost=4", "--unsafe-no-fsync", "--log-level=error"]
-BOLT_TOOL = os.path.abspath("tests/bolt/bolt_tool")
+PASSING = [grpc.StatusCode[name].value[0] for name in ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED")]
 NOT_PERMITTED = (USER_EMPTY, DENIED, BAD_TOKEN)  # then another login is likely
 WRITES = ("KV/Put", "KV/DeleteRange", "KV/Txn")
 # Values that depend on the time, the release or the layout of the database.
@@ -52,7 +35,7 @@ class Answer:
     fields: dict = dataclasses.field(default_factory=dict)
 
 
-class Interrupted(etcd.Failure):
+class Interrupted(AssertionError):
     """The leader or the time was lost."""
 
 
@@ -65,9 +48,10 @@ class Side:
 
     def __init__(self, name, server):
         self.name, self.server = name, server
-        self.channel = User(server).channel
+        self.channel = server.client.channel
         self.token = None
         self.sent = b""
+        self.new_urls = (b"http://127.0.1.%d:%d" % (host, server.peer_port) for host in itertools.count(1))  # nobody listens there
         self.own = {LEARNER: 2}  # until there is one: no member's id
         self.names = {server.endpoint.encode(): "client URL"}
         self.call_it(PEER_URL, server.peer_url.encode())
@@ -82,7 +66,7 @@ class Side:
         if isinstance(value, list):
             return [self.localize(inner) for inner in value]
         if value is NEW_URL:
-            self.call_it(NEW_URL, b"http://127.0.0.1:%d" % etcd.free_ports(1)[0])
+            self.call_it(NEW_URL, next(self.new_urls))
         return self.own[value] if isinstance(value, str) else value
 
     def generalize(self, value):
@@ -113,15 +97,14 @@ class Side:
     def ask(self, path, **fields):
         answer = self.exchange(Request(path, fields))
         if answer.status != OK:
-            is_passing = answer.status[0] in [code.value[0] for code in RETRIED]
-            raise (Interrupted if is_passing else etcd.Failure)(f"{self.name}: {path} {fields}: {answer.status}")
+            raise (Interrupted if answer.status[0] in PASSING else AssertionError)(f"{self.name}: {path} {fields}: {answer.status}")
         return answer.fields
 
     def log_in_as_root(self):
         self.token = None
         try:
             self.token = self.ask("Auth/Authenticate", name=b"root", password=ROOT_PASSWORD)["token"].decode()
-        except etcd.Failure as failure:
+        except AssertionError as failure:
             if "authentication is not enabled" not in str(failure):
                 raise
 
@@ -205,26 +188,26 @@ class Watch:
         return Answer(last.status, {"created": self.created.fields, "events": events, "last": {**last.fields, "header": None}})
 
 
-def expect_equal_states(sides, states):
+def assert_equal_states(sides, states):
     lines = [f"\n  {name}\n" + "\n".join(f"    {side.name}: {state.get(name)}" for side, state in zip(sides, states, strict=True))
              for name in sorted({*states[0], *states[1]}) if states[0].get(name, ()) != states[1].get(name, ())]
-    expect(not lines, "the states differ in" + "".join(lines))
+    if lines:
+        pytest.fail("the states differ in" + "".join(lines))
 
 
 def rows_of(server):
     """The rows of users and roles of a server that has stopped."""
     rows = {}
-    for bucket in ("auth", "authUsers", "authRoles") if os.access(BOLT_TOOL, os.X_OK) else ():
-        dump = subprocess.run([BOLT_TOOL, "dump", f"{server.data}/member/snap/db", bucket], capture_output=True, text=True, check=True)
+    for bucket in ("auth", "authUsers", "authRoles"):
+        dump = run(built("tests/bolt/bolt_tool"), "dump", server.db, bucket)
         for key, value in (map(bytes.fromhex, line.split()) for line in dump.stdout.splitlines()):
             rows[f"{bucket} {key}"] = differences.user_row(value) if bucket == "authUsers" else value
     return rows
 
 
 class Round:
-    def __init__(self, reference, seed):
-        self.reference, self.generator = reference, Generator(seed)
-        self.program = os.path.join(REFERENCES[reference], "etcd")
+    def __init__(self, release, seed):
+        self.release, self.reference, self.generator = release, REFERENCES[release], Generator(seed)
         self.sides = []
         self.recent = []  # the requests since the states were last equal
         self.succeeded = 0
@@ -235,39 +218,37 @@ class Round:
             self.generator.learn(request, answer.fields)
             self.succeeded += 1
 
-    def run(self, scratch):
-        self.start(scratch)
+    def play(self, sandbox):
+        self.start(sandbox)
         for request in self.generator.opening():
             self.step(request)
         for number in range(1, STEPS + 1):
             self.step(self.generator.request())
             if number % STEPS_PER_LOOK == 0 or number == STEPS:
-                expect_equal_states(self.sides, self.states())
+                assert_equal_states(self.sides, self.states())
                 self.recent.clear()
-        expect(self.succeeded > STEPS / 20, f"only {self.succeeded} requests succeeded")
+        assert self.succeeded > STEPS / 20
         for side in self.sides:
-            side.channel.close()
             side.server.stop()
-        expect_equal_states(self.sides, [rows_of(side.server) for side in self.sides])
+        assert_equal_states(self.sides, [rows_of(side.server) for side in self.sides])
 
 
 class Apart(Round):
-    def start(self, scratch):
-        programs = {"ours": etcd.OURS, self.reference: self.program}
-        servers = [scratch.server(name, program=program, flags=FLAGS) for name, program in programs.items()]
+    """Both servers get each request. Answers, error codes and texts must be equal, and so must be the resulting state."""
+
+    def start(self, sandbox):
+        servers = [sandbox.member(*FLAGS, name=str(release), release=release) for release in (OURS, self.release)]
         for server in servers:
-            server.name = "m"
+            server.name = "m"  # in the answers; the files keep their names
             server.spawn()
-        for name, server in zip(programs, servers, strict=True):
-            server.wait_ready(LIMIT)
-            self.sides.append(Side(name, server))
+        self.sides = [Side(str(server.release), server.wait_until_ready()) for server in servers]
 
     def states(self):
         return [side.state() for side in self.sides]
 
     def compare(self, request, mine, other):
         if not differences.is_tolerated(self.reference, request, mine, other) and mine != other:
-            raise etcd.Failure(f"the answers to {request.path} {request.fields} differ\n  ours: {mine}\n  {self.reference}: {other}")
+            pytest.fail(f"the answers to {request.path} {request.fields} differ\n  ours: {mine}\n  {self.reference}: {other}")
 
     def step(self, request):
         ours, theirs = self.sides
@@ -297,10 +278,10 @@ class Apart(Round):
 
 
 class Together(Round):
-    def start(self, scratch):
-        cluster = Cluster(scratch, {"ours": etcd.OURS, self.reference: self.program}, flags=FLAGS)
-        cluster.start()
-        self.sides = [Side(server.name, server) for server in cluster.servers]
+    """Both are members of one cluster, and one of them gets each request. Their states must stay equal."""
+
+    def start(self, sandbox):
+        self.sides = [Side(str(server.release), server) for server in sandbox.cluster([OURS, self.release], *FLAGS).start()]
         self.sides[1].own, self.sides[1].names = self.sides[0].own, self.sides[0].names  # the ids are the same here
 
     def states(self):
@@ -315,7 +296,7 @@ class Together(Round):
         def steady_states():
             ours, theirs, again = (state_of(side) for side in (*self.sides, self.sides[0]))
             return ours and theirs and ours == again and [ours, theirs]
-        return wait_for("the states of both members", steady_states, 3 * LIMIT)[0]
+        return wait_for("the states of both members", steady_states, 3 * LIMIT)
 
     def step(self, request):
         if request.path.startswith(("Watch", "Cluster")) or request.method in ("MoveLeader", "Downgrade", "Defragment"):
@@ -334,38 +315,18 @@ class Together(Round):
             member.server.check_alive()
 
 
-def play(name, kind, reference, seed):
-    game = kind(reference, seed)
-    with etcd.Scratch() as scratch:
+@pytest.mark.parametrize("kind", [Apart, Together])
+@pytest.mark.parametrize("reference", REFERENCES)
+def test_random_requests_have_the_same_effect_as_in(reference, kind):
+    rounds = 0
+    for seed in seeds([1], share=1 / (2 * len(REFERENCES))):
+        game = kind(reference, seed)
         try:
-            game.run(scratch)
-        except etcd.Failure as failure:
-            scratch.report()
-            print("\n".join([f"{name}, the last requests:", *game.recent, str(failure)]), flush=True)
-            raise etcd.Failure(f"to repeat it: REQUESTS_SEED={seed} REQUESTS_ONLY={name}") from None
-
-
-def soak():
-    """Each seed has a process of its own, whose end gives back its ports and memory."""
-    end = time.monotonic() + SECONDS
-    for seed in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count(SEED)):
-        environment = dict(os.environ, REQUESTS_SEED=str(seed), REQUESTS_SECONDS="0")
-        expect(subprocess.run([sys.executable, __file__], env=environment, check=False).returncode == 0, f"seed {seed}")
-
-
-def run(_):
-    games = {f"{reference}-{kind.__name__.lower()}": (kind, reference)
-             for reference, folder in REFERENCES.items() if folder for kind in (Apart, Together)}
-    games = {name: game for name, game in games.items() if os.environ.get("REQUESTS_ONLY", "") in name}
-    if not games:
-        etcd.skip("no reference (set ETCD35_BIN to the folder of an etcd 3.5)")
-    if not os.access(BOLT_TOOL, os.X_OK):
-        print("without tests/bolt/bolt_tool: rows are not compared")
-    if SECONDS:
-        soak()
-    else:
-        print(f"REQUESTS_SEED={SEED}", flush=True)
-        etcd.side_by_side([(name, functools.partial(play, name, *game, SEED)) for name, game in games.items()], at_once=2)
-
-
-etcd.main(run)
+            with Sandbox() as sandbox:
+                game.play(sandbox)
+        except (Exception, pytest.fail.Exception):
+            print("the last requests:", *game.recent, sep="\n")
+            print(f"to repeat it: --soak --seconds=1 --seed={seed} -k 'random_requests and {reference} and {kind.__name__}'")
+            raise
+        rounds += 1
+    print(f"{rounds} rounds")

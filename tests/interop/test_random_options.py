@@ -1,45 +1,37 @@
-#!/usr/bin/python3
 """Starts this server and a reference with the same random options (option_forms.py), and compares what an operator sees:
 whether it starts, its TCP ports and socket files, what each of them serves to whom with which TLS versions and cipher suites,
 and the values in the start-up log. A difference must be in KNOWN; another one is reduced to the settings that it needs, and
 printed with its seed and command line.
 
-The references are in ETCD35_BIN, ETCD36_BIN and LAST_RELEASE_BIN (old_release.sh builds that). Each gets the options that it
-has. Every member runs in a network namespace with nothing but loopback, which needs root.
-
-OPTIONS_SEED: the first seed. OPTIONS_SEEDS: how many, or OPTIONS_SECONDS: for how long. OPTIONS_AT_ONCE: seeds at a time.
+Each reference gets the options that it has. Every member runs in a network namespace with nothing but loopback.
 """
-import sys
-
-sys.dont_write_bytecode = True
-
 import collections
 import concurrent.futures
 import contextlib
-import glob
 import itertools
 import json
 import os
-import pathlib
 import re
 import select
 import shutil
 import socket
 import ssl
-import subprocess
-import tempfile
-import threading
-import time
 from typing import NamedTuple
 
-import certificates
-import etcd
-import network
+import pytest
+from harness.certificates import Authority
+from harness.member import Process
+from harness.network import isolated
+from harness.options import seeds
+from harness.ports import listening
+from harness.programs import ETCD35, ETCD36, LAST_RELEASE, OURS, run
+from harness.sandbox import Sandbox
+from harness.waiting import LIMIT, wait_for
 from option_forms import Invocation, draw, read_rows, variable_of
-from ports import listening
 
-FIRST_SEED = 250  # the next 32 have every option, unix://localhost, and members with only the cipher suites of TLS 1.3
-LIMIT = 30  # seconds for a start or an answer
+REFERENCES = {ETCD35: "etcd 3.5", ETCD36: "etcd 3.6", LAST_RELEASE: "the last release"}
+USUAL_SEEDS = range(250, 282)  # they have every option, unix://localhost, and members with only the cipher suites of TLS 1.3
+AT_ONCE = 4  # seeds; most of a start is waiting
 # Without these, a reduced configuration would wait longer for its election, or look for other members.
 NEEDED = ("heartbeat-interval", "election-timeout", "initial-cluster")
 
@@ -119,7 +111,7 @@ class Visitors:
 
     def __init__(self, directory):
         self.directory = directory
-        good, bad = certificates.Authority(directory, "good"), certificates.Authority(directory, "bad")
+        good, bad = Authority(directory, "good"), Authority(directory, "bad")
         self.pairs = {name: authority.issue(name, names=f"IP:127.0.0.1,DNS:{name}.test")
                       for name, authority in (("server", good), ("alice", good), ("bob", good), ("mallory", bad))}
         for name, pair in self.pairs.items():
@@ -127,7 +119,7 @@ class Visitors:
             shutil.copy(pair.key, f"{directory}/{name}.key")
         shutil.copy(good.revoke(self.pairs["bob"]), f"{directory}/bob.crl")
         shutil.copy(good.revoke(form="DER"), f"{directory}/bob.der")
-        pathlib.Path(directory, "both.pem").write_bytes(good.read()[0] + bad.read()[0])
+        (directory / "both.pem").write_bytes(good.read()[0] + bad.read()[0])
 
     def context(self, name, version=None, suites="ALL"):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -240,172 +232,133 @@ def last_words(output):
     return " | ".join(re.sub(r'^\{"level.*?"msg":|,"stacktrace".*', "", line)[:400] for line in lines[-2:])
 
 
-class Member:
-    """One start of a program, in a directory that is removed afterwards."""
+class Start(Process):
+    """One start of a server with nothing but the options that were drawn. It works in the folder of its sandbox."""
 
-    def __init__(self, program, visitors, directory):
-        self.program, self.visitors, self.directory = program, visitors, directory
+    def __init__(self, sandbox, release, visitors):
+        super().__init__(sandbox, "output", release)
+        self.visitors, self.directory = visitors, str(sandbox.folder)
 
     def fill(self, text):
-        return text.replace("$D", self.directory).replace("$C", self.visitors.directory)
+        return text.replace("$D", self.directory).replace("$C", str(self.visitors.directory))
 
     def output(self):
-        files = [f"{self.directory}/output", *glob.glob(f"{self.directory}/*.log")]
-        return "".join(pathlib.Path(file).read_text(errors="replace") for file in files).replace(self.directory, "$D")
+        files = sorted(self.sandbox.folder.glob("*.log"), key=lambda file: file != self.log_path)
+        return "".join(file.read_text(errors="replace") for file in files).replace(self.directory, "$D")
 
-    def look(self, process):
+    def look(self):
         seen = {}
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it may still end
-            for address in listening(process.pid):
+            for address in listening(self.pid):
                 is_file = isinstance(address, str)
                 name = address.replace(self.directory, "$D").replace("/$D", "$D") if is_file else f"{address[0]} {address[1]}"
                 seen["@" if name.startswith("@") else name] = Listener(address, self.directory).observe(self.visitors)
         return seen
 
-    def watch(self, process, ready):
+    def watch(self, ready):
         """etcd reports that it is ready before it has read the certificates of its client ports, and ends if they are wrong."""
-        ended = os.pidfd_open(process.pid)
-        woken = select.select([ready, ended], [], [], LIMIT)[0]
-        os.close(ended)
-        if not woken:
+        try:
+            wait_for("it is ready or ends", lambda: not self.running or select.select([ready], [], [], 0)[0])
+        except pytest.fail.Exception:
             return {"start": "hangs"}
-        ports = self.look(process) if ready in woken else {}
+        ports = self.look() if self.running else {}
         if not ports or not all(port["plain"] or port["TLS"] for port in ports.values()):
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                process.wait(LIMIT)
-        if process.poll() is not None:
-            return {"start": "refused" if process.returncode >= 0 else "crashes"}
+            with contextlib.suppress(pytest.fail.Exception):
+                wait_for("it ends", lambda: not self.running)
+        if not self.running:
+            return {"start": "refused" if self.process.returncode >= 0 else "crashes"}
         return {"start": "starts", "listens on": sorted(ports), **logged_values(self.output()),
                 **{f"{aspect} at {name}": value for name, port in ports.items() for aspect, value in port.items()}}
 
     def observe(self, invocation):
         """Returns a value for each aspect, and the last words of a program that did not start."""
-        pathlib.Path(self.directory, "etcd.yml").write_text(self.fill(invocation.file), encoding="utf-8")
-        environment = {name: text for name, text in os.environ.items() if name.endswith("SAN_OPTIONS")}
-        environment |= {name: self.fill(text) for name, text in invocation.variables}
-        environment["NOTIFY_SOCKET"] = f"{self.directory}/ready"
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as ready, open(f"{self.directory}/output", "wb") as output:
-            ready.bind(environment["NOTIFY_SOCKET"])
-            with subprocess.Popen([self.program, *map(self.fill, invocation.words)], cwd=self.directory, env=environment,
-                                  stdin=subprocess.DEVNULL, stdout=output, stderr=output) as process:
-                try:
-                    seen = self.watch(process, ready)
-                finally:
-                    process.kill()
-        if re.search("Sanitizer|runtime error:|Assertion", self.output()) and self.program == etcd.OURS:
-            seen = {"start": "crashes"}
+        self.sandbox.path("etcd.yml").write_text(self.fill(invocation.file), encoding="utf-8")
+        self.env = {name: self.fill(text) for name, text in invocation.variables} | {"NOTIFY_SOCKET": f"{self.directory}/ready"}
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as ready:
+            ready.bind(self.env["NOTIFY_SOCKET"])
+            self.launch(self.release.etcd, *map(self.fill, invocation.words), cwd=self.directory)
+            seen = self.watch(ready)
+        try:
+            self.kill()
+        except pytest.fail.Exception as report:  # of a sanitizer or an assertion
+            return {"start": "crashes"}, str(report)
         return seen, "" if seen["start"] == "starts" else last_words(self.output())
 
 
 # ---- comparing ----
 
-class Reference(NamedTuple):
-    name: str
-    program: str
-    lacks: set  # names of options
-
-
-def etcd_reference(name, folder, rows, directory):
-    """etcd's help leaves out options. But it names every variable that it does not know, before it refuses the others."""
-    program = os.path.join(folder, "etcd")
+def options_missing_in(reference, rows, directory):
+    if reference.ours:
+        listed = run(reference.etcd, "--help").stdout
+        return {row.name for row in rows if row.logged != "-" and f"--{row.name} " not in listed}
+    # etcd's help leaves out options. But it names every variable that it does not know, before it refuses the others.
     variables = {variable_of(row.name): "?" for row in rows if row.name != "config-file"}
-    said = subprocess.run([program], env=variables, cwd=directory, capture_output=True, text=True, timeout=LIMIT, check=False).stderr
-    unknown = re.findall(r'unrecognized environment variable.*?(ETCD_[\w.]+)=', said)
-    etcd.expect(unknown, f"{program} does not name the variables that it lacks: {said}")
-    return Reference(name, program, {row.name for row in rows if variable_of(row.name) in unknown})
-
-
-def release_reference(folder, rows):
-    program = os.path.join(folder, "etcd")
-    listed = subprocess.run([program, "--help"], capture_output=True, text=True, timeout=LIMIT, check=True).stdout
-    return Reference("the last release", program, {row.name for row in rows if row.logged != "-" and f"--{row.name} " not in listed})
+    said = run(reference.etcd, env=variables, cwd=directory, status=None).stderr
+    unknown = re.findall(r"unrecognized environment variable.*?(ETCD_[\w.]+)=", said)
+    assert unknown, said
+    return {row.name for row in rows if variable_of(row.name) in unknown}
 
 
 class Comparison:
-    def __init__(self, scratch):
-        self.scratch, self.rows = scratch, read_rows()
-        self.visitors = Visitors(scratch.path("certificates"))
-        folders = {"etcd 3.5": etcd.ETCD35, "etcd 3.6": os.environ.get("ETCD36_BIN")}
-        self.references = [etcd_reference(name, os.path.abspath(folder), self.rows, scratch.directory)
-                           for name, folder in folders.items() if folder]
-        if os.environ.get("LAST_RELEASE_BIN"):
-            self.references.append(release_reference(os.path.abspath(os.environ["LAST_RELEASE_BIN"]), self.rows))
-        self.counts, self.lock = collections.Counter(), threading.Lock()
+    def __init__(self, reference, directory):
+        self.reference, self.name, self.rows = reference, REFERENCES[reference], read_rows()
+        self.visitors = Visitors(directory / "certificates")
+        with isolated():
+            self.missing = options_missing_in(reference, self.rows, directory)
+        self.outcomes = []
 
-    def observe(self, program, invocation):
-        with tempfile.TemporaryDirectory(dir=self.scratch.directory) as directory:
-            return Member(program, self.visitors, directory).observe(invocation)
+    def observe(self, release, invocation):
+        with Sandbox() as sandbox:
+            return Start(sandbox, release, self.visitors).observe(invocation)
 
-    def count(self, what):
-        with self.lock:
-            self.counts[what] += 1
+    def is_known(self, line, invocation):
+        return any(re.search(known.reference, self.name) and re.search(known.difference, line) and
+                   re.search(known.invocation, str(invocation)) for known in KNOWN)
 
-    def differences(self, reference, invocation, ours=None):
+    def differences(self, invocation, observed=None):
         """Returns a line for each aspect that differs and is not in KNOWN."""
-        ours, our_words = ours or self.observe(etcd.OURS, invocation)
-        theirs, their_words = self.observe(reference.program, invocation)
-        lines = {aspect: f"{aspect}: {value} <> {theirs[aspect]}" for aspect, value in ours.items() if theirs.get(aspect, value) != value}
+        ours, our_words = observed or self.observe(OURS, invocation)
+        theirs, their_words = self.observe(self.reference, invocation)
+        lines = {aspect: f"{aspect}: {value} <> {theirs[aspect]}"
+                 for aspect, value in ours.items() if theirs.get(aspect, value) != value}
         if "start" in lines:
             lines["start"] = f"start: {ours['start']} {our_words} <> {theirs['start']} {their_words}"
-        self.count(f"{ours['start']} here, {theirs['start']} in {reference.name}")
-        return {aspect: line for aspect, line in lines.items()
-                if not any(re.search(known.reference, reference.name) and re.search(known.difference, line) and
-                           re.search(known.invocation, str(invocation)) for known in KNOWN)}
+        self.outcomes.append(f"{ours['start']} here, {theirs['start']} in {self.name}")
+        return {aspect: line for aspect, line in lines.items() if not self.is_known(line, invocation)}
 
-    def reduce(self, reference, settings, aspect):
+    def reduce(self, settings, aspect):
         """Leaves out every setting that the difference does not need."""
         for setting in list(settings):
             fewer = [other for other in settings if other is not setting]
-            if setting.row.name not in NEEDED and aspect in self.differences(reference, Invocation.of(fewer)):
+            if setting.row.name not in NEEDED and aspect in self.differences(Invocation.of(fewer)):
                 settings = fewer
         return Invocation.of(settings)
 
-    def try_seed(self, seed):
-        """Returns a finding, or None."""
+    @isolated()
+    def finding(self, seed):
+        """Returns a description, or None."""
         settings = draw(self.rows, seed)
         whole = Invocation.of(settings)
-        ours = {whole: self.observe(etcd.OURS, whole)}
-        if ours[whole][0]["start"] not in ("starts", "refused"):
-            return f"seed {seed}: the server {ours[whole][0]['start']}: {ours[whole][1]}\n{whole}"
-        for reference in self.references:
-            shared = [setting for setting in settings if setting.row.name not in reference.lacks]
-            invocation = Invocation.of(shared)
-            ours[invocation] = ours.get(invocation) or self.observe(etcd.OURS, invocation)
-            # etcd's start has races of its own, so a difference counts if it shows twice.
-            found = self.differences(reference, invocation, ours[invocation]) and self.differences(reference, invocation)
-            if found:
-                reduced = self.reduce(reference, shared, next(iter(found)))
-                return f"seed {seed}: ours <> {reference.name}\n" + "".join(f"  {line}\n" for line in found.values()) + str(reduced)
+        seen, words = observed = self.observe(OURS, whole)
+        if seen["start"] not in ("starts", "refused"):
+            return f"the server {seen['start']}: {words}\n{whole}"
+        shared = [setting for setting in settings if setting.row.name not in self.missing]
+        invocation = Invocation.of(shared)
+        # etcd's start has races of its own, so a difference counts if it shows twice.
+        if found := self.differences(invocation, observed if invocation == whole else None) and self.differences(invocation):
+            return "\n  ".join([f"ours <> {self.name}", *found.values()]) + f"\n{self.reduce(shared, next(iter(found)))}"
         return None
 
 
-def run(scratch):
-    if not certificates.OPENSSL:
-        etcd.skip("no openssl command")
-    if reason := network.available():
-        etcd.skip(reason)
-    comparison = Comparison(scratch)
-    if not comparison.references:
-        etcd.skip("nothing to compare with (ETCD35_BIN, ETCD36_BIN, LAST_RELEASE_BIN)")
-    first, seconds = etcd.setting("OPTIONS_SEED", FIRST_SEED), etcd.setting("OPTIONS_SECONDS", 0)
-    seeds = itertools.count(first) if seconds else iter(range(first, first + etcd.setting("OPTIONS_SEEDS", 32)))
-    deadline, findings, tried = time.monotonic() + seconds, [], []
-
-    def work(_):
-        network.isolate()
-        for seed in seeds:
-            if finding := comparison.try_seed(seed):
-                print(finding + "\n", flush=True)
-                findings.append(seed)
-            tried.append(seed)
-            if seconds and time.monotonic() > deadline:
-                break
-
-    at_once = etcd.setting("OPTIONS_AT_ONCE", 4)
-    with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
-        list(pool.map(work, range(at_once)))
-    print(f"{len(tried)} seeds from {first}", *(f"{count:6} {what}" for what, count in sorted(comparison.counts.items())), sep="\n")
-    etcd.expect(not findings, f"differences with the seeds {sorted(findings)}; OPTIONS_SEED=N OPTIONS_SEEDS=1 repeats one")
-
-
-etcd.main(run)
+@pytest.mark.parametrize("reference", REFERENCES)
+def test_random_options_have_the_same_effect_as_in(reference, sandbox):
+    comparison = Comparison(reference, sandbox.folder)
+    rest, failed = seeds(USUAL_SEEDS, share=1 / len(REFERENCES)), []
+    with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
+        while batch := list(itertools.islice(rest, 2 * AT_ONCE)):
+            for seed, finding in zip(batch, pool.map(comparison.finding, batch), strict=True):
+                if finding:
+                    print(f"{finding}\nto repeat it: --soak --seconds=1 --seed={seed} -k 'random_options and {reference}'\n")
+                    failed.append(seed)
+    print(dict(collections.Counter(comparison.outcomes)))
+    assert not failed

@@ -1,4 +1,4 @@
-"""Draws random configurations of one member from a seed, for random_options.py.
+"""Draws random configurations of one member from a seed, for test_random_options.py.
 
 A configuration is a list of settings, which are all flags and variables, or all keys of a YAML file. Most values are valid,
 in one of the spellings that people and templates use; some are typical mistakes. "$D" stands for the member's working
@@ -7,8 +7,9 @@ directory and "$C" for the directory with certificates. No configuration names a
 import json
 import random
 import shlex
-import subprocess
 from typing import NamedTuple
+
+from harness.programs import built, run
 
 MISTAKES = 0.008  # the share of values that are drawn from the wrong ones
 PER_SEED = 6  # options that consecutive seeds take from the table in turn, so that all have theirs
@@ -25,7 +26,7 @@ class Row(NamedTuple):
 
 
 def read_rows():
-    listed = subprocess.run(["./tests/unit/test_options", "--rows"], capture_output=True, text=True, check=True)
+    listed = run(built("tests/unit/test_options"), "--rows")
     return [Row(*line.split("\t")) for line in listed.stdout.splitlines()]
 
 
