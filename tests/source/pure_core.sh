@@ -7,7 +7,7 @@ core="src/raft src/mvcc src/watch src/lease src/auth src/cluster src/node"
 forbidden='uv\.h|nghttp2|llhttp|openssl/|(net|tls|http|grpc)/|fcntl\.h|unistd\.h|pthread\.h|threads\.h|poll\.h|time\.h|netdb\.h|signal\.h|sys/(socket|mman|stat|types|uio|epoll|eventfd|time|file|select|ioctl|wait)\.h'
 status=0
 for folder in $core; do
-    [ -d "$folder" ] || continue
+    [ -d "$folder" ] || { echo "pure_core: there is no folder $folder" >&2 && exit 1; }
     if grep -nE "#[[:space:]]*include[[:space:]]*[<\"]($forbidden)" "$folder"/*.[ch]; then
         echo "pure_core: $folder must not include the above" >&2
         status=1
