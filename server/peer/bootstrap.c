@@ -28,6 +28,7 @@ struct answer {
     struct http1_client_request *request; /* NULL: done */
     struct buf body;
     char cluster_id[PEER_ID_SIZE];
+    int64_t origin;
     char *failure; /* NULL: answered with status 200 */
 };
 
@@ -43,6 +44,7 @@ static void on_response(struct http1_client_request *request, int status, const 
 {
     struct answer *answer = http1_client_request_context(request);
     (void)status;
+    answer->origin = peer_witness_origin(headers, count);
     for (size_t i = 0; i < count; i++) {
         if (!bytes_equal(headers[i].name, BYTES_LITERAL("x-etcd-cluster-id"))) continue;
         if (headers[i].value.size >= sizeof(answer->cluster_id)) continue;
@@ -143,6 +145,7 @@ struct members {
     struct cluster_member *items; /* the last valid answer */
     size_t count;
     uint64_t cluster_id;
+    int64_t origin;
     bool tells_failures;
     /* Whether this answer makes the others unnecessary. */
     bool (*is_final)(struct members *members);
@@ -183,6 +186,7 @@ static bool take_member_list(void *context, const struct answer *answer)
     members->items = items;
     members->count = count;
     members->cluster_id = cluster_id;
+    members->origin = answer->origin;
     return members->is_final(members);
 }
 
@@ -404,7 +408,7 @@ static bool expects_newcomer(struct members *members)
 }
 
 struct error *bootstrap_find_running(void *context, const struct cluster_initial *initial, const char *name,
-                                     uint64_t *cluster_id, uint64_t *ids)
+                                     struct member_running *running)
 {
     struct bootstrap *bootstrap = context;
     struct members members = {.bootstrap = bootstrap,
@@ -419,8 +423,9 @@ struct error *bootstrap_find_running(void *context, const struct cluster_initial
     bootstrap_deinit(bootstrap);
     bootstrap->remotes = members.items;
     bootstrap->remote_count = members.count;
-    bootstrap->cluster_id = *cluster_id = members.cluster_id;
-    TRY(match(&members, ids, &members.id));
+    bootstrap->cluster_id = running->cluster_id = members.cluster_id;
+    running->origin = members.origin;
+    TRY(match(&members, running->ids, &members.id));
     if (members.id == members.published) return cluster_refuse_published(members.id);
     TRY(check_versions(bootstrap, members.id));
     return check_learners(bootstrap);

@@ -1,7 +1,7 @@
 /* bootstrap: the requests that a member sends to other members' peer URLs when it starts for the first time, or is forced.
  *
  *     a new cluster       GET /members   to check that this member has not been started before
- *     a running cluster   GET /members   for its ID and its members, which must match --initial-cluster,
+ *     a running cluster   GET /members   for its ID, its origin and its members, which must match --initial-cluster,
  *                                        and for the same check
  *                         GET /version, /downgrade/enabled   to check that this release may join
  *     a forced cluster    GET /downgrade/enabled, /members   to check that the others have no quorum
@@ -40,7 +40,7 @@ void bootstrap_deinit(struct bootstrap *bootstrap);
 struct error *bootstrap_check_new(void *context, const struct cluster_initial *initial, const char *name,
                                   uint64_t id) __attribute__((warn_unused_result));
 struct error *bootstrap_find_running(void *context, const struct cluster_initial *initial, const char *name,
-                                     uint64_t *cluster_id, uint64_t *ids) __attribute__((warn_unused_result));
+                                     struct member_running *running) __attribute__((warn_unused_result));
 struct error *bootstrap_check_force(void *context, const struct cluster *cluster, uint64_t cluster_id,
                                     uint64_t id) __attribute__((warn_unused_result));
 /* Compares two lists of URLs after resolving their host names, which takes at most 30 seconds. */

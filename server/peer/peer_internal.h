@@ -310,6 +310,8 @@ void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers);
 /* Asks the member, unless that is under way, and passes the answer to node_witness. */
 void peer_witness_ask(struct peer *peer);
 void peer_witness_stop(struct peer *peer);
+/* The origin in a response to GET /members; 0: it has none. */
+int64_t peer_witness_origin(const struct http_header *headers, size_t count);
 
 /* ---- peer_snapshot_send.c ---- */
 

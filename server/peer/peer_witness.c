@@ -59,17 +59,23 @@ static void fail(struct peer *peer, const char *why)
     report(peer, !gives_up, false);
 }
 
+int64_t peer_witness_origin(const struct http_header *headers, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        uint64_t origin = 0;
+        if (bytes_equal(headers[i].name, BYTES_LITERAL(PEER_ORIGIN_HEADER)) &&
+            peer_parse_id(headers[i].value, &origin) && origin <= INT64_MAX)
+            return (int64_t)origin;
+    }
+    return 0;
+}
+
 static void on_response(struct http1_client_request *request, int status, const struct http_header *headers,
                         size_t count)
 {
     struct peer *peer = http1_client_request_context(request);
     (void)status;
-    for (size_t i = 0; i < count; i++) {
-        uint64_t origin = 0;
-        if (bytes_equal(headers[i].name, BYTES_LITERAL(PEER_ORIGIN_HEADER)) &&
-            peer_parse_id(headers[i].value, &origin) && origin <= INT64_MAX)
-            peer->witness.origin = (int64_t)origin;
-    }
+    peer->witness.origin = peer_witness_origin(headers, count);
 }
 
 static bool is_listed_as_started(struct bytes body, uint64_t id)

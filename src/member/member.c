@@ -146,12 +146,12 @@ static struct error *join_cluster(const struct member_options *options, struct m
                                   const struct cluster_initial *initial)
 {
     const struct member_bootstrap *bootstrap = options->bootstrap;
-    uint64_t ids[CLUSTER_MEMBERS_MAX];
+    struct member_running running = {0};
     TRY(cluster_initial_check(initial, options->name, NULL, false, NULL));
-    struct error *error =
-        bootstrap->find_running(bootstrap->context, initial, options->name, &member->cluster_id, ids);
-    if (error == NULL || error_is(error, ERROR_FENCED))
-        member->id = ids[cluster_initial_find(initial, options->name) - initial->items];
+    struct error *error = bootstrap->find_running(bootstrap->context, initial, options->name, &running);
+    member->cluster_id = running.cluster_id;
+    member->id = running.ids[cluster_initial_find(initial, options->name) - initial->items];
+    member->recovery.origin = running.origin;
     return error;
 }
 
@@ -191,6 +191,7 @@ static struct error *start_new(const struct member_options *options, struct memb
     if (error == NULL) error = past_check_fence(member);
     if (error == NULL) error = open_backend(options, member, NULL);
     if (error == NULL) error = check_is_fresh(member);
+    if (error == NULL && options->initial_cluster_exists) error = past_save_origin(member);
     if (error == NULL) error = write_first_log(first, member);
     if (error == NULL)
         log_info(options->logger, "starting local member", LOG_HEX("local-member-id", member->id),

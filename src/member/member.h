@@ -24,16 +24,23 @@
 #include "node/node.h"
 #include "wal/wal.h"
 
+/* What a member that joins learns from a running one. */
+struct member_running {
+    uint64_t cluster_id;
+    uint64_t ids[CLUSTER_MEMBERS_MAX]; /* of the members, in the order of the initial cluster */
+    int64_t origin;                    /* node_recovery.origin of a member that knows the new one */
+};
+
 /* Questions to other members on a first or forced start. The caller provides these functions, which may wait for
  * the network. */
 struct member_bootstrap {
     /* In a new cluster: returns ERROR_FENCED if another member reports that `id` has run before. */
     struct error *(*check_new)(void *context, const struct cluster_initial *initial, const char *name,
                                uint64_t id);
-    /* In a running cluster: finds its id and the ids of its members, in the order of `initial`. If this member
-     * has run before, sets them too, but returns ERROR_FENCED. */
+    /* In a running cluster: fills in `running`. If this member has run before, does so too, but returns
+     * ERROR_FENCED. */
     struct error *(*find_running)(void *context, const struct cluster_initial *initial, const char *name,
-                                  uint64_t *cluster_id, uint64_t *ids);
+                                  struct member_running *running);
     /* Before --force-new-cluster: fails if the other members of `cluster` work without `id`. May be NULL. */
     struct error *(*check_force)(void *context, const struct cluster *cluster, uint64_t cluster_id,
                                  uint64_t id);
@@ -75,8 +82,6 @@ struct member {
     uint64_t id;
     uint64_t cluster_id;
     bool is_new;
-    bool is_joining;  /* its log is empty */
-    bool is_founding; /* its log has the entries that add the founders, and no others */
     struct datadir directory;
     struct wal_options wal_options; /* borrowed by the log */
     struct wal *wal;                /* NULL after another owner has taken it */
@@ -85,7 +90,8 @@ struct member {
     struct {
         struct raft_hard_state hard_state;
         struct raft_entries entries;
-    } unsaved; /* what member_begin adds to the log */
+        bool has_origin;
+    } unsaved; /* what member_begin saves */
 };
 
 /* After an error everything is closed. Returns ERROR_LOCKED, without touching anything, if another process

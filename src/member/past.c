@@ -46,21 +46,44 @@ static struct error *save(const struct member *member, const char *name, char *t
     return error;
 }
 
+static struct error *forget(const struct member *member, const char *name)
+{
+    struct fs *fs = member->wal_options.fs;
+    char *path = path_of(member, name);
+    bool exists = false;
+    struct error *error = fs_exists(fs, path, &exists);
+    if (error == NULL && exists) error = fs_remove(fs, path);
+    if (error == NULL && exists) error = fs_sync_directory(fs, member->directory.member);
+    free(path);
+    return error;
+}
+
 /* ---- origin ---- */
+
+struct error *past_save_origin(const struct member *member)
+{
+    if (member->recovery.origin == 0) return forget(member, "origin");
+    return save(member, "origin", mem_printf(ORIGIN_HEAD "%" PRId64 "\n", member->recovery.origin));
+}
 
 struct error *past_load_origin(struct member *member)
 {
     int64_t *origin = &member->recovery.origin;
     struct buf content = {0};
     uint64_t last_term = raft_memory_storage_last_term(member->recovery.log);
-    member->is_joining = last_term == 0;
-    member->is_founding = last_term == CLUSTER_FIRST_TERM;
-    if (member->is_joining) return NULL;
-    if (member->is_founding) return member_newest_revision(member->backend, origin);
+    if (last_term == CLUSTER_FIRST_TERM) {
+        member->unsaved.has_origin = true;
+        return member_newest_revision(member->backend, origin);
+    }
     struct error *error = load(member, "origin", &content);
     if (error == NULL && bytes_starts_with(buf_bytes(&content), BYTES_LITERAL(ORIGIN_HEAD)))
         *origin = strtoll(buf_string(&content) + strlen(ORIGIN_HEAD), NULL, 10);
     buf_deinit(&content);
+    /* The log of a restored cluster begins with a snapshot, on every member. */
+    if (*origin == 0 && last_term != 0 && member->recovery.snapshot_index == 0) {
+        member->unsaved.has_origin = true;
+        *origin = 1;
+    }
     return error;
 }
 
@@ -121,22 +144,8 @@ struct error *past_check_fence(const struct member *member)
 
 /* ---- starting ---- */
 
-static struct error *forget(const struct member *member, const char *name)
-{
-    struct fs *fs = member->wal_options.fs;
-    char *path = path_of(member, name);
-    bool exists = false;
-    struct error *error = fs_exists(fs, path, &exists);
-    if (error == NULL && exists) error = fs_remove(fs, path);
-    if (error == NULL && exists) error = fs_sync_directory(fs, member->directory.member);
-    free(path);
-    return error;
-}
-
 struct error *past_begin(const struct member *member)
 {
     TRY(forget(member, "fenced"));
-    if (member->is_joining) return forget(member, "origin");
-    if (!member->is_founding) return NULL;
-    return save(member, "origin", mem_printf(ORIGIN_HEAD "%" PRId64 "\n", member->recovery.origin));
+    return member->unsaved.has_origin ? past_save_origin(member) : NULL;
 }

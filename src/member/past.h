@@ -1,8 +1,8 @@
 /* past: two small files that keep a member out of a cluster whose past it does not share (node/fence.c). etcd
  * ignores them, and either may be missing. Their first line has the version of their format.
  *
- *     member/origin    origin 1                        the revision of the data with which the member founded its
- *                      revision 1234                   cluster: 1, or that of the snapshot that it was restored from
+ *     member/origin    origin 1                        the revision of the data with which its cluster began: 1, or
+ *                      revision 1234                   that of the snapshot that the cluster was restored from
  *
  *     member/fenced    fenced 1                        this member of this cluster must not start again; the
  *                      member 8e9e05c52164694d         remaining lines say why. A member that is added in its
@@ -14,12 +14,15 @@
 
 #include "member/member.h"
 
+/* Saves member->recovery.origin, or removes the file if that is unknown. A member that joins is told the origin by
+ * the others, and calls this before it has a log: the file may be that of an earlier member. */
+struct error *past_save_origin(const struct member *member) __attribute__((warn_unused_result));
 /* Sets member->recovery.origin, once log and backend are open. A founder whose log has no entry from a leader yet
- * takes it from the backend. A member that joins has none. */
+ * takes it from the backend. Without the file, it is known only while the log begins with the first entry. */
 struct error *past_load_origin(struct member *member) __attribute__((warn_unused_result));
 /* Returns ERROR_FENCED, with reason and advice, if this member was fenced. Its ids must be known. */
 struct error *past_check_fence(const struct member *member) __attribute__((warn_unused_result));
-/* The member starts: saves a founder's origin, and removes the files that an earlier member has left. */
+/* The member starts: saves an origin that is not in the file, and removes the fence of an earlier member. */
 struct error *past_begin(const struct member *member) __attribute__((warn_unused_result));
 
 /* Saves the reason durably, and returns the ERROR_FENCED to report, with the advice. If the file cannot be

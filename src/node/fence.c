@@ -7,7 +7,7 @@
  * - A leader that knows more of this member's log than is there (raft/history.c).
  * - A leader at all, if this member is the only voter: it has founded its cluster a second time.
  *
- * A member that was restored asks at every start with which data its peers began. One that was left out of the
+ * A member of a restored cluster asks at every start with which data its peers began. One that was left out of the
  * restore has the same ids and a higher term: it would be elected, and undo the restore.
  *
  * A fenced node does nothing more, and node_run or node_stand_in_end returns the reason.
@@ -186,10 +186,12 @@ static void release(struct node *node, const struct raft_message *message,
                     const struct node_testimony *testimony)
 {
     if (testimony == NULL || node->fence.reason != NULL) return;
-    if (has_other_origin(node, testimony))
-        meet_other_origin(node, message, testimony->origin);
-    else
+    if (!has_other_origin(node, testimony))
         error_free(node_message(node, message));
+    else if (is_from_stranger(node, message)) /* its past proves nothing: it has elected itself */
+        meet_stranger(node, message);
+    else
+        meet_other_origin(node, message, testimony->origin);
 }
 
 void node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony)

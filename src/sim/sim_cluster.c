@@ -160,7 +160,7 @@ static void on_snapshot(void *context, const struct raft_message *message, struc
 
 /* Finds the id under which a running member knows this member's address. */
 static struct error *find_running(void *context, const struct cluster_initial *initial, const char *name,
-                                  uint64_t *cluster_id, uint64_t *ids)
+                                  struct member_running *found)
 {
     struct sim_cluster *cluster = context;
     const char *url = cluster_initial_find(initial, name)->peer_urls.items[0];
@@ -171,8 +171,9 @@ static struct error *find_running(void *context, const struct cluster_initial *i
         for (size_t j = 0; j < cluster_member_count(known); j++) {
             const struct cluster_member *member = cluster_member_at(known, j);
             if (strcmp(member->peer_urls.items[0], url) != 0) continue;
-            ids[0] = member->id;
-            *cluster_id = sim_member_cluster_id(running);
+            *found = (struct member_running){.cluster_id = sim_member_cluster_id(running),
+                                             .ids = {member->id},
+                                             .origin = sim_member_origin(running)};
             return NULL;
         }
     }

@@ -198,7 +198,8 @@ def rejoins_with_old_origin(cluster, former):
     shutil.rmtree(newcomer.data)
     shutil.copytree(former.data, newcomer.data, ignore=shutil.ignore_patterns("snap", "wal"))
     newcomer.start(["--initial-cluster-state=existing"], timeout=LIMIT)
-    expect(not os.path.exists(f"{newcomer.data}/member/origin"), "it keeps the origin of another cluster")
+    with open(f"{newcomer.data}/member/origin", "rb") as own, open(f"{cluster.servers[0].data}/member/origin", "rb") as founders:
+        expect(own.read() == founders.read(), "it has not learned the origin of its cluster")
 
 
 def old_member_returns(scratch):

@@ -83,6 +83,9 @@ static bool shows(const struct world *world, struct sim_member *receiver, const 
     const struct cluster *own = seen_by(receiver);
     struct sim_member *sender = find_up(world, message->from);
     if (status.last_term <= CLUSTER_FIRST_TERM) {
+        if (sender != NULL && sim_member_origin(receiver) > 1 &&
+            raft_message_type_is_from_leader(message->type))
+            return true;
         const struct cluster_member *listed =
             sender == NULL ? NULL : cluster_member(seen_by(sender), status.id);
         return is_first && listed != NULL && cluster_member_is_published(listed);

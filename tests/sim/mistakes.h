@@ -12,10 +12,13 @@
  *
  * What may be lost. A member that has forgotten cannot know it until a peer's message shows it: a heartbeat with
  * more than its log holds, the first message of a peer that lists it as published while its log has no entry from a
- * leader, or a leader's message while it believes that it is the only voter. Until then it may break a promise of
+ * leader, the first message of a leader whose cluster began with another revision than its restored data, or a
+ * leader's message while it believes that it is the only voter. Until then it may break a promise of
  * its other self: send something in a term that the other has left, vote or campaign again in the other's term,
  * or do so for a log that lacks the other's entries. No protocol can prevent that, and acknowledged writes may be
  * lost by it. Exactly these messages are dropped here, and counted. What a second cluster accepts is lost, too.
+ *
+ * Here every member knows the revision with which its cluster began. doc/operator.md says when a real one does not.
  *
  * Everything else must hold: all of sim/checker.h; a member that was shown sends nothing more and never starts
  * again; no other member is fenced, nor one that was swapped or forced; and the advice mends the cluster.

@@ -77,6 +77,31 @@ static void a_late_member_knows_who_is_connected(void **state)
     }
 }
 
+/* As a leader, it must tell a member that was restored alone that they began differently. */
+static void a_late_member_knows_the_origin(void **state)
+{
+    (void)state;
+    struct story *story = two_and_a_late_one(KEEP_FEW);
+    assert_int_equal(sim_member_origin(sim_cluster_member(story->cluster, 2)), 1);
+    sim_cluster_kill(story->cluster, 2);
+    story_start(story, 2);
+    assert_int_equal(sim_member_origin(sim_cluster_member(story->cluster, 2)), 1);
+    story_free(story);
+}
+
+static void a_member_of_an_earlier_release_finds_the_origin_in_its_log(void **state)
+{
+    (void)state;
+    struct story *story = story_new(1, 1, SNAPSHOT_NEVER, KEEP_ALL);
+    struct sim_member *member = sim_cluster_member(story->cluster, 0);
+    story_fill(story, 0, 0, 3);
+    sim_cluster_kill(story->cluster, 0);
+    assert_null(fs_remove(fs_sim_fs(sim_member_disk(member)), "/member/member/origin"));
+    story_start(story, 0);
+    assert_int_equal(sim_member_origin(member), 1);
+    story_free(story);
+}
+
 static void a_member_that_is_behind_judges_by_the_present_members(void **state)
 {
     (void)state;
@@ -115,6 +140,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_late_member_knows_who_is_connected),
+        cmocka_unit_test(a_late_member_knows_the_origin),
+        cmocka_unit_test(a_member_of_an_earlier_release_finds_the_origin_in_its_log),
         cmocka_unit_test(a_member_that_is_behind_judges_by_the_present_members),
         cmocka_unit_test(a_member_is_replaced_within_a_second),
         cmocka_unit_test(a_change_outlasts_the_leader_that_was_asked_first),
