@@ -328,18 +328,20 @@ static enum api_error authorize(struct node *node, const struct entry_kind *kind
     return kind->check(&check, application->message);
 }
 
+enum api_error node_alarm_refusal(const struct node *node, enum node_apply_kind kind, uint64_t cost)
+{
+    if (kinds[kind].when_corrupt == REFUSED && node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__CORRUPT))
+        return API_ERROR_CORRUPT;
+    return cost > 0 && node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE) ? API_ERROR_NO_SPACE
+                                                                                  : API_OK;
+}
+
 static struct error *run_entry(struct node *node, const struct entry_kind *kind,
                                struct node_application *application)
 {
     uint64_t cost = kind->cost(application->message);
-    if (kind->when_corrupt == REFUSED && node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__CORRUPT)) {
-        application->status = API_ERROR_CORRUPT;
-        return NULL;
-    }
-    if (cost > 0 && node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
-        application->status = API_ERROR_NO_SPACE;
-        return NULL;
-    }
+    application->status = node_alarm_refusal(node, (enum node_apply_kind)(kind - kinds), cost);
+    if (application->status != API_OK) return NULL;
     application->status = authorize(node, kind, application);
     if (application->status != API_OK) return NULL;
     bool room = node_has_room(node, cost);

@@ -7,7 +7,8 @@
  *     submitted   operations that only administrators, or only known users, may request
  *     served      reads: whether the user may read these keys, in the state that is read
  *     applied     writes: whether the user may change these keys. Every member checks this (apply.c) for the
- *                 user and auth revision in the entry's header
+ *                 user and auth revision in the entry's header. A transaction is also checked before it is
+ *                 proposed (propose.c)
  *
  * A simple token contains the index of the entry that created it. A member that has not applied this entry
  * does not know the token yet. The request then waits until the entry is applied, or until it is clear that

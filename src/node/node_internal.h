@@ -388,6 +388,8 @@ uint64_t node_entry_id(struct bytes entry);
 bool node_view_entry(struct bytes entry, struct node_entry_view *view);
 struct error *node_apply_some(struct node *node) __attribute__((warn_unused_result));
 bool node_alarm_active(const struct node *node, int type);
+/* The error with which an active alarm refuses an entry that costs this much of the quota, or API_OK. */
+enum api_error node_alarm_refusal(const struct node *node, enum node_apply_kind kind, uint64_t cost);
 
 /* ---- stand_in.c ---- */
 /* Between these two calls, do not use raft, the log, snapshots, or the outboxes of log and peers, and do not change the cluster. Afterwards

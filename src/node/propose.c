@@ -6,6 +6,10 @@
  * long. If a request times out or is cancelled before raft has it, it is withdrawn, so that a value its
  * client has given up cannot replace newer ones. Once raft has it, the client gets an error, but the entry
  * may still be applied.
+ *
+ * etcd drops the ranges in a transaction's own two lists unless it has to answer it. So no entry may be refused
+ * for such a range alone: etcd would apply it, in a mixed cluster or when it replays this log. A transaction
+ * without permission is not proposed, and a range that names a revision is nested in the entry.
  */
 #include "node/node_internal.h"
 
@@ -19,6 +23,8 @@ enum {
     HEADER_USER_FIELD = 2,
     HEADER_REVISION_FIELD = 3,
     LEASE_GRANT_ID_FIELD = 2,
+    TXN_SUCCESS_FIELD = 2,
+    OPERATION_TXN_FIELD = 4,
     UNPROPOSED_MAX = 5000,
     CHECKPOINT_ENTRIES_MAX = 500,
 };
@@ -208,6 +214,71 @@ static struct bytes choose_lease(struct node *node, struct node_request *request
     return bytes_of(suffix, (size_t)(end - suffix));
 }
 
+/* The permissions when the entry is applied are those of the auth revision in its header, or all members refuse it
+ * as old. So the check is final if this member is at that revision. A refusal is final only after a ReadIndex
+ * round, because this member may be behind. Returns true if the request was answered, or waits for that round. */
+static bool keeps_out(struct node *node, struct node_request *request, const struct auth_identity *identity)
+{
+    if (request->operation != NODE_TXN || !auth_is_enabled(node->auth)) return false;
+    const struct auth_check check = {.store = node->auth, .lessor = node->lessor, .identity = identity};
+    enum api_error error = auth_check_txn(&check, request->message);
+    if (request->node.read_index == 0 &&
+        (error != API_OK || identity->revision > auth_revision(node->auth))) {
+        node_queue_put(&node->reads_waiting, request);
+        return true;
+    }
+    if (error == API_OK) return false;
+    enum api_error alarm = node_alarm_refusal(node, NODE_APPLY_TXN, quota_cost(request));
+    node_reply(node, request, alarm != API_OK ? alarm : error);
+    return true;
+}
+
+static bool names_revision(const Etcdserverpb__RequestOp *operation)
+{
+    return operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE &&
+           operation->request_range->revision != 0;
+}
+
+/* The operation at this position in both lists, as the canonical encoding has them after the compares. */
+static const Etcdserverpb__RequestOp *operation_at(const Etcdserverpb__TxnRequest *txn, size_t position)
+{
+    return position < txn->n_success ? txn->success[position] : txn->failure[position - txn->n_success];
+}
+
+static bool must_nest(const struct node_request *request)
+{
+    const Etcdserverpb__TxnRequest *txn = request->message;
+    for (size_t i = 0; request->operation == NODE_TXN && i < txn->n_success + txn->n_failure; i++)
+        if (names_revision(operation_at(txn, i))) return true;
+    return false;
+}
+
+/* Puts each range that names a revision into a transaction of its own, where every member checks it. Whether the
+ * revision exists cannot be known before the entry is applied. The answer comes from the request, which has the
+ * same effects. */
+static struct blob *encode_nested(const struct node_request *request, uint64_t id,
+                                  const struct auth_identity *identity)
+{
+    const Etcdserverpb__TxnRequest *txn = request->message;
+    struct wire_reader reader = wire_reader_of(request->raw);
+    struct wire_field field;
+    struct buf out = {0};
+    for (size_t i = 0; wire_next(&reader, &field); i++) {
+        if (i < txn->n_compare || !names_revision(operation_at(txn, i - txn->n_compare))) {
+            wire_bytes_field(&out, field.number, field.bytes);
+            continue;
+        }
+        size_t operation = wire_message_begin(&out, field.number);
+        size_t nested = wire_message_begin(&out, OPERATION_TXN_FIELD);
+        wire_bytes_field(&out, TXN_SUCCESS_FIELD, field.bytes);
+        wire_message_end(&out, nested);
+        wire_message_end(&out, operation);
+    }
+    struct blob *entry = encode(NODE_FIELD_TXN, buf_bytes(&out), BYTES_EMPTY, id, identity);
+    buf_deinit(&out);
+    return entry;
+}
+
 bool node_cannot_propose(const struct node *node)
 {
     struct raft_status status = raft_status(node->raft);
@@ -242,11 +313,13 @@ void node_propose(struct node *node, struct node_request *request)
     struct bytes suffix = BYTES_EMPTY;
     if (request->operation == NODE_LEASE_GRANT) suffix = choose_lease(node, request, suffix_space);
     uint64_t id = node_next_id(node);
-    struct blob *entry =
-        encode(node_operation_row(request->operation)->field, request->raw, suffix, id, &identity);
-    if (entry->size > node->config.limits.max_request_bytes) {
+    uint32_t field = node_operation_row(request->operation)->field;
+    struct blob *entry = must_nest(request) ? encode_nested(request, id, &identity)
+                                            : encode(field, request->raw, suffix, id, &identity);
+    bool is_too_large = entry->size > node->config.limits.max_request_bytes;
+    if (is_too_large) node_reply(node, request, API_ERROR_REQUEST_TOO_LARGE);
+    if (is_too_large || keeps_out(node, request, &identity)) {
         blob_unref(entry);
-        node_reply(node, request, API_ERROR_REQUEST_TOO_LARGE);
         return;
     }
     gather(node, entry);

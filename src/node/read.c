@@ -372,6 +372,11 @@ static struct error *serve(struct node *node, struct node_request *request)
 static struct error *serve_beside_raft(struct node *node, struct node_request *request)
 {
     enum node_operation operation = request->operation;
+    if (operation == NODE_TXN && !kv_txn_is_read_only(request->message)) { /* its permissions were in doubt */
+        node_propose(node, request);
+        node->more = true; /* this run has already passed its proposals to raft */
+        return NULL;
+    }
     if (operation != NODE_TXN && operation != NODE_LEASE_TIME_TO_LIVE && operation != NODE_LEASE_LEASES)
         return serve(node, request);
     node_lend_raft(node);

@@ -148,6 +148,12 @@ static void add_operation(struct buf *out, const Etcdserverpb__RequestOp *reques
     }
 }
 
+bool sim_answer_is_one_range(const Etcdserverpb__TxnRequest *request)
+{
+    return request->n_compare == 0 && request->n_success == 1 && request->n_failure == 0 &&
+           request->success[0]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+}
+
 void sim_answer_of_txn(struct buf *out, const Etcdserverpb__TxnRequest *request,
                        const Etcdserverpb__TxnResponse *response)
 {
@@ -157,10 +163,11 @@ void sim_answer_of_txn(struct buf *out, const Etcdserverpb__TxnRequest *request,
         count = response->succeeded ? request->n_success : request->n_failure;
         asked = response->succeeded ? request->success : request->failure;
     }
-    buf_printf(out, "txn %s {", response->succeeded ? "yes" : "no");
+    bool has_frame = request == NULL || !sim_answer_is_one_range(request);
+    if (has_frame) buf_printf(out, "txn %s {", response->succeeded ? "yes" : "no");
     for (size_t i = 0; i < response->n_responses; i++) {
         if (i > 0) buf_append_string(out, "; ");
         add_operation(out, i < count ? asked[i] : NULL, response->responses[i]);
     }
-    buf_append_byte(out, '}');
+    if (has_frame) buf_append_byte(out, '}');
 }

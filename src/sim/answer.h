@@ -36,6 +36,9 @@ void sim_answer_range(struct buf *out, int64_t revision, int64_t count, bool mor
 void sim_answer_of_put(struct buf *out, const Etcdserverpb__PutResponse *response);
 void sim_answer_of_delete(struct buf *out, const Etcdserverpb__DeleteRangeResponse *response);
 void sim_answer_of_range(struct buf *out, const Etcdserverpb__RangeResponse *response, bool keys_only);
+/* Whether the transaction is just one range. It is shown as that range, because entries nest some of a request's
+ * ranges (node/propose.c). */
+bool sim_answer_is_one_range(const Etcdserverpb__TxnRequest *request);
 /* The request tells which ranges were for keys only. */
 void sim_answer_of_txn(struct buf *out, const Etcdserverpb__TxnRequest *request,
                        const Etcdserverpb__TxnResponse *response);

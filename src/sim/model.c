@@ -308,8 +308,8 @@ static void txn_evaluate(struct txn *txn, const Etcdserverpb__TxnRequest *reques
             txn_evaluate(txn, branch.operations[i]->request_txn);
 }
 
-/* If one operation is refused, all are. */
-static enum api_error txn_check(struct txn *txn, const Etcdserverpb__TxnRequest *request)
+/* If one operation is refused, all are. But etcd's members see a range only if it is nested, or if they answer. */
+static enum api_error txn_check(struct txn *txn, const Etcdserverpb__TxnRequest *request, bool is_nested)
 {
     enum api_error error = API_OK;
     struct branch branch = branch_of(request, txn->path[txn->path_next++]);
@@ -318,8 +318,8 @@ static enum api_error txn_check(struct txn *txn, const Etcdserverpb__TxnRequest 
         if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
             error = check_put(txn->model, operation->request_put, true);
         else if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
-            error = txn_check(txn, operation->request_txn);
-        else if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
+            error = txn_check(txn, operation->request_txn, true);
+        else if (is_nested && operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
             error = sim_model_check_range(txn->model, operation->request_range->revision);
     }
     return error;
@@ -330,7 +330,8 @@ static void txn_execute(struct txn *txn, const Etcdserverpb__TxnRequest *request
     struct sim_model *model = txn->model;
     bool succeeded = txn->path[txn->path_next++];
     struct branch branch = branch_of(request, succeeded);
-    buf_printf(&model->answer, "txn %s {", succeeded ? "yes" : "no");
+    bool has_frame = !sim_answer_is_one_range(request);
+    if (has_frame) buf_printf(&model->answer, "txn %s {", succeeded ? "yes" : "no");
     for (size_t i = 0; i < branch.count; i++) {
         const Etcdserverpb__RequestOp *operation = branch.operations[i];
         bool changed = model->change_count > txn->changes_before;
@@ -345,14 +346,14 @@ static void txn_execute(struct txn *txn, const Etcdserverpb__TxnRequest *request
         else
             txn_execute(txn, operation->request_txn);
     }
-    buf_append_byte(&model->answer, '}');
+    if (has_frame) buf_append_byte(&model->answer, '}');
 }
 
 static void txn(struct sim_model *model, const Etcdserverpb__TxnRequest *request, struct sim_entry *entry)
 {
     struct txn txn = {.model = model, .changes_before = model->change_count};
     txn_evaluate(&txn, request);
-    entry->status = txn_check(&txn, request);
+    entry->status = txn_check(&txn, request, false);
     if (entry->status != API_OK) return;
     txn.path_next = 0;
     txn_execute(&txn, request);

@@ -59,10 +59,6 @@ def _has(request, *names):
     return any(part.get(name) for part in parts(request.fields) for name in names)
 
 
-def _ranges(request):
-    return [part["request_range"] for part in parts(request.fields) if "request_range" in part]
-
-
 def _is_nested(request):
     return any("request_txn" in part for part in parts(request.fields))
 
@@ -131,12 +127,6 @@ def _(request, mine):
 def _(request, mine, other):
     """After a compaction at revision 0, etcd takes the hash of that compaction, which is of nothing, for the current one."""
     return request.method == "HashKV" and not request.fields.get("revision") and other.fields.get("hash") == HASH_OF_NOTHING
-
-
-@splitting(*ETCD)
-def _(request, generator, to_ours):
-    """Of etcd's members, only the one that answers a transaction refuses it for the revision of a range (etcd #18667)."""
-    return to_ours and any(part.get("revision") for part in _ranges(request))
 
 
 # ---- what etcd has changed since 3.5.16 ----

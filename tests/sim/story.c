@@ -281,6 +281,7 @@ void story_submit(struct story *story, size_t member, enum node_operation operat
     message_pack(&story->raw, message);
     story->request =
         (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&story->raw)};
+    story->request.identity = story->identity;
     story->asked = true;
     story->answered = false;
     sim_cluster_submit(story->cluster, member, &story->request);

@@ -27,7 +27,8 @@ struct story_watch {
 
 struct story {
     struct sim_cluster *cluster;
-    struct arena *arena; /* holds the last response */
+    struct arena *arena;           /* holds the last response */
+    struct node_identity identity; /* shown by the next requests */
     /* The current request. */
     struct node_request request;
     struct buf raw;

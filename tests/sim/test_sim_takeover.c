@@ -1,4 +1,5 @@
-/* Members that start with a data directory written by etcd, which has rows that ours never have. */
+/* Members that start with a data directory written by etcd, which has rows that ours never have, and
+ * entries that etcd would apply in another way. */
 #include "api/message.h"
 #include "base/buf.h"
 #include "old_rows.h"
@@ -174,6 +175,91 @@ static void odd_entries_keep_the_meaning_with_which_they_were_answered(void **st
     story_free(story);
 }
 
+/* ---- ranges in a transaction, which etcd drops unless it answers ---- */
+
+static char *text(const char *constant)
+{
+    return (char *)(uintptr_t)constant;
+}
+
+static void act_as(struct story *story, const char *user)
+{
+    story->identity =
+        (struct node_identity){.kind = NODE_IDENTITY_CERTIFICATE, .text = bytes_from_string(user)};
+}
+
+/* With a role of the same name. */
+static void add_user(struct story *story, size_t member, const char *name)
+{
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    Etcdserverpb__AuthUserAddRequest user = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthRoleAddRequest role = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    options.no_password = true;
+    user.options = &options;
+    user.name = role.name = grant.user = grant.role = text(name);
+    assert_non_null(story_ask(story, member, NODE_USER_ADD, &user.base));
+    assert_non_null(story_ask(story, member, NODE_ROLE_ADD, &role.base));
+    assert_non_null(story_ask(story, member, NODE_USER_GRANT_ROLE, &grant.base));
+}
+
+static void permit_ann(struct story *story, size_t member, const char *key)
+{
+    Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
+    Etcdserverpb__AuthRoleGrantPermissionRequest grant =
+        ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
+    permission.permtype = AUTHPB__PERMISSION__TYPE__READWRITE;
+    permission.key = message_binary(bytes_from_string(key));
+    grant.name = text("ann");
+    grant.perm = &permission;
+    act_as(story, "root");
+    assert_non_null(story_ask(story, member, NODE_ROLE_GRANT_PERMISSION, &grant.base));
+    act_as(story, "ann");
+}
+
+static enum api_error put_own_and_get_other(struct story *story, size_t member)
+{
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RequestOp write = ETCDSERVERPB__REQUEST_OP__INIT, read = ETCDSERVERPB__REQUEST_OP__INIT;
+    Etcdserverpb__RequestOp *operations[] = {&write, &read};
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    put.key = message_binary(BYTES_LITERAL("own"));
+    range.key = message_binary(BYTES_LITERAL("other"));
+    write.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    write.request_put = &put;
+    read.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    read.request_range = &range;
+    txn.success = operations;
+    txn.n_success = 2;
+    story_ask(story, member, NODE_TXN, &txn.base);
+    return story->request.error;
+}
+
+/* sim/model.c takes etcd's view of the revisions of such ranges. */
+static void a_transaction_without_permission_stays_out_of_the_log(void **state)
+{
+    (void)state;
+    Etcdserverpb__AuthEnableRequest enable = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    struct story *story = story_new(5, 3, SNAPSHOT_NEVER, KEEP_ALL);
+    size_t leader = story_leader(story), behind = (leader + 1) % 3;
+    add_user(story, leader, "root");
+    add_user(story, leader, "ann");
+    assert_non_null(story_ask(story, leader, NODE_AUTH_ENABLE, &enable.base));
+    permit_ann(story, leader, "own");
+    story_run(story, 10 * SECOND);
+    uint64_t committed = story_status(story, leader).committed;
+    assert_int_equal(put_own_and_get_other(story, leader), API_ERROR_PERMISSION_DENIED);
+    assert_int_equal(put_own_and_get_other(story, behind), API_ERROR_PERMISSION_DENIED);
+    assert_int_equal(story_status(story, leader).committed, committed);
+
+    sim_member_set_write_time(sim_cluster_member(story->cluster, behind), SECOND / 2);
+    permit_ann(story, leader, "other");
+    assert_int_equal(story_status(story, behind).applied, committed);
+    assert_int_equal(put_own_and_get_other(story, behind), API_OK);
+    story_free(story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +267,7 @@ int main(void)
         cmocka_unit_test(votes_and_addresses_come_from_the_log),
         cmocka_unit_test(votes_and_addresses_come_from_the_snapshot),
         cmocka_unit_test(odd_entries_keep_the_meaning_with_which_they_were_answered),
+        cmocka_unit_test(a_transaction_without_permission_stays_out_of_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
