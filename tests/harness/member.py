@@ -1,5 +1,6 @@
 """The process of a member or of a proxy, ours or etcd's. A Sandbox makes them and ends them."""
 import collections
+import contextlib
 import http.client
 import json
 import os
@@ -148,7 +149,8 @@ class Server(Process):
         """Runs etcdctl on this server alone, with the options of run()."""
         return run(*self.ctl_command(*words, release=release), **options)
 
-    def http(self, path, body=None, headers=None, method=None, port=None, source=None, timeout=LIMIT):
+    @contextlib.contextmanager
+    def http_stream(self, path, body=None, headers=None, method=None, port=None, source=None, timeout=LIMIT):
         """A GET, or with a body a POST; a dict is sent as JSON. Another port is plain HTTP. source: the client's own address."""
         where = {"host": self.host, "port": port or self.port, "timeout": timeout, "source_address": source and (source, 0)}
         if port is None and self.security and self.security.clients:
@@ -158,10 +160,14 @@ class Server(Process):
         try:
             connection.request(method or ("GET" if body is None else "POST"), path,
                                json.dumps(body) if isinstance(body, dict) else body, headers or {})
-            answer = connection.getresponse()
-            return Response(answer.status, answer.read().decode(errors="replace"), answer.headers)
+            yield connection.getresponse()
         finally:
             connection.close()
+
+    def http(self, *request, **settings):
+        """The whole answer to the request of http_stream(), as text."""
+        with self.http_stream(*request, **settings) as answer:
+            return Response(answer.status, answer.read().decode(errors="replace"), answer.headers)
 
     def metric(self, name, *, default=None, path="/metrics", port=None, **labels):
         """The sum of the samples with these labels. Without a default there must be one."""
