@@ -1,5 +1,9 @@
 #!/usr/bin/env bash
-# release.sh VERSION: makes etcd-vVERSION-linux-ARCH.tar.gz in this folder, laid out as etcd's own download, and SHA256SUMS.
+# release.sh VERSION TARBALL: builds the tarball of `make dist`, and makes in this folder
+#
+#     etcd-vVERSION-linux-ARCH.tar.gz    the programs, laid out as etcd's own download
+#     etcd-vVERSION-source.tar           their source and that of their libraries; the licences ask for it (NOTICE)
+#     SHA256SUMS
 #
 # The programs run on every Linux with glibc 2.31 (Debian 11) or later, whatever else it has: they are linked against that glibc,
 # and with Debian 13's static libraries. Both are fetched from Debian's mirror into release/sysroot and installed nowhere, so this
@@ -8,17 +12,30 @@
 set -euo pipefail
 
 version=$1
-source=$(cd "$(dirname "$0")/.." && pwd)
+tarball=$2
 work=$PWD/release
+source=$work/source
 root=$work/sysroot
 architecture=$(dpkg --print-architecture)
 libraries=$root/usr/lib/$(gcc -print-multiarch)
 name=etcd-v$version-linux-$architecture
+source_name=etcd-v$version-source
+library_sources=$work/$source_name/libraries
+has_all_sources=true
 
 GLIBC_PACKAGES="libc6 libc6-dev linux-libc-dev libgcc-10-dev gcc-10-base"
-LIBRARY_PACKAGES="libuv1-dev libnghttp2-dev libllhttp-dev libprotobuf-c-dev libssl-dev libzstd-dev zlib1g-dev libjansson-dev
-    libjemalloc-dev libyaml-dev libcrypt-dev libreadline-dev libncurses-dev uthash-dev"
+# These hold the copyright files of libreadline-dev and libncurses-dev.
 LICENCE_PACKAGES="libreadline8t64 libtinfo6"
+
+# noticed COLUMN: that column of NOTICE's table. The sysroot gets no other library, so none can be linked without a notice.
+noticed() { awk -v column="$1" '/^    [a-z]/ && $4 ~ /-dev$/ {print $column}' "$source/NOTICE" | sort -u; }
+
+# apt_get ARGUMENT...: apt-get with the lists of the suite that was last unpacked, and none of this system's.
+apt_get() {
+    local apt=$work/apt
+    apt-get -qq -o Dir::Etc::sourcelist=/dev/null -o Dir::Etc::sourceparts="$apt/sources" -o Dir::State::lists="$apt/lists" \
+        -o Dir::State::status=/dev/null -o Dir::Cache="$apt/cache" -o APT::Sandbox::User="$(id -un)" "$@"
+}
 
 # unpack SUITE PACKAGE...: unpacks Debian packages into the sysroot, with their security fixes.
 unpack() {
@@ -27,46 +44,59 @@ unpack() {
     rm -rf "$apt"
     mkdir -p "$apt"/{sources,lists/partial,cache/archives/partial,packages} "$root"
     cat >"$apt/sources/debian.sources" <<-SOURCES
-	Types: deb
+	Types: deb deb-src
 	URIs: $mirror
 	Suites: $suite
 	Components: main
 	Signed-By: /usr/share/keyrings/debian-archive-keyring.gpg
 
-	Types: deb
+	Types: deb deb-src
 	URIs: $mirror-security
 	Suites: $suite-security
 	Components: main
 	Signed-By: /usr/share/keyrings/debian-archive-keyring.gpg
 	SOURCES
-    local options=(-qq -o Dir::Etc::sourcelist=/dev/null -o Dir::Etc::sourceparts="$apt/sources" -o Dir::State::lists="$apt/lists"
-        -o Dir::State::status=/dev/null -o Dir::Cache="$apt/cache" -o APT::Sandbox::User="$(id -un)")
-    apt-get "${options[@]}" update
-    (cd "$apt/packages" && apt-get "${options[@]}" download "$@")
+    apt_get update
+    (cd "$apt/packages" && apt_get download "$@")
     for package in "$apt"/packages/*.deb; do dpkg-deb -x "$package" "$root"; done
-    rm -rf "$apt"
+}
+
+# fetch_sources: the source packages of exactly the versions that were last unpacked.
+fetch_sources() {
+    local package versions
+    mkdir -p "$library_sources"
+    versions=$(for package in "$work"/apt/packages/*.deb; do
+        dpkg-deb --show --showformat="\${source:Package}=\${source:Version}\n" "$package"
+    done | sort -u)
+    (cd "$library_sources" && apt_get source --only-source --download-only $versions >/dev/null)
 }
 
 # The sysroot has static libraries only, but for glibc.
 make_sysroot() {
-    unpack trixie $LIBRARY_PACKAGES $LICENCE_PACKAGES
+    local packages
+    packages=$(noticed 4)
+    unpack trixie $packages $LICENCE_PACKAGES
+    fetch_sources || has_all_sources=false
     find "$root" -name 'lib*.so' -delete
     unpack bullseye $GLIBC_PACKAGES
+    rm -rf "$work/apt"
     # Links to /lib mean the sysroot's.
     find "$root" -lname '/lib/*' -printf '%p %l\n' | while read -r link target; do ln -sfn "$root$target" "$link"; done
 }
 
 # -B takes the startup code from the older glibc, too. With newer startup code, that glibc would run no constructors.
 # jemalloc's profiler needs an unwinder, and that of a newer gcc needs a newer glibc.
+# The linker's maps say which libraries each program contains; a test compares them with NOTICE.
 build() {
     local unwinder=("$root"/usr/lib/gcc/*/10/libgcc_eh.a)
-    mkdir -p "$work/build"
+    mkdir -p "$work"/{build,maps}
     gcc --sysroot="$root" -O2 -c "$source/packaging/newer_glibc.c" -o "$work/newer_glibc.o"
     cd "$work/build"
     PKG_CONFIG_LIBDIR=$libraries/pkgconfig PKG_CONFIG_SYSROOT_DIR=$root "$source/configure" --quiet --with-jemalloc \
         JEMALLOC_LIBS="-ljemalloc ${unwinder[0]} -ldl" \
         CC="gcc --sysroot=$root -B$libraries" PKG_CONFIG="pkg-config --static" LIBS="$work/newer_glibc.o" \
-        CFLAGS="-O2 -g -fstack-protector-strong -D_FORTIFY_SOURCE=2 -ffile-prefix-map=$source/=" LDFLAGS="-Wl,-z,relro,-z,now"
+        CFLAGS="-O2 -g -fstack-protector-strong -D_FORTIFY_SOURCE=2 -ffile-prefix-map=$source/=" \
+        LDFLAGS="-Wl,-z,relro,-z,now,-Map=$work/maps"
     make -s -j"$(nproc)" all
     check_names
 }
@@ -75,29 +105,54 @@ names_in() { nm -g --defined-only "$@" 2>/dev/null | awk 'NF == 3 {print $3}' | 
 
 # check_names: a library would call our function in place of its own one of the same name. Only malloc_conf is meant for that.
 check_names() {
-    local common
+    local common archives
+    archives=$(noticed 1 | sed -n 's/^lib.*/&.a/p')
     common=$(comm -12 <(names_in ./*.a | grep -vx malloc_conf) \
-        <(names_in "$libraries"/lib{uv,nghttp2,llhttp,protobuf-c,ssl,crypto,zstd,z,jansson,jemalloc,yaml,crypt,readline,ncursesw,tinfo}.a))
+        <(cd "$libraries" && names_in $archives))
     [ -z "$common" ] || { echo "release: also defined by a library, so rename it: $common" >&2 && return 1; }
 }
 
-pack() {
-    local folder=$work/$name licence
-    mkdir -p "$folder/Documentation/licenses"
-    install "$work"/build/{etcd,etcdctl,etcdutl,etcdtop} "$folder"
-    strip --strip-debug "$folder"/etcd*
-    cp -r "$source"/doc/* "$source/tui/lab/lessons" "$source/COPYING" "$work/build/packaging/"*.service "$folder/Documentation"
-    rm "$folder/Documentation/module.am"
-    sed 's,\<doc/,Documentation/,g' "$source/README" >"$folder/README"
-    for licence in "$root"/usr/share/doc/*/copyright; do
-        cp "$licence" "$folder/Documentation/licenses/$(basename "$(dirname "$licence")")"
-    done
-    tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner -czf "$name.tar.gz" "$name"
-    sha256sum "$name.tar.gz" >SHA256SUMS
+# copy_licences FOLDER: the copyright file of each package, and the full texts to which these only refer.
+copy_licences() {
+    local package
+    mkdir "$1"
+    for package in $(noticed 4) libc6-dev libgcc-10-dev; do cp "$root/usr/share/doc/$package/copyright" "$1/$package"; done
+    cp /usr/share/common-licenses/{Apache-2.0,GPL-3,LGPL-2.1} "$1"
+    # Debian's file for libxcrypt only names the BSD licences of some files, which ask that their text is reproduced.
+    tar -xOf "$library_sources"/libxcrypt_*.orig.tar.xz --wildcards '*/lib/*.[ch]' |
+        perl -0777 -ne 'for (m{/\*.*?\*/}gs) { print "\n$_\n" if /Redistribution and use/ && !$seen{$_}++ }' >>"$1/libcrypt-dev"
 }
 
-rm -rf "$work"
+lay_out() {
+    local folder=$work/$name installed=$work/installed/usr/local
+    make -s -C "$work/build" install DESTDIR="$work/installed" cited_docdir=Documentation >/dev/null
+    mkdir -p "$folder/Documentation/completions"
+    install "$installed"/bin/* "$folder"
+    strip --strip-debug "$folder"/etcd*
+    cp -r "$source"/doc/*.md "$installed"/share/{doc/*/*,man/man1/*,*/lessons} "$installed"/lib/systemd/system/* "$folder/Documentation"
+    cp "$installed"/share/{bash-completion,zsh,fish}/*/* "$folder/Documentation/completions"
+    sed -E 's,\<doc/,Documentation/,g; s,\<(COPYING|NEWS|NOTICE)\>,Documentation/\1,g' "$source/README" >"$folder/README"
+    copy_licences "$folder/Documentation/licenses"
+}
+
+pack() {
+    local options=(-C "$work" --sort=name --owner=0 --group=0 --numeric-owner)
+    cp "$tarball" "$source/NOTICE" "$work/$source_name"
+    tar "${options[@]}" -cf "$source_name.tar" "$source_name"
+    tar "${options[@]}" -czf "$name.tar.gz" "$name"
+    sha256sum "$name.tar.gz" "$source_name.tar" >SHA256SUMS
+}
+
+rm -rf "$work" "$name.tar.gz" "$source_name.tar" SHA256SUMS
+mkdir -p "$source"
+tar -xf "$tarball" -C "$source" --strip-components=1
 make_sysroot
 (build)
+lay_out
+if ! $has_all_sources; then
+    echo "release: the mirror lacks the source of a library (see above), so no archive was made. The programs in release/$name" \
+        "are for your own use only. Set DEBIAN_MIRROR to a mirror that has the sources." >&2
+    exit 1
+fi
 pack
-echo "made $name.tar.gz and SHA256SUMS"
+echo "made $name.tar.gz, $source_name.tar and SHA256SUMS"

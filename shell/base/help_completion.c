@@ -154,6 +154,9 @@ static void zsh_script(struct script *script)
                script->root->name, script->root->name);
     bash_function(script);
     buf_printf(script->out, "complete -F _%s_complete %s\n", script->root->name, script->root->name);
+    /* An installed script is loaded by the first Tab, which it has to answer, too. */
+    buf_printf(script->out, "if [[ ${funcstack[1]} == _%s ]]; then _bash_complete -F _%s_complete; fi\n",
+               script->root->name, script->root->name);
 }
 
 /* ---- fish */
