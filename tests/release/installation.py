@@ -1,0 +1,61 @@
+"""What the tests of `make install` and of a release share."""
+import re
+
+from harness.programs import BUILD, SOURCE, Release, installed, need_root, run
+
+PROGRAMS = ("etcd", "etcdctl", "etcdutl", "etcdtop")
+NAME, VERSION = re.search(r"AC_INIT\(\[(.+?)\], \[(.+?)\]", (SOURCE / "configure.ac").read_text()).groups()
+# The make that runs the tests must not pass its variables on.
+OWN_MAKE = {"MAKEFLAGS": "", "MFLAGS": ""}
+# The libraries of glibc, of the compiler and of its sanitizers.
+SYSTEM_LIBRARY = re.compile(r"ld-linux.*|lib(c|c_nonshared|m|dl|rt|pthread|resolv|gcc|gcc_s|gcc_eh|asan|ubsan|tsan)")
+
+
+def make(*words, folder=BUILD, **options):
+    return run("make", "-s", *words, cwd=folder, env=OWN_MAKE, timeout=3600, **options)
+
+
+def noticed_libraries(program):
+    """The libraries that NOTICE's table lists for a program, each with its licence and its Debian package."""
+    rows = re.findall(r"^    (\S+) +\S+ +(\S+) +(\S+-dev) +(.+)$", (SOURCE / "NOTICE").read_text(), re.M)
+    return {library: (licence, package) for library, licence, package, programs in rows if program in programs.split()}
+
+
+def libraries_among(files):
+    """The names, as NOTICE has them, of those library files that are not the system's: libyaml for libyaml-0.so.2."""
+    names = {re.sub(r"(-[\d.]+)?\.(so|a)\b.*", "", file) for file in files}
+    return {name for name in names if not SYSTEM_LIBRARY.fullmatch(name)}
+
+
+def shared_libraries(program):
+    return libraries_among(re.findall(r"NEEDED +(\S+)", run("objdump", "-p", program).stdout))
+
+
+def cited_guides(page):
+    return re.findall(r"[\w/.-]+\.md\b", page.read_text())
+
+
+def take_first_steps(sandbox, folder):
+    """What a new user does with the programs of a folder, far from the source. It leaves backup.db in the sandbox."""
+    release = Release("installed", lambda: folder, ours=True)
+    member = sandbox.member(release=release).start()
+    member.ctl("put", "greeting", "hello", release=release)
+    assert member.ctl("get", "greeting", release=release).stdout == "greeting\nhello\n"
+    member.ctl("snapshot", "save", "backup.db", release=release, cwd=sandbox.folder)
+    run(release.etcdutl, "snapshot", "restore", "backup.db", "--data-dir=restored", cwd=sandbox.folder)
+    assert member.name in run(release.etcdtop, f"--endpoints={member.endpoint}", "--once", cwd=sandbox.folder).stdout
+    run(release.etcdtop, "lab", "--lesson=1", "--check", cwd=sandbox.folder)
+
+
+def put_trusting_the_system(sandbox, certificates, folder):
+    """In a mount namespace, the test's authority is the system's only one, and OpenSSL's own folder is empty."""
+    need_root("mount")
+    release = Release("installed", lambda: folder, ours=True)
+    member = sandbox.member(release=release, security=certificates.security()).start()
+    compiled_in = run(installed("openssl"), "version", "-d").stdout.split('"')[1]
+    run("env", "-u", "SSL_CERT_FILE", "-u", "SSL_CERT_DIR", "unshare", "--mount", "sh", "-ec", f"""
+        mount -t tmpfs none /etc/ssl && mkdir /etc/ssl/certs
+        cp {certificates.authority.certificate} /etc/ssl/certs/ca-certificates.crt
+        [ ! -d {compiled_in} ] || mount -t tmpfs none {compiled_in}
+        {release.etcdctl} --endpoints={member.endpoint} --dial-timeout=60s --command-timeout=60s put greeting hello""")
+    return member

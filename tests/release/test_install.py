@@ -1,0 +1,73 @@
+"""`make install` gives programs that work without the source tree, and all that belongs to them."""
+import re
+from pathlib import Path
+
+import pytest
+from harness.programs import run
+from installation import NAME, PROGRAMS, VERSION, cited_guides, make, put_trusting_the_system, take_first_steps
+
+PREFIX = "opt/elsewhere"  # not the one of configure
+
+
+@pytest.fixture(scope="module")
+def root(module_sandbox):
+    make("install", f"DESTDIR={module_sandbox.folder}", f"prefix=/{PREFIX}")
+    return module_sandbox.folder
+
+
+def offered(script, *words):
+    """What a completion script for bash offers for the last of the words."""
+    return run("bash", "-ec", f"""source {script}; COMP_WORDS=({" ".join(words)}); COMP_CWORD={len(words) - 1}
+        $(complete -p {words[0]} | cut -d' ' -f3) && echo ${{COMPREPLY[*]}}""").stdout.split()
+
+
+@pytest.mark.quick
+def test_installed_programs_work_without_the_source(sandbox, root):
+    take_first_steps(sandbox, root / PREFIX / "bin")
+
+
+def test_installed_client_trusts_the_authorities_of_the_system(sandbox, certificates, root):
+    member = put_trusting_the_system(sandbox, certificates, root / PREFIX / "bin")
+    assert member.client.get(b"greeting").count == 1
+
+
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_manual_page_names_the_release(root, program):
+    assert f'\n.TH {program.upper()} 1 "" "{NAME} {VERSION}"' in "\n" + (root / PREFIX / f"share/man/man1/{program}.1").read_text()
+
+
+def test_guides_are_where_the_manual_pages_cite_them(root):
+    guides = {Path(guide) for page in (root / PREFIX).glob("share/man/man1/*") for guide in cited_guides(page)}
+    assert {"operator.md", "triage.md", "laboratory.md"} <= {guide.name for guide in guides}
+    assert [guide for guide in guides if not guide.is_absolute() or not Path(f"{root}{guide}").is_file()] == []
+
+
+def test_pictures_of_the_guides_are_installed(root):
+    folder = root / PREFIX / "share/doc" / NAME
+    pictures = [picture for guide in folder.glob("*.md") for picture in re.findall(r"\]\((\S+\.svg)\)", guide.read_text())]
+    assert pictures
+    assert [picture for picture in pictures if not (folder / picture).is_file()] == []
+
+
+@pytest.mark.parametrize("unit", ["etcd", "etcd-grpc-proxy"])
+def test_unit_follows_the_prefix_of_the_installation(root, unit):
+    assert f"\nExecStart=/{PREFIX}/bin/etcd " in (root / PREFIX / f"lib/systemd/system/{unit}.service").read_text()
+
+
+@pytest.mark.parametrize("program", ["etcdctl", "etcdutl"])
+def test_completions_are_where_the_shells_look(root, program):
+    share = root / PREFIX / "share"
+    assert offered(share / "bash-completion/completions" / program, program, "sna") == ["snapshot"]
+    assert (share / f"zsh/site-functions/_{program}").read_text().startswith(f"#compdef {program}\n")
+    assert f"complete -c {program} " in (share / f"fish/vendor_completions.d/{program}.fish").read_text()
+
+
+def test_renamed_programs_are_installed_and_uninstalled_whole(sandbox):
+    root = sandbox.path("with space")
+    settings = f"DESTDIR={root}", "prefix=/usr", "program_transform_name=s,^,c,"
+    make("install", *settings)
+    assert "\nExecStart=/usr/bin/cetcd " in (root / "usr/lib/systemd/system/cetcd.service").read_text()
+    assert VERSION in (root / "usr/share/man/man1/cetcd.1").read_text()
+    assert offered(f"'{root}/usr/share/bash-completion/completions/cetcdctl'", "cetcdctl", "sna") == ["snapshot"]
+    make("uninstall", *settings)
+    assert [path for path in root.rglob("*") if not path.is_dir()] == []
