@@ -3,7 +3,7 @@ import re
 from pathlib import Path
 
 import pytest
-from harness.programs import run
+from harness.programs import installed, run
 from installation import NAME, PROGRAMS, VERSION, cited_guides, make, put_trusting_the_system, take_first_steps
 
 PREFIX = "opt/elsewhere"  # not the one of configure
@@ -71,3 +71,13 @@ def test_renamed_programs_are_installed_and_uninstalled_whole(sandbox):
     assert offered(f"'{root}/usr/share/bash-completion/completions/cetcdctl'", "cetcdctl", "sna") == ["snapshot"]
     make("uninstall", *settings)
     assert [path for path in root.rglob("*") if not path.is_dir()] == []
+
+
+@pytest.mark.soak
+def test_installed_completion_answers_the_first_tab_in_zsh(terminal, root):
+    zsh = terminal(installed("zsh"), "-f")
+    zsh.send(f"fpath=({root / PREFIX}/share/zsh/site-functions $fpath)\n")
+    zsh.send("autoload -U compinit && compinit -u -D; echo loaded$?\n")
+    zsh.wait("loaded0")
+    zsh.send("etcdctl sna\t")
+    zsh.wait("etcdctl snapshot")
