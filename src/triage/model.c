@@ -119,7 +119,7 @@ void model_add_endpoint(struct model *model, const char *endpoint)
     member->from_user = true;
 }
 
-struct model_member *model_member_by_serial(struct model *model, uint64_t serial)
+struct model_member *model_member_by_serial(const struct model *model, uint64_t serial)
 {
     for (size_t i = 0; i < model->member_count; i++)
         if (model->members[i]->serial == serial) return model->members[i];

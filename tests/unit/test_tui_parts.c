@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "base/wire.h"
 #include "shell/base/command.h"
-#include "tui/app/app.h"
+#include "tui/app/app_internal.h"
 #include "tui/app/names.h"
 #include "tui/app/runner.h"
 #include "tui/app/settings.h"
@@ -290,14 +290,14 @@ static void a_flood_of_events_takes_bounded_memory(void **state)
 static void names_of_views_hide_no_command(void **state)
 {
     (void)state;
-    assert_int_equal(view_by_name(" raft "), APP_RAFT);
-    assert_int_equal(view_by_name("database"), APP_MAINTENANCE);
-    assert_int_equal(view_by_name("member list"), APP_VIEW_COUNT);
-    assert_int_equal(view_by_name("rafts"), APP_VIEW_COUNT);
-    /* No view has the name of a command. */
-    for (const struct view_name *name = view_names; name->name != NULL; name++)
-        for (size_t i = 0; command_root.children[i] != NULL; i++)
-            assert_string_not_equal(name->name, command_root.children[i]->name);
+    assert_ptr_equal(view_by_name(" raft "), &view_raft);
+    assert_ptr_equal(view_by_name("database"), &view_maintenance);
+    assert_ptr_equal(view_by_name("member list"), NULL);
+    assert_ptr_equal(view_by_name("rafts"), NULL);
+    assert_ptr_equal(view_by_name("roles"), &view_auth);
+    assert_string_equal(view_name_near("rols"), "roles");
+    for (size_t i = 0; command_root.children[i] != NULL; i++)
+        assert_null(view_by_name(command_root.children[i]->name));
 }
 
 static void commands_that_read_from_a_terminal_get_one(void **state)
@@ -647,7 +647,7 @@ static void terms_and_leaders_are_drawn_over_time(void **state)
 
 /* ---- Every size ---- */
 
-static void every_view_draws_at_any_size(void **state)
+static void every_view_draws_at_any_size_and_changes_nothing(void **state)
 {
     (void)state;
     struct model *model = model_new(1000000000);
@@ -659,10 +659,18 @@ static void every_view_draws_at_any_size(void **state)
     model_fail_status(model, 1, (struct model_failure){MODEL_REFUSED, "connection refused"});
     model_refresh(model, 1000000000, 1000000000);
     assert_true(model->finding_count > 0); /* its sentences are wrapped */
-    for (size_t i = 0; i < APP_VIEW_COUNT; i++) {
-        app_open(app, (enum app_view)i);
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        app_open(app, view_types[i]);
         for (int width = 1; width < 250; width += width < 50 ? 1 : 50)
             for (int height = 1; height < 80; height += 13) app_draw(app, &canvas, width, height);
+        struct view *view = app_view(app, view_types[i]);
+        void *before = mem_alloc(view->type->size);
+        canvas_resize(&canvas, 100, 31, glyphs_get(false));
+        view->type->layout(view, model, 100, 30);
+        memcpy(before, view, view->type->size);
+        view->type->draw(view, model, &canvas);
+        assert_memory_equal(view, before, view->type->size);
+        free(before);
     }
     canvas_deinit(&canvas);
     app_free(app);
@@ -697,6 +705,27 @@ static bool mean_the_same(const char *a, const char *b)
     return false;
 }
 
+static void the_key_of_a_view_leads_to_it(void **state)
+{
+    (void)state;
+    struct model *model = model_new(1000000000);
+    struct settings settings = {.count = 0};
+    const struct app_edges edges = {.context = NULL};
+    struct app *app = app_new(model, &edges, glyphs_get(true), false, &settings);
+    size_t count;
+    const struct binding *common = app_common_bindings(&count);
+    for (size_t i = 0; i < VIEW_COUNT; i++)
+        for (size_t k = 0; k < BINDING_KEYS_MAX && view_types[i]->keys[k] != INPUT_NONE; k++) {
+            assert_null(app_find_binding(common, count, view_types[i]->keys[k]));
+            assert_ptr_equal(view_by_name(view_types[i]->name), view_types[i]);
+            app_handle(app, &(struct input){.key = view_types[i]->keys[k]});
+            assert_ptr_equal(app_current(app)->type, view_types[i]);
+            app_leave(app);
+        }
+    app_free(app);
+    model_free(model);
+}
+
 static void a_key_means_the_same_everywhere(void **state)
 {
     (void)state;
@@ -709,23 +738,23 @@ static void a_key_means_the_same_everywhere(void **state)
         const char *label, *view;
     } seen[256];
     size_t count = 0, contradictions = 0;
-    for (size_t i = 0; i < APP_VIEW_COUNT; i++) {
-        const struct view *view = app_view(app, (enum app_view)i);
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        const struct view *view = app_view(app, view_types[i]);
         for (size_t b = 0; b < view->binding_count; b++)
             for (size_t k = 0; k < BINDING_KEYS_MAX && view->bindings[b].keys[k] != INPUT_NONE; k++) {
                 uint32_t key = view->bindings[b].keys[k];
                 size_t at = 0;
                 while (at < count && seen[at].key != key) at++;
                 /* In a form, control keys edit the text as in every other input line. */
-                if (view->type != NULL && key < ' ' && key != INPUT_ENTER) continue;
+                if (view->type->take_key != NULL && key < ' ' && key != INPUT_ENTER) continue;
                 if (at == count) {
                     assert_true(count < 256);
                     seen[count].key = key;
-                    seen[count].view = view->name;
+                    seen[count].view = view->type->name;
                     seen[count++].label = view->bindings[b].label;
                 } else if (!mean_the_same(seen[at].label, view->bindings[b].label)) {
                     print_error("%s (%x) is \"%s\" in %s and \"%s\" in %s\n", view->bindings[b].shown, key,
-                                seen[at].label, seen[at].view, view->bindings[b].label, view->name);
+                                seen[at].label, seen[at].view, view->bindings[b].label, view->type->name);
                     contradictions++;
                 }
             }
@@ -757,7 +786,8 @@ int main(void)
         cmocka_unit_test(a_recording_makes_the_same_model),
         cmocka_unit_test(recordings_of_the_first_releases_tell_why_a_member_was_silent),
         cmocka_unit_test(a_recording_keeps_why_a_member_was_silent),
-        cmocka_unit_test(every_view_draws_at_any_size),
+        cmocka_unit_test(every_view_draws_at_any_size_and_changes_nothing),
+        cmocka_unit_test(the_key_of_a_view_leads_to_it),
         cmocka_unit_test(a_key_means_the_same_everywhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,7 +8,7 @@
 
 struct view *app_current(const struct app *app)
 {
-    return app->views[app->stack[app->depth - 1]];
+    return app->stack[app->depth - 1];
 }
 
 /* ---- For views ---- */
@@ -18,23 +18,37 @@ const struct model *app_model(const struct app *app)
     return app->model;
 }
 
-struct view *app_view(struct app *app, enum app_view view)
+struct stream_list *app_streams(struct app *app)
 {
-    return app->views[view];
+    return &app->streams;
 }
 
-void app_open(struct app *app, enum app_view view)
+static size_t index_of(const struct view_type *type)
 {
-    if (app->stack[app->depth - 1] == view) return;
+    size_t index = 0;
+    while (index < VIEW_COUNT && view_types[index] != type) index++;
+    assert(index < VIEW_COUNT);
+    return index;
+}
+
+struct view *app_view(struct app *app, const struct view_type *type)
+{
+    return app->views[index_of(type)];
+}
+
+void app_open(struct app *app, const struct view_type *type)
+{
+    struct view *view = app_view(app, type);
+    if (app_current(app) == view) return;
     /* A view is never in the history twice: opening it again moves it to the top, and leaving it returns to
      * the present view. The overview always stays at the bottom. */
     size_t kept = 1;
     for (size_t i = 1; i < app->depth; i++)
         if (app->stack[i] != view) app->stack[kept++] = app->stack[i];
     app->depth = view == app->stack[0] ? 1 : kept;
-    assert(app->depth < STACK_MAX);
+    assert(app->depth < VIEW_COUNT);
     if (view != app->stack[0]) app->stack[app->depth++] = view;
-    if (app_current(app)->enter != NULL) app_current(app)->enter(app_current(app), app);
+    if (type->enter != NULL) type->enter(view, app);
 }
 
 void app_leave(struct app *app)
@@ -42,10 +56,10 @@ void app_leave(struct app *app)
     if (app->depth > 1) app->depth--;
 }
 
-void app_switch(struct app *app, enum app_view view)
+void app_switch(struct app *app, const struct view_type *type)
 {
     if (app->depth > 1) app->depth--;
-    app_open(app, view);
+    app_open(app, type);
 }
 
 void app_remember(struct app *app, const char *name, const char *value)
@@ -93,24 +107,11 @@ struct app *app_new(const struct model *model, const struct app_edges *edges, co
     app->edges = *edges;
     app->glyphs = glyphs;
     app->read_only = read_only;
-    app->views[APP_OVERVIEW] = view_overview_new();
-    app->views[APP_TRIAGE] = view_triage_new();
-    app->views[APP_KEYS] = view_keys_new();
-    app->views[APP_MEMBER] = view_member_new();
-    app->views[APP_RAFT] = view_raft_new();
-    app->views[APP_WATCHES] = view_watches_new(&app->streams);
-    app->views[APP_LEASES] = view_leases_new();
-    app->views[APP_MEMBERS] = view_members_new();
-    app->views[APP_MAINTENANCE] = view_maintenance_new();
-    app->views[APP_METRICS] = view_metrics_new();
-    app->views[APP_AUTH] = view_auth_new();
-    app->views[APP_STREAM] = view_stream_new(&app->streams);
-    app->views[APP_TRANSACTION] = view_transaction_new();
-    app->views[APP_PAGER] = view_pager_new();
-    app->views[APP_HELP] = view_pager_new();
-    for (size_t i = 0; i < APP_VIEW_COUNT; i++)
-        if (app->views[i]->recall != NULL) app->views[i]->recall(app->views[i], settings);
-    app->stack[0] = APP_OVERVIEW;
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        app->views[i] = view_new(view_types[i], app);
+        if (view_types[i]->recall != NULL) view_types[i]->recall(app->views[i], settings);
+    }
+    app->stack[0] = app_view(app, &view_overview);
     app->depth = 1;
     return app;
 }
@@ -118,7 +119,7 @@ struct app *app_new(const struct model *model, const struct app_edges *edges, co
 void app_free(struct app *app)
 {
     if (app == NULL) return;
-    for (size_t i = 0; i < APP_VIEW_COUNT; i++) app->views[i]->free(app->views[i]);
+    for (size_t i = 0; i < VIEW_COUNT; i++) view_free(app->views[i]);
     for (size_t i = 0; i < app->streams.count; i++) stream_free(app->streams.items[i]);
     prompt_deinit(&app->prompt);
     prompt_history_deinit(&app->commands);
@@ -140,14 +141,14 @@ void app_tick(struct app *app)
         stream_tick(app->streams.items[i], seconds);
     app->ticked = app->model->now;
     app_tell_file_errors(app);
-    for (size_t i = 0; i < APP_VIEW_COUNT; i++)
-        if (app->views[i]->note != NULL) app->views[i]->note(app->views[i], app->model);
-    if (app_current(app)->tick != NULL) app_current(app)->tick(app_current(app), app);
+    for (size_t i = 0; i < VIEW_COUNT; i++)
+        if (view_types[i]->note != NULL) view_types[i]->note(app->views[i], app->model);
+    if (app_current(app)->type->tick != NULL) app_current(app)->type->tick(app_current(app), app);
 }
 
 bool app_shows_streams(const struct app *app)
 {
-    return app->stack[app->depth - 1] == APP_STREAM;
+    return app_current(app)->type == &view_stream;
 }
 
 void app_set_place(struct app *app, const char *place, bool is_paused)
@@ -158,27 +159,34 @@ void app_set_place(struct app *app, const char *place, bool is_paused)
 
 /* Request ids are unique across all views, so that an answer reaches its view even if another one is shown by
  * then. */
-static bool next_request_of(struct app *app, enum app_view which, struct key_request *request)
+static bool next_request_of(struct app *app, size_t which, struct key_request *request)
 {
     struct view *view = app->views[which];
-    if (view->next_request == NULL || !view->next_request(view, request)) return false;
-    request->id = request->id * APP_VIEW_COUNT + which;
+    if (view->type->next_request == NULL || !view->type->next_request(view, request)) return false;
+    request->id = request->id * VIEW_COUNT + which;
     return true;
 }
 
-/* Streams ask even while they are hidden: only a prompt answer tells a deletion from the end of a lease. */
 bool app_next_request(struct app *app, struct key_request *request)
 {
-    return next_request_of(app, app->stack[app->depth - 1], request) ||
-           next_request_of(app, APP_STREAM, request);
+    if (next_request_of(app, index_of(app_current(app)->type), request)) return true;
+    for (size_t i = 0; i < VIEW_COUNT; i++)
+        if (view_types[i]->asks_while_hidden && next_request_of(app, i, request)) return true;
+    return false;
 }
 
 void app_answer(struct app *app, const struct key_answer *answer)
 {
-    struct view *view = app->views[answer->id % APP_VIEW_COUNT];
+    struct view *view = app->views[answer->id % VIEW_COUNT];
     struct key_answer own = *answer;
-    own.id = answer->id / APP_VIEW_COUNT;
-    view->answer(view, &own);
+    own.id = answer->id / VIEW_COUNT;
+    view->type->answer(view, &own);
+}
+
+static void reload_views(struct app *app)
+{
+    for (size_t i = 0; i < VIEW_COUNT; i++)
+        if (view_types[i]->reload != NULL) view_types[i]->reload(app->views[i], app);
 }
 
 void app_change_done(struct app *app, const char *what, const char *error)
@@ -192,15 +200,14 @@ void app_change_done(struct app *app, const char *what, const char *error)
         app_message(app, MODEL_ALERT, "%.*s%s failed: %s", room, what, cut, error);
     else
         app_message(app, MODEL_NOTE, "%.*s%s: done", room, what, cut);
-    struct view *keys = app->views[APP_KEYS];
-    keys->enter(keys, app);
+    reload_views(app);
 }
 
 void app_command_output(struct app *app, struct bytes text)
 {
     app->command_output += text.size;
     if (app->judge != NULL) buf_append_bytes(&app->judged, text);
-    view_pager_append(app->views[APP_PAGER], text);
+    view_pager_append(app_view(app, &view_pager), text);
 }
 
 void app_command_asks(struct app *app, const char *question)
@@ -232,8 +239,7 @@ void app_command_ended(struct app *app, int status)
         buf_append_string(&text, "(no output)\n");
     else if (app->judge != NULL)
         app->judge(buf_bytes(&app->judged), &text);
-    view_pager_append(app->views[APP_PAGER], buf_bytes(&text));
+    view_pager_append(app_view(app, &view_pager), buf_bytes(&text));
     buf_deinit(&text);
-    /* The key may have changed, so the view that is returned to is refreshed. */
-    app->views[APP_KEYS]->enter(app->views[APP_KEYS], app);
+    reload_views(app);
 }

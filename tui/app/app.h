@@ -11,25 +11,6 @@
 #include "tui/screen/prompt.h"
 #include "tui/screen/theme.h"
 
-enum app_view {
-    APP_OVERVIEW,
-    APP_TRIAGE,
-    APP_KEYS,
-    APP_MEMBER,
-    APP_RAFT,
-    APP_WATCHES,
-    APP_LEASES,
-    APP_MEMBERS,
-    APP_MAINTENANCE,
-    APP_METRICS,
-    APP_AUTH,
-    APP_TRANSACTION,
-    APP_STREAM,
-    APP_PAGER,
-    APP_HELP,
-    APP_VIEW_COUNT,
-};
-
 /* A change of data that the user has confirmed. Borrowed for the call. */
 struct app_change {
     enum { APP_PUT, APP_DELETE, APP_DELETE_COUNTED } kind;
@@ -96,7 +77,7 @@ void app_free(struct app *app);
 void app_handle(struct app *app, const struct input *input);
 /* Call this after each refresh of the model. */
 void app_tick(struct app *app);
-/* Draws a whole frame. The first frame after a refresh marks the values that have changed. */
+/* Lays out and draws a whole frame. The first frame after a refresh marks the values that have changed. */
 void app_draw(struct app *app, struct canvas *canvas, int width, int height);
 /* Whether events of streams are visible. */
 bool app_shows_streams(const struct app *app);
@@ -113,12 +94,13 @@ void app_command_ended(struct app *app, int status);
 /* ---- For views ---- */
 
 const struct model *app_model(const struct app *app);
-struct view *app_view(struct app *app, enum app_view view);
+struct stream_list *app_streams(struct app *app);
+struct view *app_view(struct app *app, const struct view_type *type);
 /* Opens the view. app_leave returns to the present one. */
-void app_open(struct app *app, enum app_view view);
+void app_open(struct app *app, const struct view_type *type);
 void app_leave(struct app *app);
 /* Replaces the present view, unless that is the overview. */
-void app_switch(struct app *app, enum app_view view);
+void app_switch(struct app *app, const struct view_type *type);
 /* Runs an etcdctl command line as if the user had entered it. The pager shows its output. */
 void app_command(struct app *app, const char *line);
 /* Like app_command; `judge` may append what the output means. */

@@ -6,7 +6,7 @@ static struct bytes shown_key(const struct view *view, const struct binding *bin
 {
     struct bytes shown = bytes_from_string(binding->shown);
     size_t size = strcspn(binding->shown, " ");
-    if (view->type != NULL && size == 1) {
+    if (view->type->take_key != NULL && size == 1) {
         size_t next = size < shown.size ? size + 1 : size;
         return bytes_of(shown.data + next, strcspn(binding->shown + next, " "));
     }
@@ -21,65 +21,64 @@ static const char *label_of(const struct app *app, const struct binding *binding
     /* A view's own binding of a key overrides the common one. */
     const struct binding *own = app_find_binding(view->bindings, view->binding_count, binding->keys[0]);
     if (own != NULL && own != binding) return NULL;
-    if (app_is_filter(binding) && view->filter == NULL) return NULL;
+    if (app_is_filter(binding) && view->type->filter == NULL) return NULL;
     if (app_is_quit(binding)) return app->depth > 1 ? "back" : binding->label;
-    if (strcmp(binding->label, view->name) == 0) return NULL; /* it leads to the view that is open */
-    return own != NULL && view->hint != NULL ? view->hint(view, app->model, binding) : binding->label;
+    if (strcmp(binding->label, view->type->name) == 0) return NULL; /* it leads to the view that is open */
+    return own != NULL && view->type->hint != NULL ? view->type->hint(view, app->model, binding)
+                                                   : binding->label;
 }
 
-static int draw_binding(struct app *app, struct canvas *canvas, int x, int y, int end,
-                        const struct binding *binding, const char *label)
+/* Returns the column of the next button. One that would reach `end` is left out. */
+static int add_button(struct app *app, int x, int end, const struct binding *binding, const char *label)
 {
     struct bytes key = shown_key(app_current(app), binding);
     int needed = (int)key.size + 1 + (int)strlen(label);
     if (key.size == 0 || x + needed >= end || app->button_count == BUTTONS_MAX) return x;
-    struct button *button = &app->buttons[app->button_count++];
-    button->x = x;
-    button->binding = binding;
-    x += canvas_put(canvas, x, y, (int)key.size, STYLE_KEY, key);
-    if (key.size > 1 || key.data[0] >= 'A') x++;
-    x += canvas_text(canvas, x, y, STYLE_KEY_LABEL, label);
-    button->end = x;
-    return x + 1;
+    int label_x = x + (int)key.size + (key.size > 1 || key.data[0] >= 'A'),
+        label_end = label_x + (int)strlen(label);
+    app->buttons[app->button_count++] = (struct button){x, label_x, label_end, key, label, binding};
+    return label_end + 1;
 }
 
-static int draw_bindings(struct app *app, struct canvas *canvas, int x, int y, int end,
-                         const struct binding *bindings, size_t count)
+static int add_buttons(struct app *app, int x, int end, const struct binding *bindings, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const char *label = label_of(app, &bindings[i]);
-        if (bindings[i].keys[0] == 'q' && count > 1) continue; /* drawn separately, at the end */
-        if (label != NULL) x = draw_binding(app, canvas, x, y, end, &bindings[i], label);
+        if (bindings[i].keys[0] == 'q' && count > 1) continue; /* added separately, at the end */
+        if (label != NULL) x = add_button(app, x, end, &bindings[i], label);
     }
     return x;
 }
 
-/* Draws the common keys first. Quitting comes last, and there is always room for it. */
-static void draw_bottom(struct app *app, struct canvas *canvas, int y)
+/* What stands before the buttons; or "". */
+static const char *state_text(const struct app *app)
 {
-    const struct view *view = app_current(app);
-    int end = canvas->width - (int)strlen(" q quit");
-    int x = 1;
-    if (app->place[0] != 0)
-        x += canvas_text(canvas, x, y, STYLE_ACCENT, app->place) + 2;
-    else if (app->is_paused)
-        x += canvas_text(canvas, x, y, STYLE_WARNING, "paused: z goes on") + 2;
-    size_t count;
-    const struct binding *common = app_common_bindings(&count);
-    if (view->filter_text != NULL && view->filter_text(view)[0] != 0)
-        x = draw_binding(app, canvas, x, y, end, app_find_binding(common, count, INPUT_ESCAPE), "show all");
-    x = draw_bindings(app, canvas, x, y, end, common, APP_COMMON_FIRST);
-    x = draw_bindings(app, canvas, x, y, end, view->bindings, view->binding_count);
-    x = draw_bindings(app, canvas, x, y, end, common + APP_COMMON_FIRST, count - APP_COMMON_FIRST);
-    const struct binding *quit = app_find_binding(view->bindings, view->binding_count, 'q');
-    if (quit == NULL) quit = app_find_binding(common, count, 'q');
-    draw_bindings(app, canvas, x, y, canvas->width, quit, 1);
+    return app->place[0] != 0 ? app->place : app->is_paused ? "paused: z goes on" : "";
 }
 
-static void draw_bottom_line(struct app *app, struct canvas *canvas)
+/* The common keys come first. Quitting comes last, and there is always room for it. */
+static void layout_buttons(struct app *app)
+{
+    const struct view *view = app_current(app);
+    app->button_count = 0;
+    if (app->mode != MODE_VIEW || app->message_frames > 0) return;
+    int end = app->width - (int)strlen(" q quit");
+    int x = state_text(app)[0] == 0 ? 1 : (int)strlen(state_text(app)) + 3;
+    size_t count;
+    const struct binding *common = app_common_bindings(&count);
+    if (view->type->filter_text != NULL && view->type->filter_text(view)[0] != 0)
+        x = add_button(app, x, end, app_find_binding(common, count, INPUT_ESCAPE), "show all");
+    x = add_buttons(app, x, end, common, APP_COMMON_FIRST);
+    x = add_buttons(app, x, end, view->bindings, view->binding_count);
+    x = add_buttons(app, x, end, common + APP_COMMON_FIRST, count - APP_COMMON_FIRST);
+    const struct binding *quit = app_find_binding(view->bindings, view->binding_count, 'q');
+    if (quit == NULL) quit = app_find_binding(common, count, 'q');
+    add_buttons(app, x, app->width, quit, 1);
+}
+
+static void draw_bottom_line(const struct app *app, struct canvas *canvas)
 {
     int y = canvas->height - 1;
-    app->button_count = 0;
     canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
     if (app->mode == MODE_PROMPT) {
         prompt_draw(&app->prompt, canvas, y);
@@ -94,7 +93,12 @@ static void draw_bottom_line(struct app *app, struct canvas *canvas)
         int x = canvas_printf(canvas, 1, y, style, "%s ", glyph);
         canvas_text(canvas, 1 + x, y, style, app->message);
     } else {
-        draw_bottom(app, canvas, y);
+        canvas_text(canvas, 1, y, app->place[0] != 0 ? STYLE_ACCENT : STYLE_WARNING, state_text(app));
+        for (size_t i = 0; i < app->button_count; i++) {
+            const struct button *button = &app->buttons[i];
+            canvas_put(canvas, button->x, y, (int)button->key.size, STYLE_KEY, button->key);
+            canvas_text(canvas, button->label_x, y, STYLE_KEY_LABEL, button->label);
+        }
     }
 }
 
@@ -104,10 +108,10 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     struct view *view = app_current(app);
     app->width = canvas->width;
     app->height = canvas->height;
-    view->layout(view, app->model, app->width, app->height - 1);
-    view->draw(view, app->model, canvas);
+    view->type->layout(view, app->model, app->width, app->height - 1);
+    layout_buttons(app);
+    view->type->draw(view, app->model, canvas);
     view_draw_verdict(canvas, app->model);
-    app->bottom = canvas->height - 1;
     draw_bottom_line(app, canvas);
     if (app->refreshed && app->marks_are_valid) canvas_mark_changes(canvas, &app->before);
     if (app->refreshed || app->before.width != canvas->width || app->before.height != canvas->height)

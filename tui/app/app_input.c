@@ -82,7 +82,7 @@ static void start_command(struct app *app, const char *line, struct bytes input,
         app_message(app, MODEL_WARNING, "a command is still running: Ctrl-C in its page stops it");
         return;
     }
-    struct view *pager = app->views[APP_PAGER];
+    struct view *pager = app_view(app, &view_pager);
     struct buf title = {0};
     buf_printf(&title, ":%s", line);
     view_pager_start(pager, buf_string(&title), true);
@@ -92,7 +92,7 @@ static void start_command(struct app *app, const char *line, struct bytes input,
     app->command_output = 0;
     app->judge = judge;
     buf_clear(&app->judged);
-    app_open(app, APP_PAGER);
+    app_open(app, &view_pager);
     /* The pager's text begins in the second column. */
     app->edges.command(app->edges.context, line, input, judge != NULL ? 0 : (size_t)app->width - 1);
 }
@@ -133,10 +133,10 @@ static void enter_command(struct app *app)
     if (is_blank(buf_bytes(&app->prompt.text))) return;
     prompt_history_add(&app->commands, line);
     if (enter_own(app, line)) return;
-    enum app_view view = view_by_name(line);
-    enum app_place place = view == APP_VIEW_COUNT ? app->edges.place(line) : APP_HERE;
+    const struct view_type *view = view_by_name(line);
+    enum app_place place = view == NULL ? app->edges.place(line) : APP_HERE;
     const char *near = place == APP_NOWHERE ? view_name_near(line) : NULL;
-    if (view != APP_VIEW_COUNT)
+    if (view != NULL)
         app_switch(app, view);
     else if (near != NULL)
         app_message(app, MODEL_WARNING, "there is no %.*s; did you mean :%s?", (int)strcspn(line, " "), line,
@@ -148,7 +148,7 @@ static void enter_command(struct app *app)
     else if (app->read_only)
         app_message(app, MODEL_WARNING, "commands that may change something are off: --read-only");
     else if (place == APP_FORM)
-        app_open(app, APP_TRANSACTION);
+        app_open(app, &view_transaction);
     else
         app->edges.terminal(app->edges.context, line);
 }
@@ -187,7 +187,7 @@ static void prompt_entered(struct app *app)
         enter_command(app);
         break;
     case USE_FILTER:
-        view->filter(view, buf_string(&app->prompt.text));
+        view->type->filter(view, buf_string(&app->prompt.text));
         if (app->prompt.text.size == 0) break;
         free(app->sought);
         app->sought = mem_strdup(buf_string(&app->prompt.text));
@@ -222,14 +222,14 @@ static void handle_prompt(struct app *app, uint32_t key)
     case PROMPT_GOES_ON:
         break;
     case PROMPT_CHANGED:
-        if (app->prompt_use == USE_FILTER) view->filter(view, buf_string(&app->prompt.text));
+        if (app->prompt_use == USE_FILTER) view->type->filter(view, buf_string(&app->prompt.text));
         break;
     case PROMPT_DONE:
         prompt_entered(app);
         break;
     case PROMPT_LEFT:
         app->mode = MODE_VIEW;
-        if (app->prompt_use == USE_FILTER) view->filter(view, app->filter_before);
+        if (app->prompt_use == USE_FILTER) view->type->filter(view, app->filter_before);
         if (app->prompt_use == USE_NUMBER) app_message(app, MODEL_NOTE, "not done");
         if (app->prompt_use == USE_SECRET) decline(app);
         break;
@@ -257,6 +257,8 @@ static void run_binding(struct app *app, const struct binding *binding)
     app->message_frames = 0;
     if (app_is_off(app, binding))
         app_message(app, MODEL_WARNING, "%s is off: --read-only", binding->label);
+    else if ((binding->flags & BINDING_VIEW) != 0)
+        app_switch(app, view_by_name(binding->label));
     else
         binding->run(app_current(app), app);
 }
@@ -264,8 +266,8 @@ static void run_binding(struct app *app, const struct binding *binding)
 static void handle_click(struct app *app, int x, int y)
 {
     struct view *view = app_current(app);
-    if (y != app->bottom) {
-        if (view->click != NULL) view->click(view, app, x, y);
+    if (y != app->height - 1) {
+        if (view->type->click != NULL) view->type->click(view, app, x, y);
         return;
     }
     for (size_t i = 0; i < app->button_count; i++)
@@ -287,17 +289,18 @@ void app_handle(struct app *app, const struct input *input)
     }
     struct view *view = app_current(app);
     /* The previous key may have changed the rows, and no frame was drawn since. */
-    if (app->width > 0) view->layout(view, app->model, app->width, app->height - 1);
+    if (app->width > 0) view->type->layout(view, app->model, app->width, app->height - 1);
     if (input->key == INPUT_CLICK) {
         handle_click(app, input->x, input->y);
         return;
     }
     if (input->key == INPUT_WHEEL_UP || input->key == INPUT_WHEEL_DOWN) {
-        if (view->move != NULL)
-            view->move(view, input->key == INPUT_WHEEL_UP ? -view->wheel_rows : view->wheel_rows);
+        if (view->type->move != NULL)
+            view->type->move(view,
+                             input->key == INPUT_WHEEL_UP ? -view->type->wheel_rows : view->type->wheel_rows);
         return;
     }
-    if (view->type != NULL && view->type(view, app, input->key)) return;
+    if (view->type->take_key != NULL && view->type->take_key(view, app, input->key)) return;
     const struct binding *binding = app_find_binding(view->bindings, view->binding_count, input->key);
     size_t count;
     const struct binding *common = app_common_bindings(&count);

@@ -6,15 +6,14 @@
 #include "tui/app/app.h"
 #include "tui/app/settings.h"
 
-enum {
-    STACK_MAX = APP_VIEW_COUNT,
-    MESSAGE_FRAMES = 5,
-};
+enum { MESSAGE_FRAMES = 5 };
 
 /* The keys in the bottom line that can be clicked. */
 enum { BUTTONS_MAX = 64 };
 struct button {
-    int x, end;
+    int x, label_x, end;
+    struct bytes key;
+    const char *label;
     const struct binding *binding;
 };
 
@@ -33,9 +32,9 @@ struct app {
     bool read_only;
 
     struct stream_list streams;
-    struct stream *saved_stream; /* the stream for which a file name is being asked; may no longer exist */
-    struct view *views[APP_VIEW_COUNT];
-    enum app_view stack[STACK_MAX];
+    struct stream *saved_stream;    /* the stream for which a file name is being asked; may no longer exist */
+    struct view *views[VIEW_COUNT]; /* in the order of view_types */
+    struct view *stack[VIEW_COUNT];
     size_t depth;
 
     enum mode mode;
@@ -62,7 +61,6 @@ struct app {
 
     struct button buttons[BUTTONS_MAX];
     size_t button_count;
-    int bottom; /* their row */
 
     int width, height; /* of the last frame */
     struct canvas before;

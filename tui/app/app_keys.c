@@ -26,20 +26,20 @@ static void run_command(struct view *view, struct app *app)
 
 static void run_filter(struct view *view, struct app *app)
 {
-    if (view->filter == NULL) {
+    if (view->type->filter == NULL) {
         app_message(app, MODEL_NOTE, "nothing to filter here");
         return;
     }
     free(app->filter_before);
-    app->filter_before = mem_strdup(view->filter_text(view));
+    app->filter_before = mem_strdup(view->type->filter_text(view));
     app_start_prompt(app, USE_FILTER, "/", bytes_from_string(app->filter_before));
 }
 
 static void run_back(struct view *view, struct app *app)
 {
-    if (view->back != NULL && view->back(view)) return;
-    if (view->filter != NULL && view->filter_text(view)[0] != 0)
-        view->filter(view, "");
+    if (view->type->back != NULL && view->type->back(view)) return;
+    if (view->type->filter != NULL && view->type->filter_text(view)[0] != 0)
+        view->type->filter(view, "");
     else
         app_leave(app);
 }
@@ -65,9 +65,9 @@ static void find(struct view *view, struct app *app, bool forward)
 {
     if (app->sought == NULL)
         app_message(app, MODEL_NOTE, "search with / first");
-    else if (view->find == NULL)
+    else if (view->type->find == NULL)
         app_message(app, MODEL_NOTE, "nothing to search here");
-    else if (!view->find(view, app->model, app->sought, forward))
+    else if (!view->type->find(view, app->model, app->sought, forward))
         app_message(app, MODEL_NOTE, "nothing here contains %s", app->sought);
 }
 
@@ -287,10 +287,10 @@ static void append_bindings(const struct app *app, const struct binding *binding
 
 static void run_help(struct view *view, struct app *app)
 {
-    struct view *page = app->views[APP_HELP];
+    struct view *page = app_view(app, &view_help);
     if (view == page) return;
     struct buf text = {0};
-    buf_printf(&text, "Keys of this view (%s)\n\n", view->name);
+    buf_printf(&text, "Keys of this view (%s)\n\n", view->type->name);
     append_bindings(app, view->bindings, view->binding_count, &text);
     buf_append_string(&text, "\nEverywhere\n\n");
     append_bindings(app, common, COMMON, &text);
@@ -305,5 +305,5 @@ static void run_help(struct view *view, struct app *app)
     view_pager_start(page, "help", false);
     view_pager_append(page, buf_bytes(&text));
     buf_deinit(&text);
-    app_open(app, APP_HELP);
+    app_open(app, &view_help);
 }

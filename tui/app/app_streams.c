@@ -6,7 +6,7 @@
 static void show_stream(struct app *app, size_t at)
 {
     app->streams.selected = at;
-    app_open(app, APP_STREAM);
+    app_open(app, &view_stream);
 }
 
 static void add_stream(struct app *app, struct stream *stream)

@@ -4,21 +4,13 @@
 
 #include <string.h>
 
-const struct view_name view_names[] = {
-    {"overview", APP_OVERVIEW, false},
-    {"triage", APP_TRIAGE, false},
-    {"keys", APP_KEYS, false},
-    {"raft", APP_RAFT, false},
-    {"watches", APP_WATCHES, false},
-    {"leases", APP_LEASES, false},
-    {"members", APP_MEMBERS, false},
-    {"database", APP_MAINTENANCE, false},
-    {"maintenance", APP_MAINTENANCE, true},
-    {"users", APP_AUTH, false},
-    {"roles", APP_AUTH, true},
-    {"metrics", APP_METRICS, false},
-    {NULL, APP_VIEW_COUNT, false},
-};
+/* The name of a view that is at most so many edits away from the word; or NULL. */
+static const char *name_within(const struct view_type *type, struct bytes word, size_t edits)
+{
+    if (type->is_unlisted) return NULL;
+    if (command_distance(type->name, word) <= edits) return type->name;
+    return type->alias != NULL && command_distance(type->alias, word) <= edits ? type->alias : NULL;
+}
 
 const char *view_name_near(const char *text)
 {
@@ -26,17 +18,21 @@ const char *view_name_near(const char *text)
     /* The name of a view stands alone; a command may have arguments. */
     struct bytes word = bytes_of(text, strcspn(text, " "));
     if (text[word.size] != 0) return NULL;
-    for (size_t i = 0; view_names[i].name != NULL; i++)
-        if (word.size > NEAR && command_distance(view_names[i].name, word) <= NEAR) return view_names[i].name;
-    return NULL;
+    const char *name = NULL;
+    for (size_t i = 0; i < VIEW_COUNT && name == NULL && word.size > NEAR; i++)
+        name = name_within(view_types[i], word, NEAR);
+    return name;
 }
 
-enum app_view view_by_name(const char *text)
+const struct view_type *view_by_name(const char *text)
 {
     size_t start = strspn(text, " "), size = strcspn(text + start, " ");
-    if (text[start + size + strspn(text + start + size, " ")] != 0) return APP_VIEW_COUNT;
-    for (size_t i = 0; view_names[i].name != NULL; i++)
-        if (strlen(view_names[i].name) == size && memcmp(text + start, view_names[i].name, size) == 0)
-            return view_names[i].view;
-    return APP_VIEW_COUNT;
+    if (text[start + size + strspn(text + start + size, " ")] != 0) return NULL;
+    struct bytes word = bytes_of(text + start, size);
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        const struct view_type *type = view_types[i];
+        bool is_alias = type->alias != NULL && bytes_equal(bytes_from_string(type->alias), word);
+        if (!type->is_unlisted && (is_alias || bytes_equal(bytes_from_string(type->name), word))) return type;
+    }
+    return NULL;
 }

@@ -5,7 +5,7 @@
 #include "shell/base/shell.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/watch.h"
-#include "tui/app/names.h"
+#include "tui/app/view.h"
 #include "tui/screen/candidates.h"
 
 #include <assert.h>
@@ -388,8 +388,8 @@ static void offer_names(struct candidates *candidates, const struct command *com
     for (size_t i = 0; command->children != NULL && command->children[i] != NULL; i++)
         candidates_offer(candidates, command->children[i]->name);
     bool offers_views = command == &command_root && candidates->count == 0;
-    for (size_t i = 0; offers_views && view_names[i].name != NULL; i++)
-        if (!view_names[i].is_alias) candidates_offer(candidates, view_names[i].name);
+    for (size_t i = 0; offers_views && i < VIEW_COUNT; i++)
+        if (!view_types[i]->is_unlisted) candidates_offer(candidates, view_types[i]->name);
 }
 
 void runner_complete(struct bytes before, struct buf *addition, struct buf *choices)

@@ -5,6 +5,7 @@
 #include "tui/app/settings.h"
 #include "tui/screen/sparkline.h"
 
+#include <assert.h>
 #include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,17 +13,22 @@
 
 enum { GRAPH_WIDTH_MAX = 120, GRAPH_VALUE = 7, PARAGRAPH_X = 14, SPLIT_WIDTH = 150 };
 
-static struct sheet *sheet_of(const struct view *view)
+static struct sheet *sheet_of(struct view *view)
 {
-    return (struct sheet *)(uintptr_t)view;
+    return (struct sheet *)view;
 }
 
 /* ---- writing ---- */
 
+static bool is_in_window(const struct page *page, size_t line)
+{
+    return line >= page->top && line < page->top + page->height;
+}
+
 int page_line(struct page *page)
 {
     size_t line = page->at++;
-    if (page->canvas == NULL || line < page->top || line >= page->top + page->height) return -1;
+    if (page->canvas == NULL || !is_in_window(page, line)) return -1;
     return SHEET_HEADER + (int)(line - page->top);
 }
 
@@ -32,8 +38,8 @@ int page_row(struct page *page, bool *is_selected)
     bool selected = row == page->selected;
     if (selected) page->selected_line = page->at;
     if (is_selected != NULL) *is_selected = selected;
+    if (page->row_at != NULL && is_in_window(page, page->at)) page->row_at[page->at - page->top] = row;
     int y = page_line(page);
-    if (y >= 0 && page->row_at != NULL) page->row_at[y - SHEET_HEADER] = row;
     if (y >= 0 && selected) canvas_text(page->canvas, 0, y, STYLE_ACCENT, page->glyphs->cursor);
     return y;
 }
@@ -144,13 +150,14 @@ void page_table(struct page *page, struct table_layout *layout, const struct tab
 void sheet_draw_header(const struct sheet *sheet, const struct table_layout *layout, struct canvas *canvas,
                        int y)
 {
-    table_draw_header(canvas, layout, sheet->columns, y);
+    const struct view_type *type = sheet->view.type;
+    table_draw_header(canvas, layout, type->columns, y);
     for (size_t place = 0; place < layout->count; place++) {
         if (layout->shown[place].column + 1 != sheet->sort) continue;
         int x = layout->shown[place].x, width = layout->shown[place].width;
-        size_t size = strlen(sheet->columns[sheet->sort - 1].title);
+        size_t size = strlen(type->columns[sheet->sort - 1].title);
         /* The sign follows the title if there is room, and replaces the blank before it otherwise. */
-        bool right = sheet->columns[sheet->sort - 1].align == TABLE_RIGHT;
+        bool right = type->columns[sheet->sort - 1].align == TABLE_RIGHT;
         x = right ? x + width - (int)size - 1 : x + (int)size;
         canvas_text(canvas, x, y, STYLE_KEY,
                     sheet->descends ? canvas->glyphs->opened : canvas->glyphs->rising);
@@ -159,7 +166,7 @@ void sheet_draw_header(const struct sheet *sheet, const struct table_layout *lay
 
 void page_own_table(struct page *page, const struct sheet *sheet, struct table_layout *layout)
 {
-    table_layout_without(layout, sheet->columns, sheet->column_count, sheet->hidden, 2,
+    table_layout_without(layout, sheet->view.type->columns, sheet->view.type->column_count, sheet->hidden, 2,
                          page->canvas == NULL ? 80 : page->canvas->width - 3);
     int y = page_line(page);
     if (y >= 0) sheet_draw_header(sheet, layout, page->canvas, y);
@@ -182,9 +189,9 @@ void page_since(struct page *page, const struct model *model, const char *label,
 
 /* ---- the window ---- */
 
-static void write_whole(struct sheet *sheet, struct page *page, const struct model *model)
+static void write_whole(const struct sheet *sheet, struct page *page, const struct model *model)
 {
-    sheet->write(sheet, page, model);
+    sheet->view.type->write(sheet, page, model);
     page_join(page);
 }
 
@@ -200,35 +207,43 @@ static void keep_inside(struct sheet *sheet, size_t selected_line)
     if (sheet->top > last) sheet->top = last;
 }
 
-static void layout(struct view *view, const struct model *model, int width, int height)
+/* Goes through the page without drawing, and notes the rows in the window. */
+static struct page measure(struct sheet *sheet, const struct model *model, int width)
 {
-    (void)width;
+    struct page page = {.glyphs = glyphs_get(true),
+                        .width = width,
+                        .top = sheet->top,
+                        .height = sheet->height,
+                        .selected = sheet->selected,
+                        .row_at = sheet->row_at};
+    for (size_t i = 0; i < sheet->height; i++) sheet->row_at[i] = SIZE_MAX;
+    write_whole(sheet, &page, model);
+    return page;
+}
+
+void sheet_layout(struct view *view, const struct model *model, int width, int height)
+{
     struct sheet *sheet = sheet_of(view);
-    struct page counted = {.glyphs = glyphs_get(true), .width = width, .selected = sheet->selected};
-    size_t rows = height > SHEET_HEADER ? (size_t)(height - SHEET_HEADER) : 1;
-    if (rows != sheet->height) sheet->row_at = mem_realloc(sheet->row_at, rows * sizeof(*sheet->row_at));
-    sheet->height = rows;
-    size_t selected = sheet->selected;
-    write_whole(sheet, &counted, model);
-    sheet->lines = counted.at;
-    sheet->row_count = counted.row_count;
-    bool is_outside = sheet->row_count > 0 && sheet->selected >= sheet->row_count;
-    if (is_outside) sheet->selected = sheet->row_count - 1;
-    if (is_outside || sheet->selected != selected) {
-        counted = (struct page){.glyphs = counted.glyphs, .width = width, .selected = sheet->selected};
-        write_whole(sheet, &counted, model);
+    assert(height <= CANVAS_SIZE_MAX);
+    sheet->height = height > SHEET_HEADER ? (size_t)(height - SHEET_HEADER) : 1;
+    struct page page = measure(sheet, model, width);
+    if (page.row_count > 0 && sheet->selected >= page.row_count) {
+        sheet->selected = page.row_count - 1;
+        page = measure(sheet, model, width);
     }
-    keep_inside(sheet, counted.selected_line);
+    sheet->lines = page.at;
+    sheet->row_count = page.row_count;
+    keep_inside(sheet, page.selected_line);
+    if (sheet->top != page.top) measure(sheet, model, width);
 }
 
 void sheet_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
-    struct sheet *sheet = sheet_of(view);
+    const struct sheet *sheet = (const struct sheet *)view;
     struct buf headline = {0};
-    int x = 1 + canvas_text(canvas, 1, 0, STYLE_TITLE, sheet->title);
-    if (sheet->filter != NULL && sheet->filter[0] != 0)
-        x += 2 + canvas_printf(canvas, x + 2, 0, STYLE_WARNING, "/%s", sheet->filter);
-    if (sheet->headline != NULL) sheet->headline(sheet, model, &headline);
+    int x = 1 + canvas_text(canvas, 1, 0, STYLE_TITLE, view->type->name);
+    if (view->filter[0] != 0) x += 2 + canvas_printf(canvas, x + 2, 0, STYLE_WARNING, "/%s", view->filter);
+    if (view->type->headline != NULL) view->type->headline(sheet, model, &headline);
     canvas_put(canvas, x + 2, 0, canvas->width - x - 3, STYLE_NORMAL, buf_bytes(&headline));
     canvas_live(canvas, x + 2, 0, canvas->width - x - 3);
     view_draw_rule(canvas, 1);
@@ -237,9 +252,7 @@ void sheet_draw(const struct view *view, const struct model *model, struct canva
                        .width = canvas->width,
                        .top = sheet->top,
                        .height = sheet->height,
-                       .selected = sheet->row_count > 0 ? sheet->selected : SIZE_MAX,
-                       .row_at = sheet->row_at};
-    for (size_t i = 0; i < sheet->height; i++) sheet->row_at[i] = SIZE_MAX;
+                       .selected = sheet->row_count > 0 ? sheet->selected : SIZE_MAX};
     write_whole(sheet, &out, model);
     buf_deinit(&headline);
 }
@@ -247,7 +260,7 @@ void sheet_draw(const struct view *view, const struct model *model, struct canva
 /* ---- keys ---- */
 
 /* Moves the selection, or scrolls the page if it has no rows. */
-static void move(struct view *view, long by)
+void sheet_move(struct view *view, long by)
 {
     struct sheet *sheet = sheet_of(view);
     bool rows = sheet->row_count > 0;
@@ -262,7 +275,7 @@ static void move(struct view *view, long by)
         *at = last - (*at < last ? *at : last) > distance ? *at + distance : last;
 }
 
-static void click(struct view *view, struct app *app, int x, int y)
+void sheet_click(struct view *view, struct app *app, int x, int y)
 {
     struct sheet *sheet = sheet_of(view);
     (void)x;
@@ -277,7 +290,7 @@ static void click(struct view *view, struct app *app, int x, int y)
 /* ---- finding ---- */
 
 /* Draws the page on another canvas, a part at a time, and searches the text of its rows. */
-static bool find(struct view *view, const struct model *model, const char *text, bool forward)
+bool sheet_find(struct view *view, const struct model *model, const char *text, bool forward)
 {
     enum { STRETCH = 200, WIDTH = 400 };
     struct sheet *sheet = sheet_of(view);
@@ -313,75 +326,15 @@ static bool find(struct view *view, const struct model *model, const char *text,
     return true;
 }
 
-static long page(const struct view *view)
+long sheet_page(const struct view *view)
 {
-    return (long)sheet_of(view)->height;
-}
-
-void sheet_leave(struct view *view, struct app *app)
-{
-    (void)view;
-    app_leave(app);
+    return (long)((const struct sheet *)view)->height;
 }
 
 void sheet_choose(struct view *view, struct app *app)
 {
     struct sheet *sheet = sheet_of(view);
-    if (sheet->choose != NULL && sheet->row_count > 0) sheet->choose(sheet, app);
-}
-
-void sheet_open_keys(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_KEYS);
-}
-
-void sheet_open_triage(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_TRIAGE);
-}
-
-void sheet_open_raft(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_RAFT);
-}
-
-void sheet_open_members(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_MEMBERS);
-}
-
-void sheet_open_watches(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_WATCHES);
-}
-
-void sheet_open_leases(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_LEASES);
-}
-
-void sheet_open_maintenance(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_MAINTENANCE);
-}
-
-void sheet_open_metrics(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_METRICS);
-}
-
-void sheet_open_auth(struct view *view, struct app *app)
-{
-    (void)view;
-    app_switch(app, APP_AUTH);
+    if (view->type->choose != NULL && sheet->row_count > 0) view->type->choose(sheet, app);
 }
 
 /* ---- rows that are members ---- */
@@ -389,7 +342,7 @@ void sheet_open_auth(struct view *view, struct app *app)
 const struct model_member *sheet_selected_member(const struct sheet *sheet, const struct model *model)
 {
     if (sheet->selected < sheet->serial_count)
-        return model_member_by_serial((struct model *)(uintptr_t)model, sheet->serials[sheet->selected]);
+        return model_member_by_serial(model, sheet->serials[sheet->selected]);
     return sheet->selected < model->member_count ? model->members[sheet->selected] : NULL;
 }
 
@@ -410,8 +363,8 @@ void sheet_open_member(struct sheet *sheet, struct app *app)
 {
     const struct model_member *member = sheet_selected_member(sheet, app_model(app));
     if (member == NULL) return;
-    view_member_set(app_view(app, APP_MEMBER), member->serial);
-    app_open(app, APP_MEMBER);
+    view_member_set(app_view(app, &view_member), member->serial);
+    app_open(app, &view_member);
 }
 
 /* ---- sorting and choosing columns ---- */
@@ -450,13 +403,13 @@ void sheet_order(const struct sheet *sheet, size_t *order, size_t count, sheet_v
     free(sorted);
 }
 
-void sheet_order_members(struct sheet *sheet, size_t *order, const struct model *model, sheet_value_fn *value,
+void sheet_order_members(struct sheet *sheet, const struct model *model, sheet_value_fn *value,
                          const void *context)
 {
     uint64_t selected = sheet->selected < sheet->serial_count ? sheet->serials[sheet->selected] : 0;
-    sheet_order(sheet, order, model->member_count, value, context);
+    sheet_order(sheet, sheet->order, model->member_count, value, context);
     for (size_t i = 0; i < model->member_count; i++) {
-        sheet->serials[i] = model->members[order[i]]->serial;
+        sheet->serials[i] = model->members[sheet->order[i]]->serial;
         /* the selected member may have changed its row */
         if (sheet->serials[i] == selected) sheet->selected = i;
     }
@@ -466,14 +419,15 @@ void sheet_order_members(struct sheet *sheet, size_t *order, const struct model 
 static void remember(const struct sheet *sheet, struct app *app, const char *what, const char *value)
 {
     char name[64];
-    snprintf(name, sizeof(name), "%s.%s", sheet->view.name, what);
+    snprintf(name, sizeof(name), "%s.%s", sheet->view.type->name, what);
     app_remember(app, name, value);
 }
 
 static void remember_sort(const struct sheet *sheet, struct app *app)
 {
     char value[64];
-    snprintf(value, sizeof(value), "%s%s", sheet->sort == 0 ? "" : sheet->columns[sheet->sort - 1].title,
+    snprintf(value, sizeof(value), "%s%s",
+             sheet->sort == 0 ? "" : sheet->view.type->columns[sheet->sort - 1].title,
              sheet->descends ? " down" : "");
     remember(sheet, app, "sort", sheet->sort == 0 ? NULL : value);
     if (sheet->sort == 0)
@@ -485,10 +439,10 @@ static void remember_sort(const struct sheet *sheet, struct app *app)
 void sheet_sort_next(struct view *view, struct app *app)
 {
     struct sheet *sheet = sheet_of(view);
-    do sheet->sort = (sheet->sort + 1) % (sheet->column_count + 1);
+    do sheet->sort = (sheet->sort + 1) % (sheet->view.type->column_count + 1);
     while (sheet->sort > 1 && (sheet->hidden >> (sheet->sort - 1) & 1) != 0);
     /* Numbers are first sorted from the largest, names from the first. */
-    sheet->descends = sheet->sort > 0 && sheet->columns[sheet->sort - 1].align == TABLE_RIGHT;
+    sheet->descends = sheet->sort > 0 && sheet->view.type->columns[sheet->sort - 1].align == TABLE_RIGHT;
     remember_sort(sheet, app);
 }
 
@@ -505,25 +459,26 @@ void sheet_sort_reverse(struct view *view, struct app *app)
 
 static void write_columns(const struct sheet *sheet, uint32_t hidden, struct buf *out)
 {
-    for (size_t i = 0; i < sheet->column_count; i++)
+    for (size_t i = 0; i < sheet->view.type->column_count; i++)
         if (i == 0 || (hidden >> i & 1) == 0)
-            buf_printf(out, "%s%s", out->size > 0 ? ", " : "", sheet->columns[i].title);
+            buf_printf(out, "%s%s", out->size > 0 ? ", " : "", sheet->view.type->columns[i].title);
 }
 
 /* Finds the columns that a list hides. Returns false with the first unknown name. */
 static bool read_columns(const struct sheet *sheet, const char *text, uint32_t *hidden, struct buf *unknown)
 {
+    const struct view_type *type = sheet->view.type;
     *hidden = UINT32_MAX;
     while (*text != 0) {
         text += strspn(text, ", ");
         size_t size = strcspn(text, ","), used = size;
         while (used > 0 && text[used - 1] == ' ') used--;
         size_t at = 0;
-        while (at < sheet->column_count && (strlen(sheet->columns[at].title) != used ||
-                                            strncasecmp(sheet->columns[at].title, text, used) != 0))
+        while (at < type->column_count && (strlen(type->columns[at].title) != used ||
+                                           strncasecmp(type->columns[at].title, text, used) != 0))
             at++;
-        if (at < sheet->column_count) *hidden &= ~(UINT32_C(1) << at);
-        if (at == sheet->column_count && used > 0) buf_append(unknown, text, used);
+        if (at < type->column_count) *hidden &= ~(UINT32_C(1) << at);
+        if (at == type->column_count && used > 0) buf_append(unknown, text, used);
         if (unknown->size > 0) return false;
         text += size;
     }
@@ -559,82 +514,30 @@ void sheet_choose_columns(struct view *view, struct app *app)
     buf_deinit(&shown);
 }
 
-static void recall(struct view *view, const struct settings *settings)
+void sheet_recall(struct view *view, const struct settings *settings)
 {
     struct sheet *sheet = sheet_of(view);
     char name[64];
     struct buf unknown = {0};
     uint32_t hidden;
-    snprintf(name, sizeof(name), "%s.sort", view->name);
+    snprintf(name, sizeof(name), "%s.sort", view->type->name);
     const char *sort = settings_get(settings, name);
-    for (size_t i = 0; sort != NULL && i < sheet->column_count; i++) {
-        size_t size = strlen(sheet->columns[i].title);
-        if (strncmp(sort, sheet->columns[i].title, size) != 0 || (sort[size] != 0 && sort[size] != ' '))
+    for (size_t i = 0; sort != NULL && i < view->type->column_count; i++) {
+        size_t size = strlen(view->type->columns[i].title);
+        if (strncmp(sort, view->type->columns[i].title, size) != 0 || (sort[size] != 0 && sort[size] != ' '))
             continue;
         sheet->sort = i + 1;
         sheet->descends = strcmp(sort + size, " down") == 0;
     }
-    snprintf(name, sizeof(name), "%s.columns", view->name);
+    snprintf(name, sizeof(name), "%s.columns", view->type->name);
     const char *columns = settings_get(settings, name);
     if (columns != NULL && read_columns(sheet, columns, &hidden, &unknown)) sheet->hidden = hidden;
     buf_deinit(&unknown);
 }
 
-void sheet_init_table(struct sheet *sheet, const struct table_column *columns, size_t count)
-{
-    sheet->columns = columns;
-    sheet->column_count = count;
-    sheet->view.recall = recall;
-}
-
-/* ---- filter and life ---- */
-
-static void set_filter(struct view *view, const char *text)
-{
-    struct sheet *sheet = sheet_of(view);
-    char *copy = mem_strdup(text);
-    free(sheet->filter);
-    sheet->filter = copy;
-}
-
-static const char *filter_text(const struct view *view)
-{
-    return sheet_of(view)->filter;
-}
+/* ---- filtering ---- */
 
 bool sheet_passes(const struct sheet *sheet, const char *text)
 {
-    return sheet->filter == NULL || sheet->filter[0] == 0 || strcasestr(text, sheet->filter) != NULL;
-}
-
-void sheet_init(struct sheet *sheet, const char *name, const struct binding *bindings, size_t count)
-{
-    sheet->title = name;
-    sheet->view = (struct view){
-        .name = name,
-        .bindings = bindings,
-        .binding_count = count,
-        .layout = layout,
-        .draw = sheet_draw,
-        .move = move,
-        .page = page,
-        .click = click,
-        .find = find,
-        .wheel_rows = 3,
-        .free = sheet_free,
-    };
-}
-
-void sheet_init_filter(struct sheet *sheet)
-{
-    sheet->filter = mem_strdup("");
-    sheet->view.filter = set_filter;
-    sheet->view.filter_text = filter_text;
-}
-
-void sheet_free(struct view *view)
-{
-    free(sheet_of(view)->filter);
-    free(sheet_of(view)->row_at);
-    free(view);
+    return sheet->view.filter[0] == 0 || strcasestr(text, sheet->view.filter) != NULL;
 }

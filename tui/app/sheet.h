@@ -1,8 +1,9 @@
 /* sheet: a view made of lines of text, some of which can be selected. Most views are sheets.
  *
- * One function writes the page from top to bottom. It is called once to count the lines and once to draw
- * those in the window. Moving, selecting, clicking and the title line are implemented here. A view embeds a
- * sheet as its first member, and its table of bindings begins with SHEET_BINDINGS. */
+ * One function, `write`, writes the page from top to bottom. sheet_layout calls it to count the lines, and
+ * sheet_draw to draw those in the window. Moving, selecting, clicking and the title line are implemented
+ * here. The view's state begins with a sheet, its table has SHEET_FUNCTIONS, and its bindings include
+ * SHEET_BINDINGS. */
 #ifndef TUI_APP_SHEET_H
 #define TUI_APP_SHEET_H
 
@@ -11,8 +12,6 @@
 #include "tui/screen/table.h"
 
 enum { SHEET_HEADER = 2, SHEET_LABEL = 22 };
-
-struct sheet;
 
 /* The target of a page function. */
 struct page {
@@ -31,36 +30,35 @@ struct page {
 
 struct sheet {
     struct view view;
-    const char *title;
-    void (*write)(struct sheet *sheet, struct page *page, const struct model *model);
-    /* Writes the text after the title. May be NULL. */
-    void (*headline)(struct sheet *sheet, const struct model *model, struct buf *out);
-    /* Called when a row is chosen, by Enter or by a click on the selected row. May be NULL. */
-    void (*choose)(struct sheet *sheet, struct app *app);
-    char *filter; /* NULL: the sheet has no filter */
     size_t selected, row_count;
     size_t top, height, lines;
-    size_t *row_at; /* of the last frame, for the mouse */
-    /* The table that can be sorted and whose columns can be hidden; NULL: there is none. */
-    const struct table_column *columns;
-    size_t column_count;
-    size_t sort; /* column + 1; 0: unsorted */
+    size_t row_at[CANVAS_SIZE_MAX]; /* the row on each of the `height` lines; SIZE_MAX: none */
+    size_t sort;                    /* column + 1; 0: unsorted */
     bool descends;
     uint32_t hidden; /* hidden columns, one bit each */
-    /* The serials of the members in the order of the rows, if that differs from the model's. */
+    /* After sheet_order_members: each row's index in the model, and the serial of its member. */
+    size_t order[MODEL_MEMBERS_MAX];
     uint64_t serials[MODEL_MEMBERS_MAX];
     size_t serial_count;
 };
 
-/* Initialises the common part. `bindings` are the view's own. */
-void sheet_init(struct sheet *sheet, const char *name, const struct binding *bindings, size_t count);
-/* Adds a filter. Page functions then call sheet_passes. */
-void sheet_init_filter(struct sheet *sheet);
-/* Adds a table. The bindings SHEET_TABLE sort it and select its columns. */
-void sheet_init_table(struct sheet *sheet, const struct table_column *columns, size_t count);
-void sheet_free(struct view *view);
-/* The draw function of a sheet, for views that add to it. */
+/* Parts of a view_type: what all sheets do alike, and an array of columns. The bindings SHEET_TABLE sort the
+ * columns and choose among them. */
+#define SHEET_FUNCTIONS                                                                                      \
+    .move = sheet_move, .page = sheet_page, .click = sheet_click, .find = sheet_find, .wheel_rows = 3
+#define SHEET_COLUMNS(array)                                                                                 \
+    .columns = (array), .column_count = sizeof(array) / sizeof((array)[0]), .recall = sheet_recall
+
+/* A table names these two, or functions of its own that call them. */
+void sheet_layout(struct view *view, const struct model *model, int width, int height);
 void sheet_draw(const struct view *view, const struct model *model, struct canvas *canvas);
+
+void sheet_move(struct view *view, long by);
+long sheet_page(const struct view *view);
+void sheet_click(struct view *view, struct app *app, int x, int y);
+bool sheet_find(struct view *view, const struct model *model, const char *text, bool forward);
+void sheet_recall(struct view *view, const struct settings *settings);
+/* For `write` in a sheet with VIEW_FILTER: whether a row with this text is shown. */
 bool sheet_passes(const struct sheet *sheet, const char *text);
 
 /* Begins the next line. Returns its row on the canvas, or -1 if it is outside the window. */
@@ -107,8 +105,9 @@ typedef struct sheet_value sheet_value_fn(const void *context, size_t item, size
 /* Stores 0 to count - 1 in the order that the user has selected. */
 void sheet_order(const struct sheet *sheet, size_t *order, size_t count, sheet_value_fn *value,
                  const void *context);
-/* Like sheet_order, for sheets whose rows are the members of the model. */
-void sheet_order_members(struct sheet *sheet, size_t *order, const struct model *model, sheet_value_fn *value,
+/* For `layout` in sheets whose rows are the members of the model: fills sheet->order, and keeps the selection
+ * on its member. */
+void sheet_order_members(struct sheet *sheet, const struct model *model, sheet_value_fn *value,
                          const void *context);
 
 /* For sheets whose rows are the members of the model: the selected member, NULL if there is none, and the
@@ -118,8 +117,7 @@ void sheet_open_member(struct sheet *sheet, struct app *app);
 /* The selected member, if commands may refer to it. Otherwise shows the reason and returns NULL. */
 const struct model_member *sheet_commanded_member(struct view *view, struct app *app);
 
-/* The functions of the common bindings. */
-void sheet_leave(struct view *view, struct app *app);
+/* For a binding that calls `choose`. */
 void sheet_choose(struct view *view, struct app *app);
 
 #define SHEET_BINDINGS                                                                                       \
@@ -130,7 +128,7 @@ void sheet_choose(struct view *view, struct app *app);
         {{INPUT_HOME, 'g'}, "Home g", "start", "to the start", 0, view_first},                               \
         {{INPUT_END, 'G'}, "End G", "end", "to the end", 0, view_last},                                      \
     {                                                                                                        \
-        {INPUT_LEFT}, "Left", "back", "back to the view before", 0, sheet_leave                              \
+        {INPUT_LEFT}, "Left", "back", "back to the view before", 0, view_leave                               \
     }
 
 #define SHEET_TABLE                                                                                          \
@@ -143,29 +141,5 @@ void sheet_choose(struct view *view, struct app *app);
 void sheet_sort_next(struct view *view, struct app *app);
 void sheet_sort_reverse(struct view *view, struct app *app);
 void sheet_choose_columns(struct view *view, struct app *app);
-
-/* Open the views that every sheet leads to. */
-void sheet_open_triage(struct view *view, struct app *app);
-void sheet_open_keys(struct view *view, struct app *app);
-void sheet_open_raft(struct view *view, struct app *app);
-void sheet_open_members(struct view *view, struct app *app);
-void sheet_open_watches(struct view *view, struct app *app);
-void sheet_open_leases(struct view *view, struct app *app);
-void sheet_open_maintenance(struct view *view, struct app *app);
-void sheet_open_metrics(struct view *view, struct app *app);
-void sheet_open_auth(struct view *view, struct app *app);
-
-#define SHEET_SIBLINGS                                                                                       \
-    {{'t'}, "t", "triage", "what is wrong, and what to do", BINDING_BOTTOM, sheet_open_triage},              \
-        {{'K', INPUT_F(2)}, "K F2", "keys", "browse the keys", BINDING_BOTTOM, sheet_open_keys},             \
-        {{'r'}, "r", "raft", "how far each member is in the log", BINDING_BOTTOM, sheet_open_raft},          \
-        {{'w'}, "w", "watches", "who watches how much", BINDING_BOTTOM, sheet_open_watches},                 \
-        {{'l'}, "l", "leases", "the leases and their keys", BINDING_BOTTOM, sheet_open_leases},              \
-        {{'m'}, "m", "members", "the members, and changing them", BINDING_BOTTOM, sheet_open_members},       \
-        {{'d'}, "d", "database", "space, alarms, defragmentation", BINDING_BOTTOM, sheet_open_maintenance},  \
-        {{'u'}, "u", "users", "users, roles and their rights", BINDING_BOTTOM, sheet_open_auth},             \
-    {                                                                                                        \
-        {'v'}, "v", "metrics", "every metric of a member", BINDING_BOTTOM, sheet_open_metrics                \
-    }
 
 #endif

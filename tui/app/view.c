@@ -1,6 +1,10 @@
 #include "tui/app/view.h"
 
 #include "base/buf.h"
+#include "base/memory.h"
+#include "tui/app/app.h"
+
+#include <stdlib.h>
 
 enum {
     FAR = 1 << 24,    /* more rows than any view has */
@@ -8,40 +12,106 @@ enum {
     GAP = 2,          /* blank columns between the two */
 };
 
+const struct view_type *const view_types[VIEW_COUNT] = {
+#define VIEW(table) &(table),
+#include "tui/app/views.def"
+#undef VIEW
+};
+
+static void add_siblings(struct buf *bindings)
+{
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        const struct view_type *type = view_types[i];
+        struct binding binding = {.shown = type->shown,
+                                  .label = type->name,
+                                  .help = type->help,
+                                  .flags = BINDING_BOTTOM | BINDING_VIEW};
+        memcpy(binding.keys, type->keys, sizeof(binding.keys));
+        if (type->keys[0] != INPUT_NONE) buf_append(bindings, &binding, sizeof(binding));
+    }
+}
+
+struct view *view_new(const struct view_type *type, struct app *app)
+{
+    struct buf bindings = {0};
+    for (size_t i = 0; i < type->binding_count; i++) {
+        if ((type->bindings[i].flags & BINDING_VIEW) != 0)
+            add_siblings(&bindings);
+        else
+            buf_append(&bindings, &type->bindings[i], sizeof(struct binding));
+    }
+    struct view *view = mem_zalloc(1, type->size);
+    view->type = type;
+    view->binding_count = bindings.size / sizeof(struct binding);
+    view->bindings = (struct binding *)(void *)buf_take(&bindings, NULL);
+    view->filter = mem_strdup("");
+    if (type->init != NULL) type->init(view, app);
+    return view;
+}
+
+void view_free(struct view *view)
+{
+    if (view == NULL) return;
+    if (view->type->deinit != NULL) view->type->deinit(view);
+    free(view->bindings);
+    free(view->filter);
+    free(view);
+}
+
+void view_set_filter(struct view *view, const char *text)
+{
+    char *copy = mem_strdup(text);
+    free(view->filter);
+    view->filter = copy;
+}
+
+const char *view_filter_text(const struct view *view)
+{
+    return view->filter;
+}
+
+/* ---- Moving ---- */
+
+void view_leave(struct view *view, struct app *app)
+{
+    (void)view;
+    app_leave(app);
+}
+
 void view_up(struct view *view, struct app *app)
 {
     (void)app;
-    view->move(view, -1);
+    view->type->move(view, -1);
 }
 
 void view_down(struct view *view, struct app *app)
 {
     (void)app;
-    view->move(view, 1);
+    view->type->move(view, 1);
 }
 
 void view_page_up(struct view *view, struct app *app)
 {
     (void)app;
-    view->move(view, -view->page(view));
+    view->type->move(view, -view->type->page(view));
 }
 
 void view_page_down(struct view *view, struct app *app)
 {
     (void)app;
-    view->move(view, view->page(view));
+    view->type->move(view, view->type->page(view));
 }
 
 void view_first(struct view *view, struct app *app)
 {
     (void)app;
-    view->move(view, -FAR);
+    view->type->move(view, -FAR);
 }
 
 void view_last(struct view *view, struct app *app)
 {
     (void)app;
-    view->move(view, FAR);
+    view->type->move(view, FAR);
 }
 
 void selection_fit(struct selection *selection, size_t count, size_t height)

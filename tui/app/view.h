@@ -2,7 +2,11 @@
  *
  * A view draws the model and its own state. It never does I/O and never waits. The table of its key bindings
  * is used for dispatch, for the bottom line and for the help page. Prompts, questions and requests are made
- * through the app (app.h). */
+ * through the app (app.h).
+ *
+ * A view is one `const struct view_type` at the end of its file in tui/views/, and one row in views.def. Most
+ * views are sheets (sheet.h). Drawing changes nothing: what depends on size and model, such as order,
+ * selection and scrolling, is settled in `layout`. */
 #ifndef TUI_APP_VIEW_H
 #define TUI_APP_VIEW_H
 
@@ -13,12 +17,16 @@
 #include "tui/screen/input.h"
 
 struct app;
+struct page;
 struct settings;
+struct sheet;
+struct table_column;
 struct view;
 
 enum binding_flag {
     BINDING_BOTTOM = 1,  /* listed in the bottom line */
     BINDING_CHANGES = 2, /* changes data, so --read-only disables it */
+    BINDING_VIEW = 4,    /* has no `run`: it leads to the view that its label names */
 };
 
 enum { BINDING_KEYS_MAX = 4 };
@@ -32,20 +40,37 @@ struct binding {
     void (*run)(struct view *view, struct app *app);
 };
 
-struct view {
-    const char *name;
+/* In a table of bindings, this row stands for the keys of all views that have one. */
+#define VIEW_SIBLINGS                                                                                        \
+    {                                                                                                        \
+        .flags = BINDING_VIEW                                                                                \
+    }
+
+struct view_type {
+    const char *name;  /* for the title, the bottom line, the settings and the command line (:name) */
+    const char *alias; /* another name on the command line, which completion does not offer; or NULL */
+    bool is_unlisted;  /* the command line does not know it: only other views open it */
+    /* The keys that lead here from other views, as in a binding; or none. */
+    uint32_t keys[BINDING_KEYS_MAX];
+    const char *shown, *help;
+    size_t size; /* of its state, which begins with a struct view and starts as zeros */
     const struct binding *bindings;
     size_t binding_count;
-    /* All functions except layout, draw and free are optional. */
+
+    /* All functions except layout and draw are optional. */
+    void (*init)(struct view *view, struct app *app);
+    void (*deinit)(struct view *view);
     void (*enter)(struct view *view, struct app *app); /* it is shown now */
     void (*tick)(struct view *view, struct app *app);  /* called at each refresh while the view is visible */
     /* Handles a key before any binding does; returns true if it did. For views that take text. */
-    bool (*type)(struct view *view, struct app *app, uint32_t key);
+    bool (*take_key)(struct view *view, struct app *app, uint32_t key);
     /* The label of a binding in the bottom line as things are; NULL: the key would do nothing. */
     const char *(*hint)(const struct view *view, const struct model *model, const struct binding *binding);
     /* Called at each refresh, visible or not, to record what is shown over time. */
     void (*note)(struct view *view, const struct model *model);
-    /* Called before each draw, because size and model may have changed. */
+    /* Called, visible or not, when a change or a command of the user has ended. */
+    void (*reload)(struct view *view, struct app *app);
+    /* Called before each draw and each key, because size and model may have changed. */
     void (*layout)(struct view *view, const struct model *model, int width, int height);
     void (*draw)(const struct view *view, const struct model *model, struct canvas *canvas);
     void (*click)(struct view *view, struct app *app, int x, int y);
@@ -66,8 +91,51 @@ struct view {
     /* The requests of this view; see key_request.h. */
     bool (*next_request)(struct view *view, struct key_request *request);
     void (*answer)(struct view *view, const struct key_answer *answer);
-    void (*free)(struct view *view);
+    bool asks_while_hidden; /* otherwise only the visible view is asked for requests */
+
+    /* Only for sheets. All except `write` are optional. */
+    void (*write)(const struct sheet *sheet, struct page *page, const struct model *model);
+    /* Writes the text after the title. */
+    void (*headline)(const struct sheet *sheet, const struct model *model, struct buf *out);
+    /* Called when a row is chosen, by Enter or by a click on the selected row. */
+    void (*choose)(struct sheet *sheet, struct app *app);
+    /* The table that can be sorted and whose columns can be hidden. */
+    const struct table_column *columns;
+    size_t column_count;
 };
+
+/* Parts of a view_type: its array of bindings, and a filter that only keeps its text in view->filter. */
+#define VIEW_BINDINGS(array) .bindings = (array), .binding_count = sizeof(array) / sizeof((array)[0])
+#define VIEW_FILTER          .filter = view_set_filter, .filter_text = view_filter_text
+
+#define VIEW(table) extern const struct view_type table;
+#include "tui/app/views.def"
+#undef VIEW
+
+enum {
+#define VIEW(table) table##_index,
+#include "tui/app/views.def"
+#undef VIEW
+    VIEW_COUNT
+};
+
+extern const struct view_type *const view_types[VIEW_COUNT];
+
+/* The beginning of every view's state. */
+struct view {
+    const struct view_type *type;
+    struct binding *bindings; /* those of the type, with VIEW_SIBLINGS written out */
+    size_t binding_count;
+    char *filter; /* "": none */
+};
+
+/* `app` is only passed to the type's `init`. */
+struct view *view_new(const struct view_type *type, struct app *app)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Accepts NULL. */
+void view_free(struct view *view);
+void view_set_filter(struct view *view, const char *text);
+const char *view_filter_text(const struct view *view);
 
 /* Functions for bindings that call the view's `move`. */
 void view_up(struct view *view, struct app *app);
@@ -76,6 +144,9 @@ void view_page_up(struct view *view, struct app *app);
 void view_page_down(struct view *view, struct app *app);
 void view_first(struct view *view, struct app *app);
 void view_last(struct view *view, struct app *app);
+
+/* For a binding that returns to the view before. */
+void view_leave(struct view *view, struct app *app);
 
 /* A window of `height` rows out of `count`, with one selected row. */
 struct selection {
@@ -86,25 +157,6 @@ struct selection {
 void selection_fit(struct selection *selection, size_t count, size_t height);
 /* Negative: up. */
 void selection_move(struct selection *selection, long rows);
-
-/* The views. Each function returns a new view, which its own free function releases. */
-struct view *view_overview_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_triage_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_keys_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_member_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_raft_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct stream_list;
-struct view *view_watches_new(struct stream_list *streams)
-    __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_leases_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_members_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_maintenance_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_metrics_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_auth_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_stream_new(struct stream_list *streams)
-    __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_transaction_new(void) __attribute__((returns_nonnull, warn_unused_result));
-struct view *view_pager_new(void) __attribute__((returns_nonnull, warn_unused_result));
 
 /* Sets the member that the member page shows. */
 void view_member_set(struct view *view, uint64_t serial);

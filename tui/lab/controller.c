@@ -33,7 +33,7 @@ void controller_free(struct controller *controller)
     for (size_t i = 0; i < TEXTS; i++) buf_deinit(&controller->texts[i]);
     prompt_deinit(&controller->prompt);
     prompt_history_deinit(&controller->history);
-    if (controller->help != NULL) controller->help->free(controller->help);
+    view_free(controller->help);
     free(controller);
 }
 
@@ -132,7 +132,7 @@ static struct error *run_pick(struct controller *controller, const struct lab_wo
 
 static void open_text(struct controller *controller, const char *title, struct buf *text)
 {
-    if (controller->help == NULL) controller->help = view_pager_new();
+    if (controller->help == NULL) controller->help = view_new(&view_pager, NULL);
     controller->lists_lessons = false;
     view_pager_start(controller->help, title, false);
     view_pager_append(controller->help, buf_bytes(text));
@@ -331,25 +331,25 @@ static void handle_prompt(struct controller *controller, uint32_t key)
 static void handle_help(struct controller *controller, uint32_t key)
 {
     struct view *help = controller->help;
-    long page = help->page(help);
+    long page = view_pager.page(help);
     switch (key) {
     case INPUT_UP:
     case INPUT_WHEEL_UP:
-        help->move(help, -1);
+        view_pager.move(help, -1);
         break;
     case INPUT_DOWN:
     case INPUT_WHEEL_DOWN:
-        help->move(help, 1);
+        view_pager.move(help, 1);
         break;
     case INPUT_PAGE_UP:
-        help->move(help, -page);
+        view_pager.move(help, -page);
         break;
     case INPUT_PAGE_DOWN:
     case ' ':
-        help->move(help, page);
+        view_pager.move(help, page);
         break;
     default:
-        help->free(help);
+        view_free(help);
         controller->help = NULL;
         if (key == ':') open_prompt(controller, "");
         if (controller->lists_lessons && key >= '1' && key <= '9') {

@@ -145,8 +145,8 @@ void controller_draw(struct controller *controller, struct canvas *canvas, int w
 {
     canvas_resize(canvas, width, height, controller->glyphs);
     if (controller->help != NULL) {
-        controller->help->layout(controller->help, NULL, canvas->width, canvas->height - 1);
-        controller->help->draw(controller->help, NULL, canvas);
+        view_pager.layout(controller->help, NULL, canvas->width, canvas->height - 1);
+        view_pager.draw(controller->help, NULL, canvas);
         canvas_text(canvas, 1, canvas->height - 1, STYLE_KEY_LABEL,
                     controller_say(controller, "any other key: back", "其他任意键：返回"));
         return;

@@ -1,8 +1,8 @@
-/* foreground_job: runs etcdctl on our terminal for commands that read from it: the interactive shell, a transaction
- * typed line by line, a value that ends with Control-D.
+/* foreground_job: runs etcdctl on our terminal for commands that read from it: the interactive shell, a
+ * transaction typed line by line, a value that ends with Control-D.
  *
- * The caller lends the terminal first (screen_lend) and takes it back when the job has ended. Only one
- * job runs at a time. The event loop continues meanwhile. */
+ * The caller lends the terminal first (screen_lend) and takes it back when the job has ended. Only one job
+ * runs at a time. The event loop continues meanwhile. */
 #ifndef TUI_SCREEN_FOREGROUND_JOB_H
 #define TUI_SCREEN_FOREGROUND_JOB_H
 

@@ -49,8 +49,9 @@ void screen_set_theme(const struct theme *chosen)
     screen_redraw();
 }
 
-/* terminfo describes one mode of the terminal that TERM names, which is often not the one that sends the keys.
- * So the keys of xterm, the Linux console and rxvt are added, unless terminfo gives them another meaning. */
+/* terminfo describes one mode of the terminal that TERM names, which is often not the one that sends the
+ * keys. So the keys of xterm, the Linux console and rxvt are added, unless terminfo gives them another
+ * meaning. */
 static void define_common_keys(void)
 {
     static const struct {

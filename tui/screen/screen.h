@@ -27,8 +27,8 @@ struct screen_look {
     bool bold, underlined, reversed;
 };
 struct screen_look screen_look(enum style style);
-/* The next key or mouse event. False: there is none. Waits only after an ESC, a fifth of a second at most for each further
- * character of a key. */
+/* The next key or mouse event. False: there is none. Waits only after an ESC, a fifth of a second at most for
+ * each further character of a key. */
 bool screen_read(struct input *input);
 /* Copies the text to the terminal's clipboard (OSC 52). */
 void screen_copy(struct bytes text);

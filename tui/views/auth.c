@@ -32,9 +32,9 @@ struct auth {
     size_t ticks;
 };
 
-static struct auth *auth_of(const struct view *view)
+static struct auth *auth_of(struct view *view)
 {
-    return (struct auth *)(uintptr_t)view;
+    return (struct auth *)view;
 }
 
 static void forget_list(struct auth *auth, enum list list)
@@ -201,10 +201,10 @@ static void write_entry(struct page *page, const struct entry *entry)
     if (size < text.size) page_lines(page, SHEET_LABEL, bytes_of(text.data + size + 1, text.size - size - 1));
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     static const char *const titles[LISTS] = {"users", "roles"};
-    struct auth *auth = auth_of(&sheet->view);
+    const struct auth *auth = (const struct auth *)sheet;
     (void)model;
     if (auth->why[0] != 0) page_note(page, STYLE_WARNING, "users and roles cannot be read: %s", auth->why);
     for (size_t list = 0; list < LISTS; list++) {
@@ -217,9 +217,9 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
     }
 }
 
-static void headline(struct sheet *sheet, const struct model *model, struct buf *out)
+static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
-    const struct auth *auth = auth_of(&sheet->view);
+    const struct auth *auth = (const struct auth *)sheet;
     (void)model;
     if (auth->known)
         buf_printf(out, "authentication is %s", auth->enabled ? "enabled" : "disabled");
@@ -264,7 +264,7 @@ static void run_toggle(struct view *view, struct app *app)
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
-    const struct auth *auth = auth_of(view);
+    const struct auth *auth = (const struct auth *)view;
     (void)model;
     if (binding->run == run_toggle) return !auth->known ? NULL : auth->enabled ? "disable" : "enable";
     return binding->run == run_delete && auth->sheet.row_count == 0 ? NULL : binding->label;
@@ -278,28 +278,33 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM | BINDING_CHANGES,
      run_delete},
     {{'E'}, "E", "enable", "enable or disable authentication", BINDING_BOTTOM | BINDING_CHANGES, run_toggle},
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     SHEET_BINDINGS,
 };
 
-static void free_auth(struct view *view)
+static void deinit(struct view *view)
 {
     for (size_t list = 0; list < LISTS; list++) forget_list(auth_of(view), (enum list)list);
-    sheet_free(view);
 }
 
-struct view *view_auth_new(void)
-{
-    struct auth *auth = mem_zalloc(1, sizeof(*auth));
-    sheet_init(&auth->sheet, "users", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    sheet_init_filter(&auth->sheet);
-    auth->sheet.write = write_page;
-    auth->sheet.headline = headline;
-    auth->sheet.view.enter = enter;
-    auth->sheet.view.tick = tick;
-    auth->sheet.view.next_request = next_request;
-    auth->sheet.view.answer = answer;
-    auth->sheet.view.hint = hint;
-    auth->sheet.view.free = free_auth;
-    return &auth->sheet.view;
-}
+const struct view_type view_auth = {
+    .name = "users",
+    .alias = "roles",
+    .keys = {'u'},
+    .shown = "u",
+    .help = "users, roles and their rights",
+    .size = sizeof(struct auth),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    VIEW_FILTER,
+    .deinit = deinit,
+    .enter = enter,
+    .tick = tick,
+    .layout = sheet_layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .headline = headline,
+    .hint = hint,
+    .next_request = next_request,
+    .answer = answer,
+};

@@ -1,16 +1,13 @@
 /* The keys as a tree, and the value of the selected key beside it. */
-#include "base/memory.h"
 #include "shell/present/value_text.h"
 #include "triage/units.h"
 #include "tui/app/app.h"
-#include "tui/app/sheet.h"
 #include "tui/data/key_detail.h"
 #include "tui/data/keyspace.h"
 #include "tui/data/value_lines.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     KEYS_HEADER = 2,
@@ -47,12 +44,12 @@ struct keys_view {
 /* Each source numbers its requests itself, so the ids are interleaved. */
 enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, SOURCES };
 
-static struct keys_view *keys_of(const struct view *view)
+static struct keys_view *keys_of(struct view *view)
 {
-    return (struct keys_view *)(uintptr_t)view;
+    return (struct keys_view *)view;
 }
 
-static const struct key_row *selected_row(struct keys_view *keys)
+static const struct key_row *selected_row(const struct keys_view *keys)
 {
     /* Rows may have disappeared since the last layout. */
     if (keys->rows.selected >= keyspace_row_count(keys->keyspace)) return NULL;
@@ -60,7 +57,7 @@ static const struct key_row *selected_row(struct keys_view *keys)
 }
 
 /* The selected key or directory; NULL on "more" and on an error line. */
-static struct key_node *selected_node(struct keys_view *keys)
+static struct key_node *selected_node(const struct keys_view *keys)
 {
     const struct key_row *row = selected_row(keys);
     return row == NULL || row->kind != KEY_ROW_NODE ? NULL : row->node;
@@ -165,7 +162,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
 /* ---- Drawing ---- */
 
 /* The verdict takes the end of the line. */
-static void draw_keys_header(struct keys_view *keys, const struct model *model, struct canvas *canvas)
+static void draw_keys_header(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
 {
     const struct key_node *root = keyspace_root(keys->keyspace);
     const char *filter = keyspace_filter(keys->keyspace);
@@ -241,7 +238,7 @@ static void draw_row(const struct key_row *row, struct canvas *canvas, int y, in
     }
 }
 
-static void draw_tree(struct keys_view *keys, struct canvas *canvas)
+static void draw_tree(const struct keys_view *keys, struct canvas *canvas)
 {
     size_t count = keyspace_row_count(keys->keyspace);
     for (size_t i = 0; i < keys->rows.height && keys->rows.top + i < count; i++) {
@@ -299,7 +296,7 @@ static void draw_value_header(const struct keys_view *keys, const struct model *
     }
 }
 
-static void draw_directory(struct keys_view *keys, struct canvas *canvas)
+static void draw_directory(const struct keys_view *keys, struct canvas *canvas)
 {
     const struct key_node *node = selected_node(keys);
     int x = keys->value_x, y = KEYS_HEADER, width = keys->value_width;
@@ -314,7 +311,7 @@ static void draw_directory(struct keys_view *keys, struct canvas *canvas)
                                                : "Enter opens, o looks at it alone"));
 }
 
-static void draw_value(struct keys_view *keys, const struct model *model, struct canvas *canvas)
+static void draw_value(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
 {
     if (keys->detail.state == KEY_DETAIL_NONE) {
         draw_directory(keys, canvas);
@@ -328,7 +325,7 @@ static void draw_value(struct keys_view *keys, const struct model *model, struct
 
 static void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
-    struct keys_view *keys = keys_of(view);
+    const struct keys_view *keys = (const struct keys_view *)view;
     draw_keys_header(keys, model, canvas);
     if (keys->tree_width > 0) draw_tree(keys, canvas);
     if (keys->tree_width > 0 && keys->value_width > 0)
@@ -353,7 +350,7 @@ static void move_by(struct view *view, long rows)
 
 static long page_size(const struct view *view)
 {
-    const struct keys_view *keys = keys_of(view);
+    const struct keys_view *keys = (const struct keys_view *)view;
     return (long)(keys->focus_value ? keys->lines.height : keys->rows.height);
 }
 
@@ -591,7 +588,6 @@ static void count_to_delete(struct keys_view *keys, struct app *app)
                     MARKED_MAX);
         return;
     }
-    keys->app = app;
     keys->deletes_marked = count > 0;
     if (count == 0) nodes[count++] = selected_node(keys);
     prepare_change(keys, APP_DELETE_COUNTED,
@@ -634,7 +630,7 @@ static void run_mark(struct view *view, struct app *app)
 static void run_transaction(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    struct view *form = app_view(app, APP_TRANSACTION);
+    struct view *form = app_view(app, &view_transaction);
     const struct key_node *marked[MARKED_MAX];
     size_t count = keyspace_marked(keys->keyspace, marked, MARKED_MAX);
     if (count > MARKED_MAX) count = MARKED_MAX;
@@ -642,7 +638,7 @@ static void run_transaction(struct view *view, struct app *app)
     view_transaction_clear(form);
     for (size_t i = 0; i < count; i++)
         view_transaction_add(form, key_node_path(marked[i]), marked[i]->is_directory);
-    app_open(app, APP_TRANSACTION);
+    app_open(app, &view_transaction);
 }
 
 static void run_watch(struct view *view, struct app *app)
@@ -650,7 +646,7 @@ static void run_watch(struct view *view, struct app *app)
     const struct key_node *node = selected_node(keys_of(view));
     struct buf end = {0};
     if (node == NULL) {
-        app_open(app, APP_WATCHES);
+        app_open(app, &view_watches);
         return;
     }
     if (node->is_directory) key_request_prefix_end(key_node_path(node), &end);
@@ -661,7 +657,7 @@ static void run_watch(struct view *view, struct app *app)
 /* Only a key has a value and a history, not a prefix. */
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
-    const struct key_node *node = selected_node(keys_of(view));
+    const struct key_node *node = selected_node((const struct keys_view *)view);
     (void)model;
     bool needs_key = binding->run == run_history || binding->run == run_edit;
     if (needs_key && (node == NULL || node->is_directory)) return NULL;
@@ -719,7 +715,7 @@ static const struct binding bindings[] = {
     {{INPUT_PAGE_DOWN, INPUT_CONTROL('F')}, "PgDn ^F", "page down", "a page down", 0, view_page_down},
     {{INPUT_HOME, 'g'}, "Home g", "first", "the first row", 0, view_first},
     {{INPUT_END, 'G'}, "End G", "last", "the last row that is loaded; more are then loaded", 0, view_last},
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
 };
 
 static void keys_click(struct view *view, struct app *app, int x, int y)
@@ -770,7 +766,7 @@ static bool keys_find(struct view *view, const struct model *model, const char *
 
 static const char *keys_filter_text(const struct view *view)
 {
-    return keyspace_filter(keys_of(view)->keyspace);
+    return keyspace_filter(((const struct keys_view *)view)->keyspace);
 }
 
 /* ---- Requests ---- */
@@ -800,11 +796,6 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
     restore_row(keys, &kept);
 }
 
-static void keys_enter(struct view *view, struct app *app)
-{
-    run_reload(view, app);
-}
-
 static void keys_tick(struct view *view, struct app *app)
 {
     key_detail_refresh(&keys_of(view)->detail);
@@ -814,7 +805,13 @@ static void keys_tick(struct view *view, struct app *app)
     restore_row(keys, &kept);
 }
 
-static void keys_free(struct view *view)
+static void keys_init(struct view *view, struct app *app)
+{
+    keys_of(view)->keyspace = keyspace_new();
+    keys_of(view)->app = app;
+}
+
+static void keys_deinit(struct view *view)
 {
     struct keys_view *keys = keys_of(view);
     keyspace_free(keys->keyspace);
@@ -824,33 +821,31 @@ static void keys_free(struct view *view)
     buf_deinit(&keys->wanted);
     buf_deinit(&keys->change_key);
     buf_deinit(&keys->change_value);
-    free(keys);
 }
 
-struct view *view_keys_new(void)
-{
-    struct keys_view *keys = mem_zalloc(1, sizeof(*keys));
-    keys->keyspace = keyspace_new();
-    keys->view = (struct view){
-        .name = "keys",
-        .bindings = bindings,
-        .binding_count = sizeof(bindings) / sizeof(bindings[0]),
-        .enter = keys_enter,
-        .tick = keys_tick,
-        .layout = keys_layout,
-        .draw = keys_draw,
-        .click = keys_click,
-        .hint = hint,
-        .move = move_by,
-        .page = page_size,
-        .wheel_rows = 3,
-        .back = keys_back,
-        .filter = keys_filter,
-        .filter_text = keys_filter_text,
-        .find = keys_find,
-        .next_request = keys_next_request,
-        .answer = keys_answer,
-        .free = keys_free,
-    };
-    return &keys->view;
-}
+const struct view_type view_keys = {
+    .name = "keys",
+    .keys = {'K', INPUT_F(2)},
+    .shown = "K F2",
+    .help = "browse the keys",
+    .size = sizeof(struct keys_view),
+    VIEW_BINDINGS(bindings),
+    .init = keys_init,
+    .deinit = keys_deinit,
+    .enter = run_reload,
+    .reload = run_reload,
+    .tick = keys_tick,
+    .layout = keys_layout,
+    .draw = keys_draw,
+    .click = keys_click,
+    .hint = hint,
+    .move = move_by,
+    .page = page_size,
+    .wheel_rows = 3,
+    .back = keys_back,
+    .filter = keys_filter,
+    .filter_text = keys_filter_text,
+    .find = keys_find,
+    .next_request = keys_next_request,
+    .answer = keys_answer,
+};

@@ -27,29 +27,41 @@ struct leases {
     struct lease known[KNOWN_MAX]; /* a ring: the oldest entries are dropped */
     size_t known_count, next;
     uint64_t next_id;
-    int64_t selected; /* id of the selected lease; 0: none */
-    int64_t shown[KNOWN_MAX];
-    size_t shown_count;
+    int64_t rows[MODEL_LEASE_IDS_MAX]; /* the ids that pass the filter, in order */
+    size_t row_count;
     bool refresh;
 };
 
-static struct leases *leases_of(const struct view *view)
+static struct leases *leases_of(struct view *view)
 {
-    return (struct leases *)(uintptr_t)view;
+    return (struct leases *)view;
 }
 
-static struct lease *find(struct leases *leases, int64_t id)
+/* The index in `known`; SIZE_MAX: it is not there. */
+static size_t index_of(const struct leases *leases, int64_t id)
 {
     for (size_t i = 0; i < leases->known_count; i++)
-        if (leases->known[i].id == id) return &leases->known[i];
-    return NULL;
+        if (leases->known[i].id == id) return i;
+    return SIZE_MAX;
+}
+
+static const struct lease *find(const struct leases *leases, int64_t id)
+{
+    size_t at = index_of(leases, id);
+    return at == SIZE_MAX ? NULL : &leases->known[at];
+}
+
+/* 0: none is selected. */
+static int64_t selected_id(const struct leases *leases)
+{
+    return leases->sheet.selected < leases->row_count ? leases->rows[leases->sheet.selected] : 0;
 }
 
 static struct lease *find_or_make(struct leases *leases, int64_t id)
 {
-    struct lease *lease = find(leases, id);
-    if (lease != NULL) return lease;
-    lease = &leases->known[leases->next];
+    size_t at = index_of(leases, id);
+    if (at != SIZE_MAX) return &leases->known[at];
+    struct lease *lease = &leases->known[leases->next];
     leases->next = (leases->next + 1) % KNOWN_MAX;
     if (leases->known_count < KNOWN_MAX) leases->known_count++;
     buf_deinit(&lease->keys);
@@ -63,11 +75,15 @@ static bool next_request(struct view *view, struct key_request *request)
 {
     struct leases *leases = leases_of(view);
     int64_t wanted = 0;
-    for (size_t i = 0; i < leases->shown_count && wanted == 0; i++)
-        if (!find_or_make(leases, leases->shown[i])->asked) wanted = leases->shown[i];
-    if (wanted == 0 && leases->refresh && leases->selected != 0) wanted = leases->selected;
+    /* Rows beyond KNOWN_MAX would drop visible ones from the ring, which would then be asked for without
+     * end. */
+    for (size_t line = 0; line < leases->sheet.height && line < KNOWN_MAX && wanted == 0; line++) {
+        size_t row = leases->sheet.row_at[line];
+        if (row != SIZE_MAX && !find_or_make(leases, leases->rows[row])->asked) wanted = leases->rows[row];
+    }
+    if (wanted == 0 && leases->refresh) wanted = selected_id(leases);
     if (wanted == 0) return false;
-    if (wanted == leases->selected) leases->refresh = false;
+    if (wanted == selected_id(leases)) leases->refresh = false;
     find_or_make(leases, wanted)->asked = true;
     *request = (struct key_request){.id = ++leases->next_id, .kind = KEY_REQUEST_LEASE, .lease = wanted};
     return true;
@@ -85,8 +101,9 @@ static void write_key(struct bytes key, struct buf *out)
 
 static void answer(struct view *view, const struct key_answer *answer)
 {
-    struct lease *lease = find(leases_of(view), answer->lease);
-    if (lease == NULL || answer->error != NULL) return;
+    size_t at = index_of(leases_of(view), answer->lease);
+    if (at == SIZE_MAX || answer->error != NULL) return;
+    struct lease *lease = &leases_of(view)->known[at];
     lease->answered = true;
     lease->left = answer->left;
     lease->granted = answer->granted;
@@ -117,13 +134,10 @@ static struct bytes first_line(struct bytes text)
     return end == NULL ? text : bytes_of(text.data, (size_t)(end - text.data));
 }
 
-static void write_lease(struct leases *leases, struct page *page, const struct model *model, int64_t id)
+static void write_lease(const struct leases *leases, struct page *page, const struct model *model, int64_t id)
 {
-    bool selected;
-    int y = page_row(page, &selected);
-    if (selected) leases->selected = id;
+    int y = page_row(page, NULL);
     if (y < 0) return;
-    if (leases->shown_count < KNOWN_MAX) leases->shown[leases->shown_count++] = id;
     const struct lease *lease = find(leases, id);
     canvas_printf(page->canvas, 2, y, STYLE_ACCENT, "%016" PRIx64, (uint64_t)id);
     if (lease == NULL || !lease->answered) {
@@ -151,7 +165,7 @@ enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
 /* Leases without an answer are sorted to the end. */
 struct lease_source {
-    struct leases *leases;
+    const struct leases *leases;
     const struct model *model;
 };
 
@@ -174,28 +188,34 @@ static struct sheet_value sort_value(const void *context, size_t item, size_t co
     return value;
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void leases_layout(struct view *view, const struct model *model, int width, int height)
 {
-    struct leases *leases = leases_of(&sheet->view);
-    leases->shown_count = 0;
-    if (page->row_count == 0) leases->selected = 0;
-    struct table_layout layout;
+    struct leases *leases = leases_of(view);
     size_t *order = mem_alloc((model->lease_id_count + 1) * sizeof(*order));
-    const struct lease_source source = {leases, model};
-    page_own_table(page, sheet, &layout);
-    sheet_order(sheet, order, model->lease_id_count, sort_value, &source);
+    sheet_order(&leases->sheet, order, model->lease_id_count, sort_value,
+                &(struct lease_source){leases, model});
+    leases->row_count = 0;
     for (size_t i = 0; i < model->lease_id_count; i++) {
         char text[24];
         int64_t id = model->lease_ids[order[i]];
         snprintf(text, sizeof(text), "%016" PRIx64, (uint64_t)id);
-        if (sheet_passes(sheet, text)) write_lease(leases, page, model, id);
+        if (sheet_passes(&leases->sheet, text)) leases->rows[leases->row_count++] = id;
     }
     free(order);
+    sheet_layout(view, model, width, height);
+}
+
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+{
+    const struct leases *leases = (const struct leases *)sheet;
+    struct table_layout layout;
+    page_own_table(page, sheet, &layout);
+    for (size_t i = 0; i < leases->row_count; i++) write_lease(leases, page, model, leases->rows[i]);
     if (model->lease_list.asked && !model->lease_list.good)
         page_note(page, STYLE_WARNING, "the leases cannot be read: %s", model->lease_list.why);
     else if (page->row_count == 0)
         page_note(page, STYLE_DIM, "no leases");
-    const struct lease *lease = find(leases, leases->selected);
+    const struct lease *lease = find(leases, selected_id(leases));
     if (lease == NULL || lease->keys.size == 0) return;
     page_heading(page, "keys of the selected lease");
     page_lines(page, 0, buf_bytes(&lease->keys));
@@ -203,7 +223,7 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
         page_note(page, STYLE_DIM, "and %zu more", lease->key_count - KEYS_SHOWN);
 }
 
-static void headline(struct sheet *sheet, const struct model *model, struct buf *out)
+static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     (void)sheet;
     buf_printf(out, "%s in all, asked %s ago", units_count(model->leases).text,
@@ -217,8 +237,8 @@ static void headline(struct sheet *sheet, const struct model *model, struct buf 
 static void command_on_selected(struct view *view, struct app *app, const char *command)
 {
     char line[64];
-    if (leases_of(view)->selected == 0) return;
-    snprintf(line, sizeof(line), "%s %" PRIx64, command, (uint64_t)leases_of(view)->selected);
+    if (selected_id(leases_of(view)) == 0) return;
+    snprintf(line, sizeof(line), "%s %" PRIx64, command, (uint64_t)selected_id(leases_of(view)));
     app_command(app, line);
 }
 
@@ -235,8 +255,8 @@ static void run_keep_alive(struct view *view, struct app *app)
 static void run_copy(struct view *view, struct app *app)
 {
     char text[24];
-    if (leases_of(view)->selected == 0) return;
-    snprintf(text, sizeof(text), "%" PRIx64, (uint64_t)leases_of(view)->selected);
+    if (selected_id(leases_of(view)) == 0) return;
+    snprintf(text, sizeof(text), "%" PRIx64, (uint64_t)selected_id(leases_of(view)));
     app_copy(app, bytes_from_string(text));
     app_message(app, MODEL_NOTE, "copied %s", text);
 }
@@ -245,7 +265,7 @@ static const char *hint(const struct view *view, const struct model *model, cons
 {
     (void)model;
     bool needs_lease = binding->run == run_revoke || binding->run == run_keep_alive;
-    return needs_lease && leases_of(view)->selected == 0 ? NULL : binding->label;
+    return needs_lease && selected_id((const struct leases *)view) == 0 ? NULL : binding->label;
 }
 
 static const struct binding bindings[] = {
@@ -257,31 +277,35 @@ static const struct binding bindings[] = {
      run_revoke},
     {{'R'}, "R", "renew", "renew the selected lease once", BINDING_BOTTOM | BINDING_CHANGES, run_keep_alive},
     {{'y'}, "y", "copy", "copy its id", 0, run_copy},
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     {{'s'}, "s", "sort", "sort by the next column", 0, sheet_sort_next},
     {{'S'}, "S", "reverse", "sort the other way round", 0, sheet_sort_reverse},
     SHEET_BINDINGS,
 };
 
-static void free_leases(struct view *view)
+static void deinit(struct view *view)
 {
     struct leases *leases = leases_of(view);
     for (size_t i = 0; i < KNOWN_MAX; i++) buf_deinit(&leases->known[i].keys);
-    sheet_free(view);
 }
 
-struct view *view_leases_new(void)
-{
-    struct leases *leases = mem_zalloc(1, sizeof(*leases));
-    sheet_init(&leases->sheet, "leases", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    sheet_init_filter(&leases->sheet);
-    sheet_init_table(&leases->sheet, columns, COLUMNS);
-    leases->sheet.write = write_page;
-    leases->sheet.headline = headline;
-    leases->sheet.view.next_request = next_request;
-    leases->sheet.view.answer = answer;
-    leases->sheet.view.tick = tick;
-    leases->sheet.view.hint = hint;
-    leases->sheet.view.free = free_leases;
-    return &leases->sheet.view;
-}
+const struct view_type view_leases = {
+    .name = "leases",
+    .keys = {'l'},
+    .shown = "l",
+    .help = "the leases and their keys",
+    .size = sizeof(struct leases),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    SHEET_COLUMNS(columns),
+    VIEW_FILTER,
+    .deinit = deinit,
+    .tick = tick,
+    .layout = leases_layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .headline = headline,
+    .hint = hint,
+    .next_request = next_request,
+    .answer = answer,
+};

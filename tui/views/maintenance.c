@@ -1,5 +1,4 @@
 /* Space and alarms, and the commands for them. */
-#include "base/memory.h"
 #include "triage/findings.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
@@ -124,14 +123,18 @@ static void write_backups(struct page *page, const struct model *model)
     if (!any) page_note(page, STYLE_DIM, "No member makes any by itself (--backup-dir).");
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void maintenance_layout(struct view *view, const struct model *model, int width, int height)
 {
-    size_t order[MODEL_MEMBERS_MAX];
-    sheet_order_members(sheet, order, model, sort_value, model);
+    sheet_order_members((struct sheet *)view, model, sort_value, model);
+    sheet_layout(view, model, width, height);
+}
+
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+{
     struct table_layout layout;
     page_own_table(page, sheet, &layout);
     for (size_t i = 0; i < model->member_count; i++)
-        write_row(page, &layout, model, model->members[order[i]]);
+        write_row(page, &layout, model, model->members[sheet->order[i]]);
     write_alarms(page, model);
     write_backups(page, model);
     page_heading(page, "history");
@@ -199,16 +202,22 @@ static const struct binding bindings[] = {
     {{'c'}, "c", "compact", "forget old revisions", BINDING_BOTTOM | BINDING_CHANGES, run_compact},
     {{'x'}, "x", "disarm", "disarm all alarms", BINDING_BOTTOM | BINDING_CHANGES, run_disarm},
     SHEET_TABLE,
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     SHEET_BINDINGS,
 };
 
-struct view *view_maintenance_new(void)
-{
-    struct sheet *sheet = mem_zalloc(1, sizeof(*sheet));
-    sheet_init(sheet, "database", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    sheet_init_table(sheet, columns, COLUMNS);
-    sheet->write = write_page;
-    sheet->view.hint = hint;
-    return &sheet->view;
-}
+const struct view_type view_maintenance = {
+    .name = "database",
+    .alias = "maintenance",
+    .keys = {'d'},
+    .shown = "d",
+    .help = "space, alarms, defragmentation",
+    .size = sizeof(struct sheet),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    SHEET_COLUMNS(columns),
+    .layout = maintenance_layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .hint = hint,
+};

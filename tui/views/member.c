@@ -1,5 +1,4 @@
 /* One member with everything known about it. */
-#include "base/memory.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
 
@@ -12,9 +11,9 @@ struct member_view {
     uint64_t serial;
 };
 
-static struct member_view *member_view_of(const struct view *view)
+static struct member_view *member_view_of(struct view *view)
 {
-    return (struct member_view *)(uintptr_t)view;
+    return (struct member_view *)view;
 }
 
 void view_member_set(struct view *view, uint64_t serial)
@@ -103,10 +102,10 @@ static void say_all(struct page *page, const struct model *model, const struct m
 
 static const struct model_member *shown_member(const struct sheet *sheet, const struct model *model)
 {
-    return model_member_by_serial((struct model *)(uintptr_t)model, member_view_of(&sheet->view)->serial);
+    return model_member_by_serial(model, ((const struct member_view *)sheet)->serial);
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     const struct model_member *member = shown_member(sheet, model);
     if (member == NULL)
@@ -117,7 +116,7 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
-    const struct model_member *member = shown_member((const struct sheet *)(const void *)view, model);
+    const struct model_member *member = shown_member((const struct sheet *)view, model);
     sheet_draw(view, model, canvas);
     if (member == NULL) return;
     const char *state = member->is_up ? "answers" : "does not answer";
@@ -126,13 +125,15 @@ static void draw(const struct view *view, const struct model *model, struct canv
                   member->is_up ? canvas->glyphs->good : canvas->glyphs->bad, state);
 }
 
-static const struct binding bindings[] = {SHEET_SIBLINGS, SHEET_BINDINGS};
+static const struct binding bindings[] = {VIEW_SIBLINGS, SHEET_BINDINGS};
 
-struct view *view_member_new(void)
-{
-    struct member_view *view = mem_zalloc(1, sizeof(*view));
-    sheet_init(&view->sheet, "member", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    view->sheet.write = write_page;
-    view->sheet.view.draw = draw;
-    return &view->sheet.view;
-}
+const struct view_type view_member = {
+    .name = "member",
+    .is_unlisted = true,
+    .size = sizeof(struct member_view),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    .layout = sheet_layout,
+    .draw = draw,
+    .write = write_page,
+};

@@ -1,6 +1,5 @@
 /* The members in the cluster's own list, and commands that change it. Each change is an etcdctl command that
  * needs confirmation and whose output is shown. */
-#include "base/memory.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
 
@@ -64,15 +63,19 @@ static void write_row(struct page *page, const struct table_layout *layout, cons
     }
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void members_layout(struct view *view, const struct model *model, int width, int height)
 {
-    size_t order[MODEL_MEMBERS_MAX];
-    sheet_order_members(sheet, order, model, sort_value, model);
+    sheet_order_members((struct sheet *)view, model, sort_value, model);
+    sheet_layout(view, model, width, height);
+}
+
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+{
     struct table_layout layout;
     size_t learners = 0;
     page_own_table(page, sheet, &layout);
     for (size_t i = 0; i < model->member_count; i++) {
-        write_row(page, &layout, model, model->members[order[i]]);
+        write_row(page, &layout, model, model->members[sheet->order[i]]);
         learners += model->members[i]->is_learner;
     }
     char text[96];
@@ -148,8 +151,7 @@ static void run_add(struct view *view, struct app *app)
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
-    const struct model_member *member =
-        sheet_selected_member((const struct sheet *)(const void *)view, model);
+    const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
     bool is_learner = member != NULL && member->is_learner;
     bool can_lead = member != NULL && member->is_up && !is_learner && member->id != model->leader;
     if (binding->run == run_promote && !is_learner) return NULL;
@@ -168,17 +170,22 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM | BINDING_CHANGES,
      run_remove},
     SHEET_TABLE,
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     SHEET_BINDINGS,
 };
 
-struct view *view_members_new(void)
-{
-    struct sheet *sheet = mem_zalloc(1, sizeof(*sheet));
-    sheet_init(sheet, "members", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    sheet_init_table(sheet, columns, COLUMNS);
-    sheet->write = write_page;
-    sheet->choose = sheet_open_member;
-    sheet->view.hint = hint;
-    return &sheet->view;
-}
+const struct view_type view_members = {
+    .name = "members",
+    .keys = {'m'},
+    .shown = "m",
+    .help = "the members, and changing them",
+    .size = sizeof(struct sheet),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    SHEET_COLUMNS(columns),
+    .layout = members_layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .choose = sheet_open_member,
+    .hint = hint,
+};

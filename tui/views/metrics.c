@@ -25,9 +25,9 @@ struct metrics {
     uint64_t next_id;
 };
 
-static struct metrics *metrics_of(const struct view *view)
+static struct metrics *metrics_of(struct view *view)
 {
-    return (struct metrics *)(uintptr_t)view;
+    return (struct metrics *)view;
 }
 
 static void drop(struct sample *samples, size_t count)
@@ -150,22 +150,21 @@ static void write_sample(struct page *page, const struct table_layout *layout, c
     table_draw_cell(page->canvas, layout, columns, 2, y, STYLE_DIM, text);
 }
 
-static const struct model_member *member_of(struct metrics *metrics, const struct model *model)
+/* Turns to the first member at the start, and when the shown one has left. */
+static void metrics_layout(struct view *view, const struct model *model, int width, int height)
 {
-    const struct model_member *member =
-        model_member_by_serial((struct model *)(uintptr_t)model, metrics->serial);
-    if (member == NULL && model->member_count > 0) {
+    struct metrics *metrics = metrics_of(view);
+    if (model_member_by_serial(model, metrics->serial) == NULL && model->member_count > 0) {
         forget(metrics);
-        member = model->members[0];
-        metrics->serial = member->serial;
+        metrics->serial = model->members[0]->serial;
     }
-    return member;
+    sheet_layout(view, model, width, height);
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
-    struct metrics *metrics = metrics_of(&sheet->view);
-    (void)member_of(metrics, model);
+    const struct metrics *metrics = (const struct metrics *)sheet;
+    (void)model;
     size_t *order = mem_alloc((metrics->count + 1) * sizeof(*order));
     struct table_layout layout;
     sheet_order(sheet, order, metrics->count, sample_value, metrics);
@@ -180,10 +179,10 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
         page_note(page, STYLE_DIM, metrics->at == 0 ? "reading" : "nothing of that name");
 }
 
-static void headline(struct sheet *sheet, const struct model *model, struct buf *out)
+static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
-    struct metrics *metrics = metrics_of(&sheet->view);
-    const struct model_member *member = member_of(metrics, model);
+    const struct metrics *metrics = (const struct metrics *)sheet;
+    const struct model_member *member = model_member_by_serial(model, metrics->serial);
     if (member != NULL) buf_printf(out, "of %s, %zu values", model_member_label(member).text, metrics->count);
 }
 
@@ -201,30 +200,33 @@ static void run_next_member(struct view *view, struct app *app)
 
 static const struct binding bindings[] = {
     {{INPUT_TAB}, "Tab", "next", "the next member", BINDING_BOTTOM, run_next_member},
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     {{'s'}, "s", "sort", "sort by the next column", 0, sheet_sort_next},
     {{'S'}, "S", "reverse", "sort the other way round", 0, sheet_sort_reverse},
     SHEET_BINDINGS,
 };
 
-static void free_metrics(struct view *view)
+static void deinit(struct view *view)
 {
     drop(metrics_of(view)->samples, metrics_of(view)->count);
-    sheet_free(view);
 }
 
-struct view *view_metrics_new(void)
-{
-    struct metrics *metrics = mem_zalloc(1, sizeof(*metrics));
-    sheet_init(&metrics->sheet, "metrics", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    sheet_init_filter(&metrics->sheet);
-    sheet_init_table(&metrics->sheet, columns, COLUMNS);
-    metrics->wanted = true;
-    metrics->sheet.write = write_page;
-    metrics->sheet.headline = headline;
-    metrics->sheet.view.next_request = next_request;
-    metrics->sheet.view.answer = answer;
-    metrics->sheet.view.tick = tick;
-    metrics->sheet.view.free = free_metrics;
-    return &metrics->sheet.view;
-}
+const struct view_type view_metrics = {
+    .name = "metrics",
+    .keys = {'v'},
+    .shown = "v",
+    .help = "every metric of a member",
+    .size = sizeof(struct metrics),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    SHEET_COLUMNS(columns),
+    VIEW_FILTER,
+    .deinit = deinit,
+    .tick = tick,
+    .layout = metrics_layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .headline = headline,
+    .next_request = next_request,
+    .answer = answer,
+};

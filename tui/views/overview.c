@@ -1,5 +1,4 @@
 /* The cluster at a glance: its members and leader, load, space, findings and recent events. */
-#include "base/memory.h"
 #include "triage/findings.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
@@ -10,7 +9,6 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     HEADER_ROWS = 3,
@@ -41,7 +39,6 @@ struct overview {
     uint64_t shown[MODEL_MEMBERS_MAX]; /* serials of the rows that match the filter */
     size_t shown_count;
     uint64_t selected; /* serial of the selected member */
-    char *filter;
     /* The position of each section in the last layout. 0 rows: hidden. */
     struct place {
         int x, width, y, rows;
@@ -151,9 +148,9 @@ static void draw_members(const struct overview *overview, const struct model *mo
                 draw_member(model, model->members[k], &layout, canvas, y,
                             with_cursor && at == overview->members.selected);
     }
-    if (overview->filter[0] != 0)
+    if (overview->sheet.view.filter[0] != 0)
         canvas_printf(canvas, TABLE_X + 9, overview->table.y, STYLE_WARNING, "/%s: %zu of %zu ",
-                      overview->filter, overview->shown_count, model->member_count);
+                      overview->sheet.view.filter, overview->shown_count, model->member_count);
     else if (overview->shown_count > overview->members.height)
         canvas_printf(canvas, TABLE_X + 9, overview->table.y, STYLE_WARNING, "%zu-%zu of %zu ",
                       overview->members.top + 1, overview->members.top + overview->members.height,
@@ -356,14 +353,14 @@ static void draw_all(const struct overview *overview, const struct model *model,
 
 /* ---- Layout ---- */
 
-static struct overview *overview_of(const struct view *view)
+static struct overview *overview_of(struct view *view)
 {
-    return (struct overview *)(uintptr_t)view;
+    return (struct overview *)view;
 }
 
 static bool passes(const struct overview *overview, const struct model_member *member)
 {
-    const char *text = overview->filter;
+    const char *text = overview->sheet.view.filter;
     return text[0] == 0 || strcasestr(model_member_label(member).text, text) != NULL ||
            strcasestr(member->endpoint, text) != NULL;
 }
@@ -488,14 +485,14 @@ static void overview_layout(struct view *view, const struct model *model, int wi
 
 static void overview_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
-    draw_all(overview_of(view), model, canvas, true);
+    draw_all((const struct overview *)view, model, canvas, true);
 }
 
 void view_overview_print(const struct model *model, struct canvas *canvas, int width,
                          const struct glyphs *glyphs)
 {
-    struct overview overview = {.filter = (char[]){""}, .is_report = true};
-    sheet_init_table(&overview.sheet, member_table_columns, MEMBER_TABLE_COLUMNS);
+    struct overview overview = {.sheet.view = {.type = &view_overview, .filter = (char[]){""}},
+                                .is_report = true};
     choose_members(&overview, model);
     int events = model->event_count < EVENTS_PRINTED ? (int)model->event_count : EVENTS_PRINTED;
     arrange(&overview, model, width, CANVAS_SIZE_MAX, MODEL_FINDINGS_MAX, events);
@@ -521,8 +518,8 @@ static void move_by(struct view *view, long rows)
 static void run_member(struct view *view, struct app *app)
 {
     if (overview_of(view)->shown_count == 0) return;
-    view_member_set(app_view(app, APP_MEMBER), overview_of(view)->selected);
-    app_open(app, APP_MEMBER);
+    view_member_set(app_view(app, &view_member), overview_of(view)->selected);
+    app_open(app, &view_member);
 }
 
 static void run_copy(struct view *view, struct app *app)
@@ -536,7 +533,7 @@ static void run_copy(struct view *view, struct app *app)
 }
 
 static const struct binding bindings[] = {
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     {{INPUT_ENTER, INPUT_RIGHT},
      "Enter",
      "member",
@@ -566,42 +563,15 @@ static void overview_click(struct view *view, struct app *app, int x, int y)
     overview->selected = overview->shown[at];
 }
 
-static void overview_filter(struct view *view, const char *text)
-{
-    struct overview *overview = overview_of(view);
-    char *copy = mem_strdup(text);
-    free(overview->filter);
-    overview->filter = copy;
-}
-
-static const char *overview_filter_text(const struct view *view)
-{
-    return overview_of(view)->filter;
-}
-
-static void overview_free(struct view *view)
-{
-    free(overview_of(view)->filter);
-    free(view);
-}
-
-struct view *view_overview_new(void)
-{
-    struct overview *overview = mem_zalloc(1, sizeof(*overview));
-    overview->filter = mem_strdup("");
-    overview->sheet.view = (struct view){
-        .name = "overview",
-        .bindings = bindings,
-        .binding_count = sizeof(bindings) / sizeof(bindings[0]),
-        .layout = overview_layout,
-        .draw = overview_draw,
-        .click = overview_click,
-        .move = move_by,
-        .wheel_rows = 1,
-        .filter = overview_filter,
-        .filter_text = overview_filter_text,
-        .free = overview_free,
-    };
-    sheet_init_table(&overview->sheet, member_table_columns, MEMBER_TABLE_COLUMNS);
-    return &overview->sheet.view;
-}
+const struct view_type view_overview = {
+    .name = "overview",
+    .size = sizeof(struct overview),
+    VIEW_BINDINGS(bindings),
+    VIEW_FILTER,
+    SHEET_COLUMNS(member_table_columns),
+    .layout = overview_layout,
+    .draw = overview_draw,
+    .click = overview_click,
+    .move = move_by,
+    .wheel_rows = 1,
+};

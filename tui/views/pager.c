@@ -9,7 +9,7 @@ enum { PAGER_HEADER = 2, PAGER_SIZE_MAX = 8 * 1024 * 1024, PAGER_SIDE_STEP = 8 }
 
 struct pager {
     struct view view;
-    char *title;
+    char *title; /* NULL until the first text starts */
     struct buf text;
     size_t *starts; /* offsets of all lines */
     size_t line_count, line_capacity;
@@ -19,12 +19,11 @@ struct pager {
     size_t side; /* number of columns scrolled to the right */
     bool follow;
     bool is_full;
-    char *filter;
 };
 
-static struct pager *pager_of(const struct view *view)
+static struct pager *pager_of(struct view *view)
 {
-    return (struct pager *)(uintptr_t)view;
+    return (struct pager *)view;
 }
 
 static struct bytes line_at(const struct pager *pager, size_t line)
@@ -39,10 +38,10 @@ static struct bytes line_at(const struct pager *pager, size_t line)
 static void choose_lines(struct pager *pager)
 {
     pager->shown_count = 0;
-    size_t size = strlen(pager->filter);
+    size_t size = strlen(pager->view.filter);
     for (size_t i = 0; i < pager->line_count; i++) {
         struct bytes line = line_at(pager, i);
-        if (size > 0 && (line.size == 0 || memmem(line.data, line.size, pager->filter, size) == NULL))
+        if (size > 0 && (line.size == 0 || memmem(line.data, line.size, pager->view.filter, size) == NULL))
             continue;
         pager->shown[pager->shown_count++] = i;
     }
@@ -68,7 +67,7 @@ void view_pager_start(struct view *view, const char *title, bool follow)
     pager->line_count = pager->shown_count = pager->top = pager->side = 0;
     pager->follow = follow;
     pager->is_full = false;
-    pager->filter[0] = 0;
+    pager->view.filter[0] = 0;
 }
 
 void view_pager_append(struct view *view, struct bytes text)
@@ -83,7 +82,7 @@ void view_pager_append(struct view *view, struct bytes text)
         if (starts) add_line(pager, pager->text.size);
         buf_append_byte(&pager->text, text.data[i]);
     }
-    if (pager->filter[0] != 0)
+    if (pager->view.filter[0] != 0)
         choose_lines(pager);
     else
         while (pager->shown_count < pager->line_count) {
@@ -114,10 +113,11 @@ static void pager_layout(struct view *view, const struct model *model, int width
 static void pager_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     (void)model;
-    const struct pager *pager = pager_of(view);
-    int x = 3 + canvas_text(canvas, 1, 0, STYLE_TITLE, pager->title);
-    if (pager->filter[0] != 0)
-        x += canvas_printf(canvas, x, 0, STYLE_WARNING, "/%s: %zu", pager->filter, pager->shown_count) + 2;
+    const struct pager *pager = (const struct pager *)view;
+    int x = 3 + canvas_text(canvas, 1, 0, STYLE_TITLE, pager->title == NULL ? "" : pager->title);
+    if (pager->view.filter[0] != 0)
+        x += canvas_printf(canvas, x, 0, STYLE_WARNING, "/%s: %zu", pager->view.filter, pager->shown_count) +
+             2;
     if (!fits(pager))
         canvas_printf(canvas, x, 0, STYLE_DIM, "%zu-%zu of %zu", pager->top + 1, pager->top + pager->height,
                       pager->shown_count);
@@ -207,9 +207,7 @@ static const struct binding bindings[] = {
 static void pager_filter(struct view *view, const char *text)
 {
     struct pager *pager = pager_of(view);
-    char *copy = mem_strdup(text);
-    free(pager->filter);
-    pager->filter = copy;
+    view_set_filter(view, text);
     choose_lines(pager);
     pager->top = 0;
 }
@@ -229,54 +227,35 @@ static bool pager_find(struct view *view, const struct model *model, const char 
     return false;
 }
 
-static const char *pager_filter_text(const struct view *view)
-{
-    return pager_of(view)->filter;
-}
-
 /* Keys that scroll are only of use if there is more than the screen shows. */
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
     (void)model;
     bool scrolls = binding->run == view_page_up || binding->run == view_page_down;
-    return scrolls && fits(pager_of(view)) ? NULL : binding->label;
+    return scrolls && fits((const struct pager *)view) ? NULL : binding->label;
 }
 
-static void pager_free(struct view *view)
+static void pager_deinit(struct view *view)
 {
     struct pager *pager = pager_of(view);
     free(pager->title);
-    free(pager->filter);
     free(pager->starts);
     free(pager->shown);
     buf_deinit(&pager->text);
-    free(pager);
 }
 
 static long page_size(const struct view *view)
 {
-    return (long)pager_of(view)->height;
+    return (long)((const struct pager *)view)->height;
 }
 
-struct view *view_pager_new(void)
-{
-    struct pager *pager = mem_zalloc(1, sizeof(*pager));
-    pager->title = mem_strdup("");
-    pager->filter = mem_strdup("");
-    pager->view = (struct view){
-        .name = "text",
-        .bindings = bindings,
-        .binding_count = sizeof(bindings) / sizeof(bindings[0]),
-        .layout = pager_layout,
-        .draw = pager_draw,
-        .hint = hint,
-        .move = scroll,
-        .page = page_size,
-        .wheel_rows = 3,
-        .filter = pager_filter,
-        .filter_text = pager_filter_text,
-        .find = pager_find,
-        .free = pager_free,
-    };
-    return &pager->view;
-}
+#define PAGER                                                                                                \
+    {                                                                                                        \
+        .name = "text", .is_unlisted = true, .size = sizeof(struct pager), VIEW_BINDINGS(bindings),          \
+        .deinit = pager_deinit, .layout = pager_layout, .draw = pager_draw, .hint = hint, .move = scroll,    \
+        .page = page_size, .wheel_rows = 3, .filter = pager_filter, .filter_text = view_filter_text,         \
+        .find = pager_find,                                                                                  \
+    }
+
+/* There are two, so that the help page does not replace the output of a command. */
+const struct view_type view_pager = PAGER, view_help = PAGER;

@@ -1,6 +1,5 @@
 /* The position of each member in the log, as it reports it and as the leader knows it, the leaders over time,
  * and the end of the log. */
-#include "base/memory.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/raft_vars.h"
@@ -56,9 +55,9 @@ struct raft_view {
     uint64_t next_id;
 };
 
-static struct raft_view *raft_of(const struct view *view)
+static struct raft_view *raft_of(struct view *view)
 {
-    return (struct raft_view *)(uintptr_t)view;
+    return (struct raft_view *)view;
 }
 
 /* ---- What is known ---- */
@@ -246,8 +245,7 @@ static void write_terms(struct page *page, const struct raft_view *raft)
 static void write_log_end(struct page *page, const struct raft_view *raft, const struct model *model)
 {
     const struct raft_vars *vars = &raft->vars;
-    const struct model_member *member =
-        model_member_by_serial((struct model *)(uintptr_t)model, raft->vars_of);
+    const struct model_member *member = model_member_by_serial(model, raft->vars_of);
     struct buf heading = {0};
     buf_printf(&heading, "the end of the log%s%s", member == NULL ? "" : ", as the leader has it: ",
                member == NULL ? "" : model_member_label(member).text);
@@ -302,16 +300,20 @@ static struct sheet_value sort_value(const void *context, size_t item, size_t co
     return value;
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void raft_layout(struct view *view, const struct model *model, int width, int height)
 {
-    const struct raft_view *raft = raft_of(&sheet->view);
-    const struct source source = {raft, model};
+    struct raft_view *raft = raft_of(view);
+    sheet_order_members(&raft->sheet, model, sort_value, &(struct source){raft, model});
+    sheet_layout(view, model, width, height);
+}
+
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+{
+    const struct raft_view *raft = (const struct raft_view *)sheet;
     struct table_layout layout;
-    size_t order[MODEL_MEMBERS_MAX];
     page_own_table(page, sheet, &layout);
-    sheet_order_members(sheet, order, model, sort_value, &source);
     for (size_t i = 0; i < model->member_count; i++)
-        write_member(page, raft, &layout, model, model->members[order[i]]);
+        write_member(page, raft, &layout, model, model->members[sheet->order[i]]);
     write_commit(page, raft, &layout, model);
     write_terms(page, raft);
     write_log_end(page, raft, model);
@@ -325,7 +327,7 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
     write_events(page, model);
 }
 
-static void headline(struct sheet *sheet, const struct model *model, struct buf *out)
+static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     (void)sheet;
     const struct model_member *leader = model_member_by_id(model, model->leader);
@@ -370,22 +372,26 @@ static void answer(struct view *view, const struct key_answer *answer)
 
 static const struct binding bindings[] = {
     {{INPUT_ENTER, INPUT_RIGHT}, "Enter", "member", "open the member's page", BINDING_BOTTOM, sheet_choose},
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     SHEET_TABLE,
     SHEET_BINDINGS,
 };
 
-struct view *view_raft_new(void)
-{
-    struct raft_view *raft = mem_zalloc(1, sizeof(*raft));
-    struct sheet *sheet = &raft->sheet;
-    sheet_init(sheet, "raft", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    sheet_init_table(sheet, columns, COLUMNS);
-    sheet->write = write_page;
-    sheet->headline = headline;
-    sheet->choose = sheet_open_member;
-    sheet->view.note = note;
-    sheet->view.next_request = next_request;
-    sheet->view.answer = answer;
-    return &sheet->view;
-}
+const struct view_type view_raft = {
+    .name = "raft",
+    .keys = {'r'},
+    .shown = "r",
+    .help = "how far each member is in the log",
+    .size = sizeof(struct raft_view),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    SHEET_COLUMNS(columns),
+    .note = note,
+    .layout = raft_layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .headline = headline,
+    .choose = sheet_open_member,
+    .next_request = next_request,
+    .answer = answer,
+};

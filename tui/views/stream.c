@@ -1,7 +1,6 @@
 /* The user's streams with all events of their keys. As many streams are shown side by side as there is room
  * for. */
 #include "tui/data/stream.h"
-#include "base/memory.h"
 #include "shell/present/value_text.h"
 #include "triage/units.h"
 #include "tui/app/app.h"
@@ -10,7 +9,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     HEADER = 2,
@@ -48,12 +46,11 @@ struct stream_view {
     struct pane panes[PANES_MAX];
     size_t pane_count, focus;
     size_t detail; /* number of rows */
-    char *filter;
 };
 
-static struct stream_view *view_of(const struct view *view)
+static struct stream_view *view_of(struct view *view)
 {
-    return (struct stream_view *)(uintptr_t)view;
+    return (struct stream_view *)view;
 }
 
 static struct pane *focused(struct stream_view *own)
@@ -121,7 +118,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
         pane->stream = streams->items[first + i];
         pane->x = (int)i * width / (int)own->pane_count;
         pane->width = (int)(i + 1) * width / (int)own->pane_count - pane->x - (i + 1 < own->pane_count);
-        choose_events(pane, own->filter, events);
+        choose_events(pane, own->view.filter, events);
     }
 }
 
@@ -253,7 +250,7 @@ static void draw_pane_header(const struct stream_view *own, const struct pane *p
         buf_printf(&state, "%s/s", units_count(ring_at(&stream->rates, 0)).text);
     if (stream->file != NULL) buf_printf(&state, ", saved to %s", stream->file);
     if (stream->file_error != 0) buf_append_string(&state, ", SAVING FAILED");
-    if (own->filter[0] != 0) buf_printf(&state, "  /%s", own->filter);
+    if (own->view.filter[0] != 0) buf_printf(&state, "  /%s", own->view.filter);
     int x = pane->x + 1;
     if (has_focus && own->pane_count > 1)
         x += canvas_text(canvas, x, HEADER, STYLE_KEY, canvas->glyphs->cursor);
@@ -337,13 +334,13 @@ static void draw_pane(const struct stream_view *own, const struct pane *pane, st
     }
     if (pane->count == 0)
         canvas_text(canvas, pane->x + 1, y, STYLE_DIM,
-                    own->filter[0] != 0 ? "no event contains this" : "nothing has happened yet");
+                    own->view.filter[0] != 0 ? "no event contains this" : "nothing has happened yet");
     if (own->detail > 0) draw_detail(own, pane, canvas, HEADER + PANE_HEADER + (int)pane->rows.height);
 }
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
-    struct stream_view *own = view_of(view);
+    const struct stream_view *own = (const struct stream_view *)view;
     int x = 1 + canvas_text(canvas, 1, 0, STYLE_TITLE, "stream");
     if (own->pane_count > 0)
         canvas_printf(canvas, x + 2, 0, STYLE_NORMAL, "%zu of %zu   revision %s", own->streams->selected + 1,
@@ -372,8 +369,8 @@ static void move_by(struct view *view, long rows)
 
 static long page_size(const struct view *view)
 {
-    const struct pane *pane = focused(view_of(view));
-    return pane == NULL ? 1 : (long)pane->rows.height;
+    const struct stream_view *own = (const struct stream_view *)view;
+    return own->pane_count == 0 ? 1 : (long)own->panes[own->focus].rows.height;
 }
 
 static void run_next(struct view *view, struct app *app)
@@ -397,8 +394,8 @@ static void run_key(struct view *view, struct app *app)
 {
     const struct stream_event *event = selected_event(focused(view_of(view)));
     if (event == NULL || event->kind == STREAM_GAP) return;
-    view_keys_show(app_view(app, APP_KEYS), buf_bytes(&event->key));
-    app_open(app, APP_KEYS);
+    view_keys_show(app_view(app, &view_keys), buf_bytes(&event->key));
+    app_open(app, &view_keys);
 }
 
 static void run_copy(struct view *view, struct app *app)
@@ -422,15 +419,9 @@ static void run_end(struct view *view, struct app *app)
     if (view_of(view)->streams->count == 0) app_leave(app);
 }
 
-static void run_leave(struct view *view, struct app *app)
-{
-    (void)view;
-    app_leave(app);
-}
-
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
-    const struct stream_view *own = view_of(view);
+    const struct stream_view *own = (const struct stream_view *)view;
     const struct pane *pane = own->focus < own->pane_count ? &own->panes[own->focus] : NULL;
     (void)model;
     if (pane == NULL) return NULL;
@@ -458,7 +449,7 @@ static const struct binding bindings[] = {
     {{INPUT_TAB}, "Tab", "next", "the next stream", BINDING_BOTTOM, run_next},
     {{'x', INPUT_DELETE}, "x Del", "end", "end this stream", BINDING_BOTTOM, run_end},
     {{'y'}, "y", "copy", "copy the event's value", 0, run_copy},
-    {{INPUT_LEFT}, "Left", "back", "back to the view before", 0, run_leave},
+    {{INPUT_LEFT}, "Left", "back", "back to the view before", 0, view_leave},
     {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "an event up", 0, view_up},
     {{INPUT_DOWN, 'j', INPUT_CONTROL('N')},
      "Down j",
@@ -486,18 +477,6 @@ static void click(struct view *view, struct app *app, int x, int y)
         move_by(view, (long)(pane->rows.top + (size_t)row) - (long)pane->rows.selected);
         return;
     }
-}
-
-static void set_filter(struct view *view, const char *text)
-{
-    char *copy = mem_strdup(text);
-    free(view_of(view)->filter);
-    view_of(view)->filter = copy;
-}
-
-static const char *filter_text(const struct view *view)
-{
-    return view_of(view)->filter;
 }
 
 static bool find(struct view *view, const struct model *model, const char *text, bool forward)
@@ -535,34 +514,27 @@ static void answer(struct view *view, const struct key_answer *answer)
         stream_lease_told(streams->items[i], answer->lease, answer->left < 0);
 }
 
-static void free_view(struct view *view)
+static void init(struct view *view, struct app *app)
 {
-    free(view_of(view)->filter);
-    free(view);
+    view_of(view)->streams = app_streams(app);
 }
 
-struct view *view_stream_new(struct stream_list *streams)
-{
-    struct stream_view *own = mem_zalloc(1, sizeof(*own));
-    own->streams = streams;
-    own->filter = mem_strdup("");
-    own->view = (struct view){
-        .name = "stream",
-        .bindings = bindings,
-        .binding_count = sizeof(bindings) / sizeof(bindings[0]),
-        .layout = layout,
-        .draw = draw,
-        .click = click,
-        .hint = hint,
-        .move = move_by,
-        .page = page_size,
-        .wheel_rows = 3,
-        .filter = set_filter,
-        .filter_text = filter_text,
-        .find = find,
-        .next_request = next_request,
-        .answer = answer,
-        .free = free_view,
-    };
-    return &own->view;
-}
+const struct view_type view_stream = {
+    .name = "stream",
+    .is_unlisted = true,
+    .size = sizeof(struct stream_view),
+    VIEW_BINDINGS(bindings),
+    VIEW_FILTER,
+    .init = init,
+    .layout = layout,
+    .draw = draw,
+    .click = click,
+    .hint = hint,
+    .move = move_by,
+    .page = page_size,
+    .wheel_rows = 3,
+    .find = find,
+    .next_request = next_request,
+    .answer = answer,
+    .asks_while_hidden = true, /* only a prompt answer tells a deletion from the end of a lease */
+};

@@ -1,11 +1,9 @@
 /* A form for a transaction: the comparisons, the operations if they hold, and the operations if they do not.
  * Lines are edited in place and checked after every key. */
-#include "base/memory.h"
 #include "tui/app/app.h"
 #include "tui/data/txn_form.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     HEADER = 2,
@@ -47,9 +45,9 @@ struct transaction {
     uint64_t next_id, completion_id;
 };
 
-static struct transaction *transaction_of(const struct view *view)
+static struct transaction *transaction_of(struct view *view)
 {
-    return (struct transaction *)(uintptr_t)view;
+    return (struct transaction *)view;
 }
 
 /* ---- The line under the cursor ---- */
@@ -289,12 +287,6 @@ static void run_enter(struct view *view, struct app *app)
     load_line(transaction);
 }
 
-static void run_leave(struct view *view, struct app *app)
-{
-    (void)view;
-    app_leave(app);
-}
-
 static void run_clear(struct view *view, struct app *app)
 {
     (void)app;
@@ -310,7 +302,7 @@ static void move_by(struct view *view, long rows)
 }
 
 /* All keys that write text change the current line. */
-static bool type(struct view *view, struct app *app, uint32_t key)
+static bool take_key(struct view *view, struct app *app, uint32_t key)
 {
     struct transaction *transaction = transaction_of(view);
     (void)app;
@@ -354,7 +346,7 @@ static const struct binding bindings[] = {
      "back",
      "back to the view before; the form stays as it is",
      BINDING_BOTTOM,
-     run_leave},
+     view_leave},
     {{INPUT_UP}, "Up", "up", "to the line above", 0, view_up},
     {{INPUT_DOWN}, "Down", "down", "to the line below", 0, view_down},
 };
@@ -434,7 +426,7 @@ static void draw_footer(const struct transaction *transaction, struct canvas *ca
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
-    const struct transaction *transaction = transaction_of(view);
+    const struct transaction *transaction = (const struct transaction *)view;
     const char *problem = txn_form_problem(&transaction->form);
     (void)model;
     for (size_t block = 0; block < TXN_BLOCKS; block++) {
@@ -470,7 +462,7 @@ static void click(struct view *view, struct app *app, int x, int y)
     }
 }
 
-static void free_transaction(struct view *view)
+static void deinit(struct view *view)
 {
     struct transaction *transaction = transaction_of(view);
     txn_form_clear(&transaction->form);
@@ -479,26 +471,27 @@ static void free_transaction(struct view *view)
     buf_deinit(&transaction->partial);
     buf_deinit(&transaction->range_end);
     buf_deinit(&transaction->choices);
-    free(transaction);
 }
 
-struct view *view_transaction_new(void)
+static void init(struct view *view, struct app *app)
 {
-    struct transaction *transaction = mem_zalloc(1, sizeof(*transaction));
-    transaction->view = (struct view){
-        .name = "transaction",
-        .bindings = bindings,
-        .binding_count = sizeof(bindings) / sizeof(bindings[0]),
-        .layout = layout,
-        .draw = draw,
-        .click = click,
-        .type = type,
-        .move = move_by,
-        .wheel_rows = 1,
-        .next_request = next_request,
-        .answer = answer,
-        .free = free_transaction,
-    };
-    prompt_start(&transaction->line, "     ", BYTES_EMPTY);
-    return &transaction->view;
+    (void)app;
+    load_line(transaction_of(view));
 }
+
+const struct view_type view_transaction = {
+    .name = "transaction",
+    .is_unlisted = true,
+    .size = sizeof(struct transaction),
+    VIEW_BINDINGS(bindings),
+    .init = init,
+    .deinit = deinit,
+    .layout = layout,
+    .draw = draw,
+    .click = click,
+    .take_key = take_key,
+    .move = move_by,
+    .wheel_rows = 1,
+    .next_request = next_request,
+    .answer = answer,
+};

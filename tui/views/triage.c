@@ -1,6 +1,5 @@
 /* The findings: one entry for each cause, with the selected one in full: evidence, likely cause and next
  * steps. Below them, the connections between members and the sources of load. */
-#include "base/memory.h"
 #include "triage/report.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
@@ -18,9 +17,9 @@ struct triage_view {
     uint64_t subject;
 };
 
-static struct triage_view *triage_view_of(struct sheet *sheet)
+static struct triage_view *triage_view_of(struct view *view)
 {
-    return (struct triage_view *)(void *)sheet;
+    return (struct triage_view *)view;
 }
 
 /* ---- Findings ---- */
@@ -201,7 +200,7 @@ static void remember(struct triage_view *view, const struct model *model)
     view->subject = model->findings[sheet->selected].subject;
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     (void)sheet;
     page_split(page);
@@ -214,7 +213,7 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
     write_events(page, model);
 }
 
-static void headline(struct sheet *sheet, const struct model *model, struct buf *out)
+static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     (void)sheet;
     buf_printf(out, "%zu finding%s", model->finding_count, model->finding_count == 1 ? "" : "s");
@@ -224,19 +223,19 @@ static void headline(struct sheet *sheet, const struct model *model, struct buf 
 
 static void tick(struct view *view, struct app *app)
 {
-    follow(triage_view_of((struct sheet *)(void *)view), app_model(app));
+    follow(triage_view_of(view), app_model(app));
 }
 
-static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+static void layout(struct view *view, const struct model *model, int width, int height)
 {
-    sheet_draw(view, model, canvas);
-    remember(triage_view_of((struct sheet *)(uintptr_t)view), model);
+    sheet_layout(view, model, width, height);
+    remember(triage_view_of(view), model);
 }
 
 static void run_next(struct view *view, struct app *app)
 {
     const struct model *model = app_model(app);
-    const struct sheet *sheet = (const struct sheet *)(const void *)view;
+    const struct sheet *sheet = (const struct sheet *)view;
     if (sheet->selected >= model->finding_count)
         app_message(app, MODEL_NOTE, "there is nothing to be done");
     else if (model->findings[sheet->selected].command[0] == 0)
@@ -262,7 +261,7 @@ static void run_copy(struct view *view, struct app *app)
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
-    size_t selected = ((const struct sheet *)(const void *)view)->selected;
+    size_t selected = ((const struct sheet *)view)->selected;
     bool has_next = selected < model->finding_count && model->findings[selected].command[0] != 0;
     return binding->run == run_next && !has_next ? NULL : binding->label;
 }
@@ -275,19 +274,23 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM,
      run_next},
     {{'y'}, "y", "copy", "copy the whole report as text for a ticket", BINDING_BOTTOM, run_copy},
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     SHEET_BINDINGS,
 };
 
-struct view *view_triage_new(void)
-{
-    struct triage_view *view = mem_zalloc(1, sizeof(*view));
-    sheet_init(&view->sheet, "triage", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    view->sheet.write = write_page;
-    view->sheet.headline = headline;
-    view->sheet.choose = choose;
-    view->sheet.view.tick = tick;
-    view->sheet.view.draw = draw;
-    view->sheet.view.hint = hint;
-    return &view->sheet.view;
-}
+const struct view_type view_triage = {
+    .name = "triage",
+    .keys = {'t'},
+    .shown = "t",
+    .help = "what is wrong, and what to do",
+    .size = sizeof(struct triage_view),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    .tick = tick,
+    .layout = layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .headline = headline,
+    .choose = choose,
+    .hint = hint,
+};

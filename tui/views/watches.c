@@ -1,6 +1,5 @@
 /* The user's own watch streams, and the number of watchers per member and how many are behind. Members do not
  * report which keys others watch. */
-#include "base/memory.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/data/stream.h"
@@ -41,9 +40,9 @@ struct watches {
     size_t order[MODEL_MEMBERS_MAX]; /* order of the members' rows */
 };
 
-static struct watches *watches_of(const struct view *view)
+static struct watches *watches_of(struct view *view)
 {
-    return (struct watches *)(uintptr_t)view;
+    return (struct watches *)view;
 }
 
 /* ---- One's own ---- */
@@ -150,14 +149,20 @@ static void write_row(struct page *page, const struct table_layout *layout, cons
     }
 }
 
-static void write_page(struct sheet *sheet, struct page *page, const struct model *model)
+static void watches_layout(struct view *view, const struct model *model, int width, int height)
+{
+    struct watches *watches = watches_of(view);
+    sheet_order(&watches->sheet, watches->order, model->member_count, sort_value, model);
+    sheet_layout(view, model, width, height);
+}
+
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     struct table_layout layout;
     double slow = 0;
-    write_streams(watches_of(&sheet->view), page);
-    struct watches *watches = watches_of(&sheet->view);
+    const struct watches *watches = (const struct watches *)sheet;
+    write_streams(watches, page);
     page_own_table(page, sheet, &layout);
-    sheet_order(sheet, watches->order, model->member_count, sort_value, model);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[watches->order[i]];
         write_row(page, &layout, member);
@@ -174,9 +179,9 @@ static void write_page(struct sheet *sheet, struct page *page, const struct mode
     page_note(page, STYLE_DIM, "Pending: events not yet handed to watchers. Numbers are from /metrics.");
 }
 
-static void headline(struct sheet *sheet, const struct model *model, struct buf *out)
+static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
-    size_t own = watches_of(&sheet->view)->streams->count;
+    size_t own = ((const struct watches *)sheet)->streams->count;
     buf_printf(out, "%s watchers", units_count(model->watchers).text);
     if (own > 0) buf_printf(out, ", %zu yours", own);
 }
@@ -195,14 +200,14 @@ static void choose(struct sheet *sheet, struct app *app)
     struct watches *watches = watches_of(&sheet->view);
     if (selected_stream(watches) != NULL) {
         watches->streams->selected = sheet->selected;
-        app_open(app, APP_STREAM);
+        app_open(app, &view_stream);
         return;
     }
     const struct model *model = app_model(app);
     size_t member = sheet->selected - watches->streams->count;
     if (member >= model->member_count) return;
-    view_member_set(app_view(app, APP_MEMBER), model->members[watches->order[member]]->serial);
-    app_open(app, APP_MEMBER);
+    view_member_set(app_view(app, &view_member), model->members[watches->order[member]]->serial);
+    app_open(app, &view_member);
 }
 
 static void take_line(struct view *view, struct app *app, struct bytes text)
@@ -242,7 +247,7 @@ static void run_save(struct view *view, struct app *app)
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
     (void)model;
-    const struct stream *stream = selected_stream(watches_of(view));
+    const struct stream *stream = selected_stream((const struct watches *)view);
     if (binding->run == run_save && stream != NULL && stream->file != NULL) return "stop saving";
     return stream == NULL && (binding->run == run_end || binding->run == run_save) ? NULL : binding->label;
 }
@@ -262,20 +267,30 @@ static const struct binding bindings[] = {
      run_add},
     {{'x', INPUT_DELETE}, "x Del", "end", "end the selected stream", BINDING_BOTTOM, run_end},
     {{'f'}, "f", "file", "save the stream's events to a file; again: end that", BINDING_BOTTOM, run_save},
-    SHEET_SIBLINGS,
+    VIEW_SIBLINGS,
     SHEET_TABLE,
     SHEET_BINDINGS,
 };
 
-struct view *view_watches_new(struct stream_list *streams)
+static void init(struct view *view, struct app *app)
 {
-    struct watches *watches = mem_zalloc(1, sizeof(*watches));
-    sheet_init(&watches->sheet, "watches", bindings, sizeof(bindings) / sizeof(bindings[0]));
-    sheet_init_table(&watches->sheet, columns, COLUMNS);
-    watches->streams = streams;
-    watches->sheet.write = write_page;
-    watches->sheet.headline = headline;
-    watches->sheet.choose = choose;
-    watches->sheet.view.hint = hint;
-    return &watches->sheet.view;
+    watches_of(view)->streams = app_streams(app);
 }
+
+const struct view_type view_watches = {
+    .name = "watches",
+    .keys = {'w'},
+    .shown = "w",
+    .help = "who watches how much",
+    .size = sizeof(struct watches),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    SHEET_COLUMNS(columns),
+    .init = init,
+    .layout = watches_layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .headline = headline,
+    .choose = choose,
+    .hint = hint,
+};
