@@ -1,4 +1,4 @@
-"""The clients of growth.py, and the check of the backups that the members make meanwhile."""
+"""The clients of test_growth.py, and the check of the backups that the members make meanwhile."""
 import bisect
 import calendar
 import collections
@@ -10,17 +10,25 @@ import os
 import queue
 import socket
 import struct
-import subprocess
 import threading
 import time
 
-import etcd
-from clusters import Writer, later
-from etcd import expect, grpc, rpc
-from raw_http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, RST_STREAM, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
-
-ETCDUTL = os.path.join(os.path.dirname(etcd.OURS), "etcdutl")
-NO_SPACE = "database space exceeded"
+from harness.client import Client, grpc, rpc
+from harness.load import Writer
+from harness.programs import OURS, run
+from harness.raw_http2 import (
+    DATA,
+    END_HEADERS,
+    END_STREAM,
+    GOAWAY,
+    HEADERS,
+    RST_STREAM,
+    WINDOW_UPDATE,
+    Raw,
+    frame,
+    grpc_message,
+    request_headers,
+)
 
 
 class TimedWriter(Writer):
@@ -44,8 +52,8 @@ class RenewalStream:
 
     WINDOW = 1 << 30
 
-    def __init__(self, server):
-        self.raw = Raw(server, settings=struct.pack(">HI", 4, self.WINDOW))  # the initial window of streams
+    def __init__(self, member):
+        self.raw = Raw(member, settings=struct.pack(">HI", 4, self.WINDOW))  # the initial window of streams
         self.raw.send(frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", self.WINDOW)) +
                       frame(HEADERS, END_HEADERS, 1, request_headers(b"/etcdserverpb.Lease/LeaseKeepAlive")))
 
@@ -71,8 +79,8 @@ class RenewalStream:
 
 
 class Renewer(threading.Thread):
-    """Keeps a crowd of leases alive on one stream, as a client library does. If the stream breaks or falls silent, it takes the next
-    of `servers()`. `errors` collects the findings.
+    """Keeps a crowd of leases alive on one stream, as a client library does. If the stream breaks or falls silent, it takes the
+    next of `members()`. `errors` collects the findings.
 
     A busy machine or a lost quorum may end any lease. So one more lease, the canary, has a stream of its own and a much shorter
     life. While the canary lives, no lease of the crowd may end."""
@@ -80,9 +88,9 @@ class Renewer(threading.Thread):
     TTL, PERIOD = 8, 2
     CANARY_TTL, PAUSE, SILENCE = 2, 0.25, 2
 
-    def __init__(self, servers, crowd):
+    def __init__(self, sandbox, members, crowd):
         super().__init__(daemon=True)
-        self.servers = servers
+        self.members = members
         self.crowd = range(1000, 1000 + crowd)
         self.missing = set(self.crowd)  # to be granted
         self.ended = queue.SimpleQueue()
@@ -93,18 +101,19 @@ class Renewer(threading.Thread):
         self.heard_at = 0
         self.errors = []
         self.finished = threading.Event()
+        sandbox.defer(self.finish)
         self.start()
 
     def run(self):
-        turn = 0
+        index = 0
         while not self.finished.wait(0.05):
-            servers = self.servers()
-            turn += 1
-            if not servers:
+            members = self.members()
+            index += 1
+            if not members:
                 continue
-            server = servers[turn % len(servers)]
-            with contextlib.suppress(grpc.RpcError, StopIteration, OSError), etcd.Client(server, timeout=1) as client, \
-                    contextlib.closing(RenewalStream(server)) as stream:
+            member = members[index % len(members)]
+            with contextlib.suppress(grpc.RpcError, StopIteration, OSError), Client(member, timeout=1) as client, \
+                    contextlib.closing(RenewalStream(member)) as stream:
                 self.use(client, stream)
 
     def use(self, client, stream):
@@ -156,7 +165,7 @@ class Renewer(threading.Thread):
     def grant_some(self, client):
         """A part at a time, which also spreads the renewals over the period."""
         some = sorted(self.missing)[:int(len(self.crowd) * self.PAUSE / self.PERIOD)]
-        for lease, grant in [(lease, later(client, "grant_", timeout=1, ID=lease, TTL=self.TTL)) for lease in some]:
+        for lease, grant in [(lease, client.later("grant_", timeout=1, ID=lease, TTL=self.TTL)) for lease in some]:
             if grant.exception() is None or "already exists" in grant.exception().details():
                 self.missing.discard(lease)
 
@@ -175,29 +184,27 @@ class Backups:
 
     def check_new(self, writer, hash_at):
         """hash_at(revision) returns the cluster's HashKV answer, or None if it is compacted."""
-        names = os.listdir(self.directory) if os.path.isdir(self.directory) else []
+        names = os.listdir(self.directory) if self.directory.is_dir() else []
         for name in sorted(name for name in set(names) - self.checked if name.endswith(".db")):
-            copy = self.directory + ".checked"
+            copy = self.directory.with_suffix(".checked")
             with contextlib.suppress(FileNotFoundError):  # newer ones have replaced it
-                os.link(os.path.join(self.directory, name), copy)
+                os.link(self.directory / name, copy)
                 self.check(name, copy, writer, hash_at)
                 os.unlink(copy)
                 self.checked.add(name)
 
     def check(self, name, path, writer, hash_at):
         def etcdutl(*words):
-            done = subprocess.run([ETCDUTL, "-w", "json", *words, path], capture_output=True, text=True, check=False)
-            expect(done.returncode == 0, f"the backup {name} is not whole: etcdutl {' '.join(words)}: {done.stderr}")
-            return done.stdout
+            return run(OURS.etcdutl, "-w", "json", *words, path).stdout
 
-        with open(path, "rb") as file:
-            content = file.read()
-        expect(hashlib.sha256(content[:-32]).digest() == content[-32:], f"the backup {name} does not end with its hash")
+        content = path.read_bytes()
+        assert hashlib.sha256(content[:-32]).digest() == content[-32:], f"the backup {name} does not end with its hash"
         etcdutl("snapshot", "verify")
         revision, wanted = json.loads(etcdutl("snapshot", "status"))["revision"], writer.revision_before(self.earliest)
-        expect(revision >= wanted, f"the backup {name} has revision {revision}, but {wanted} was acknowledged before it began")
+        assert revision >= wanted, f"the backup {name} has revision {revision}, but {wanted} was acknowledged before it began"
         # One backup is made at a time, so the next one began after this one had got its name.
         self.earliest = max(self.earliest, calendar.timegm(time.strptime(name, "etcd-%Y%m%dT%H%M%SZ.db")))
-        own, clusters = json.loads(etcdutl("hashkv")), hash_at(revision)
+        # The status of an empty store says revision 0, which to HashKV means the newest.
+        own, clusters = json.loads(etcdutl("hashkv")), hash_at(max(revision, 1))
         if clusters is not None and own["compactRevision"] == clusters.compact_revision:
-            expect(own["hash"] == clusters.hash, f"the backup {name} has other data than the cluster had at revision {revision}")
+            assert own["hash"] == clusters.hash, f"the backup {name} has other data than the cluster had at revision {revision}"
