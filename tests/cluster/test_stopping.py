@@ -1,0 +1,37 @@
+"""A member that has to stop does so, and does not wait for work that nobody needs any more."""
+from harness.client import rpc
+from harness.ports import free_port
+from harness.waiting import wait_for
+
+
+def test_a_member_that_learns_of_its_removal_during_the_initial_check_ends(sandbox):
+    """One member tells of the removal, while the check waits for the hash of a frozen one."""
+    cluster = sandbox.cluster(3, "--strict-reconfig-check=false").start()
+    removed, teller, frozen = cluster
+    removed_id = removed.id()
+    removed.stop()
+    cluster.remove(removed, on=teller, member_id=removed_id)
+    frozen.freeze()
+    removed.spawn("--feature-gates=InitialCorruptCheck=true").wait_for_log("permanently removed")
+    frozen.thaw()
+    assert removed.ended() == 0
+
+
+def test_a_stop_does_not_wait_for_minutes_of_password_hashing(sandbox):
+    member = sandbox.member("--bcrypt-cost=13").start()
+    add = member.connect().channel.unary_unary("/etcdserverpb.Auth/UserAdd", rpc.AuthUserAddRequest.SerializeToString)
+    calls = [add.future(rpc.AuthUserAddRequest(name=f"user{number}", password="secret")) for number in range(900)]
+    wait_for("the hashing has begun", lambda: any(call.done() for call in calls), pause=0.1)
+    member.stop()
+
+
+def test_a_stop_does_not_wait_for_the_disarming_of_an_alarm_without_a_quorum(sandbox):
+    cluster = sandbox.cluster(2).start()
+    member, port = cluster[0], free_port()
+    member.client.alarm(action=rpc.AlarmRequest.ACTIVATE, memberID=member.id(), alarm=rpc.NOSPACE)
+    cluster.stop()
+    member.spawn("--auto-disarm-nospace", "--heartbeat-interval=10", "--election-timeout=100",
+                 f"--listen-metrics-urls=http://{member.host}:{port}")
+    wait_for("it proposes to disarm", lambda: member.metric("etcd_server_proposals_pending", port=port, default=0), pause=0.1)
+    member.stop()
+    assert 'alarm","error":"etcdserver: request canceled' in member.log()
