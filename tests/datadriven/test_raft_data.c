@@ -1,5 +1,5 @@
 /* Runs the data-driven Raft tests: our own files in the folder of this source file, and those of etcd's Raft
- * library in $RAFT_TESTDATA or in ../shared/raft-testdata beside the source tree.
+ * library in $RAFT_TESTDATA.
  *
  * Exit code: 0 if all results are as expected, 1 if there is a difference, 77 (skipped) if our own files pass
  * but the library's are missing. */
@@ -67,13 +67,15 @@ static int run_all(const char *folder, bool *found)
 
 int main(void)
 {
-    const char *given = getenv("RAFT_TESTDATA");
-    const char *reference = given != NULL ? given : SOURCE_FOLDER "/../shared/raft-testdata";
+    const char *reference = getenv("RAFT_TESTDATA");
     bool found_own, found_reference;
     int failed = run_all(SOURCE_FOLDER "/tests/datadriven/own", &found_own);
-    failed += run_all(reference, &found_reference);
+    if (reference != NULL) failed += run_all(reference, &found_reference);
     if (failed > 0 || !found_own) return EXIT_FAILURE;
-    if (found_reference) return EXIT_SUCCESS;
-    printf("skipped: the data files of etcd's Raft library are not in %s (set RAFT_TESTDATA)\n", reference);
-    return EXIT_SKIPPED;
+    if (reference == NULL) {
+        printf("RAFT_TESTDATA names no folder with the test files of etcd's Raft library: see doc/CONTRIBUTING.md\n");
+        return EXIT_SKIPPED;
+    }
+    if (!found_reference) printf("RAFT_TESTDATA: %s has no test files\n", reference);
+    return found_reference ? EXIT_SUCCESS : EXIT_FAILURE;
 }
