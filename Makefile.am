@@ -12,18 +12,19 @@ noinst_LIBRARIES =
 bin_PROGRAMS =
 BUILT_SOURCES =
 CLEANFILES =
-EXTRA_DIST = .clang-format quickstart .ci/run COPYING README
+EXTRA_DIST = .clang-format quickstart .ci/run .ci/expected-skips COPYING README
 dist_man_MANS =
-# Tests are programs (cmocka), scripts that start real programs, and scripts that read the source.
+# Tests are programs (cmocka) and scripts that read the source. The tests that start processes are found by pytest.
 UNIT_TESTS =
-SCRIPT_TESTS =
 SOURCE_TESTS =
-# Programs that only the test scripts start.
+# Programs that only pytest starts.
 SCRIPT_HELPERS =
-# Programs with known bugs. They take long to build, so the few scripts that need one name it in a rule of their own.
+# Programs with known bugs. They take long to build, so check-quick does without them.
 WITH_KNOWN_BUGS =
 # Benches and tools, built by hand or by the target that uses them.
 TOOLS =
+# The parts of `make soak`.
+SOAK_TARGETS =
 
 # Link order: a library comes before those it uses.
 BASE_LIBS = libbase.a
@@ -62,18 +63,6 @@ include packaging/module.am
 
 # `make` builds the programs alone, and `make check TESTS=...` what those tests need.
 EXTRA_PROGRAMS = $(UNIT_TESTS) $(SCRIPT_HELPERS) $(TOOLS)
-ALL_TESTS = $(SOURCE_TESTS) $(UNIT_TESTS) $(SCRIPT_TESTS)
-TESTS = $(ALL_TESTS)
-# These only compute and have no time limits, so quickstart runs them while the others wait.
-BACKGROUND_TESTS = tests/source/lint.py tests/sim/test_sim_member tests/sim/test_sim_cluster
-FOREGROUND_TESTS = $(filter-out $(BACKGROUND_TESTS),$(ALL_TESTS))
-EXTRA_DIST += $(SOURCE_TESTS) $(SCRIPT_TESTS) tests/source/compile_commands.py
-$(addsuffix .log,$(SCRIPT_TESTS)): $(SCRIPT_HELPERS)
-# `make tests` builds all tests beforehand, because a compiler would disturb those that depend on timeouts.
-.PHONY: tests test-programs
-tests: all
-	$(MAKE) $(AM_MAKEFLAGS) test-programs
-test-programs: $(UNIT_TESTS) $(SCRIPT_HELPERS) $(WITH_KNOWN_BUGS)
 CLEANFILES += $(EXTRA_PROGRAMS)
 
 # `make format` runs clang-format. compile_commands.json gives the compiler flags to editors and clang-tidy.

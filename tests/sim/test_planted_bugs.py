@@ -1,0 +1,24 @@
+"""The simulators find the known bugs of planted/ and planted_auth/."""
+import re
+
+import pytest
+from harness.programs import SOURCE, built, run
+
+BUGS = [pytest.param(simulator, patch, id=patch.stem)
+        for simulator, folder in (("planted-simulator", "planted"), ("planted-auth-simulator", "planted_auth"))
+        for patch in sorted((SOURCE / "tests/sim" / folder).glob("*.patch"))]
+
+
+@pytest.mark.parametrize("simulator, patch", BUGS)
+def test_the_simulator_finds_a_known_bug(simulator, patch):
+    run(SOURCE / "tests/sim/planted/run", built(f"tests/sim/{simulator}"), patch.parent, 1000, 1, 1, patch.stem,
+        env={"HINTS": str(patch.parent / "seeds")})
+
+
+def test_a_failing_seed_shrinks_to_half_of_its_choices_and_fails_in_the_same_way():
+    done = run(built("tests/sim/planted-simulator"), 1, 1000, 1, env={"SIM_PLANT": "events-lost-at-compaction"}, status=1)
+    said = done.stdout + done.stderr
+    left, all_choices = map(int, re.search(r"still fails with (\d+) of its (\d+) choices", said).groups())
+    assert 2 * left <= all_choices
+    violation = re.search(r"^seed \d+: t=[0-9.]+ s: ([a-z ]+)", said, re.M)[1]
+    assert re.search(rf"^ .*t=.*{violation}", said.partition("still fails with")[2], re.M)
