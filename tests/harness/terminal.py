@@ -1,4 +1,5 @@
 """A program on a pseudo-terminal. wait() looks at its screen, expect() at the stream of its output."""
+import base64
 import os
 import re
 import select
@@ -15,6 +16,12 @@ UP, DOWN, RIGHT, LEFT = "\x1bOA", "\x1bOB", "\x1bOC", "\x1bOD"
 HOME, END, PAGE_UP, PAGE_DOWN, DELETE = "\x1b[1~", "\x1b[4~", "\x1b[5~", "\x1b[6~", "\x1b[3~"
 F1, F2, F3, F5, F10 = "\x1bOP", "\x1bOQ", "\x1bOR", "\x1b[15~", "\x1b[21~"
 ENTER, ESCAPE, TAB, BACKSPACE = "\r", "\x1b", "\t", "\x7f"
+CLEAR = "\x15"  # Ctrl-U empties the line
+
+
+def like(pattern):
+    """A pattern for wait(), in which ^ and $ are the ends of any row."""
+    return re.compile(pattern, re.M)
 
 
 class Screen(pyte.Screen):
@@ -26,6 +33,11 @@ class Screen(pyte.Screen):
             self.cursor.y = start
             step()
         self.cursor.y = row
+
+    def text(self):
+        """Many times quicker than `display`, which measures the width of each character."""
+        rows = (self.buffer[y] for y in range(self.lines))
+        return "\n".join("".join([row[x].data if x in row else " " for x in range(self.columns)]).rstrip() for row in rows)
 
     def scroll_down(self, count=1):
         self.scroll(count, self.margins.top if self.margins else 0, self.reverse_index)
@@ -98,12 +110,20 @@ class Terminal:
         return self._screen
 
     def text(self):
-        return "\n".join(line.rstrip() for line in self.screen.display)
+        return self.screen.text()
 
     def row_with(self, text):
-        return next((number for number, line in enumerate(self.screen.display) if text in line), None)
+        return next((number for number, line in enumerate(self.text().split("\n")) if text in line), None)
 
-    def _wait_for(self, what, look, limit):
+    def clipboard(self):
+        """What the program has copied last."""
+        return base64.b64decode(re.findall(rb"\x1b\]52;c;([A-Za-z0-9+/=]*)\x07", self.raw)[-1])
+
+    def until(self, what, look, limit=LIMIT):
+        """wait_for() that looks again whenever there is new output."""
+        def describe():
+            return what() if callable(what) else f"{what}:\n{self.text()}"
+
         def read_and_look():
             if found := look():
                 return found
@@ -111,9 +131,9 @@ class Terminal:
             if self.read(0.5):
                 self.settle()
             elif not alive:
-                pytest.fail(f"the program has ended before {what()}")
+                pytest.fail(f"the program has ended before {describe()}")
             return None
-        return wait_for(what, read_and_look, limit, pause=0)
+        return wait_for(describe, read_and_look, limit, pause=0)
 
     def wait(self, *wanted, absent=(), limit=LIMIT):
         """Waits until the screen shows all of `wanted` (texts or patterns) and none of `absent`, and returns it."""
@@ -123,22 +143,24 @@ class Terminal:
             text = self.text()
             found = all(one.search(text) if isinstance(one, re.Pattern) else one in text for one in wanted)
             return found and not any(one in text for one in absent) and text
-        return self._wait_for(lambda: f"the screen shows {wanted} without {absent}:\n{self.text()}", look, limit)
+        return self.until(lambda: f"the screen shows {wanted} without {absent}:\n{self.text()}", look, limit)
 
     def expect(self, pattern, limit=LIMIT):
         """Waits for the pattern in the output after the last match. Returns the text before it, and leaves the match in `match`."""
         def rest():
             return self.raw[self._expected:].decode(errors="surrogateescape")
-        self.match = self._wait_for(lambda: f"{pattern!r} comes in {rest()[-3000:]!r}", lambda: re.search(pattern, rest()), limit)
+        self.match = self.until(lambda: f"{pattern!r} comes in {rest()[-3000:]!r}", lambda: re.search(pattern, rest()), limit)
         self._expected += len(self.match.string[:self.match.end()].encode(errors="surrogateescape"))
         return self.match.string[:self.match.start()]
 
     def send(self, *keys):
+        """Returns the terminal, so that wait() or expect() can follow."""
         for key in keys:
             self.child.send(key)
             self.settle()
             if key == ESCAPE:
                 self.pump(0.08)
+        return self
 
     def mouse(self, button, x, y):
         """Sends a mouse event. Button 0 is the left one; 64 and 65 turn the wheel up and down."""
