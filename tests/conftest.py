@@ -49,6 +49,7 @@ def pytest_addoption(parser):
     parser.addoption("--seed", type=int, help="the seed for generators; with --soak, the first")
     parser.addoption("--seconds", type=int, default=options.seconds, help="how long each generator runs with --soak")
     parser.addoption("--keep", action="store_true", help="keep the folders of the tests, /tmp/etcd-test-*")
+    parser.addoption("--write-frames", action="store_true", help="write the key frames in tui/lab/ anew; read the diff afterwards")
 
 
 def pytest_configure(config):
