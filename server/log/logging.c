@@ -9,11 +9,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
@@ -22,11 +25,20 @@
 
 enum { OUTPUTS_MAX = 16, SAMPLES = 512, SAMPLE_FIRST = 100, SAMPLE_THEREAFTER = 100 };
 
+enum { READER_WAIT_MS = 250 }; /* well below an election timeout */
+
+struct output {
+    int file;
+    bool has_reader; /* it is no regular file, so a write may wait for another process */
+    bool is_stalled; /* the reader took nothing at the last try */
+    bool is_torn;    /* a line lacks its end */
+};
+
 /* Where lines go. */
 struct outputs {
-    int files[OUTPUTS_MAX];
+    struct output files[OUTPUTS_MAX];
     size_t count;
-    bool is_journal; /* files[0] is a datagram socket to the journal */
+    bool is_journal; /* files[0] is a datagram socket to the journal, files[1] is stderr */
     struct sockaddr_un journal;
     struct log_rotation *rotation; /* another output; may be NULL */
 };
@@ -37,6 +49,7 @@ static struct {
     struct outputs outputs;
     enum logging_format format;
     struct buf line;
+    uint64_t dropped; /* lines that an output has lost since the last report */
     /* Number of messages per level and text in the current second, indexed by hash. A collision only drops a
      * few more lines. */
     struct {
@@ -156,14 +169,35 @@ static bool is_sampled_out(const struct log_record *record, int64_t wall)
     return count > SAMPLE_FIRST && (count - SAMPLE_FIRST) % SAMPLE_THEREAFTER != 0;
 }
 
-static void write_line(int output, struct bytes line)
+/* The descriptor is shared with other processes, so it cannot be made non-blocking. */
+static bool has_room(struct output *output)
 {
-    while (line.size > 0) {
-        ssize_t written = write(output, line.data, line.size);
+    struct pollfd wanted = {.fd = output->file, .events = POLLOUT};
+    int ready = 0;
+    if (!output->has_reader) return true;
+    do ready = poll(&wanted, 1, output->is_stalled ? 0 : READER_WAIT_MS);
+    while (ready < 0 && errno == EINTR);
+    output->is_stalled = ready == 0;
+    return !output->is_stalled;
+}
+
+/* Returns false if the reader has stalled. */
+static bool write_text(struct output *output, struct bytes text)
+{
+    while (text.size > 0 && has_room(output)) {
+        size_t size = output->has_reader && text.size > PIPE_BUF ? PIPE_BUF : text.size;
+        ssize_t written = write(output->file, text.data, size);
         if (written < 0 && errno == EINTR) continue;
-        if (written <= 0) return; /* there is no way to report this */
-        line = bytes_of(line.data + written, line.size - (size_t)written);
+        if (written <= 0) return true; /* there is no way to report this */
+        text = bytes_of(text.data + written, text.size - (size_t)written);
+        output->is_torn = text.size > 0;
     }
+    return text.size == 0;
+}
+
+static bool write_line(struct output *output, struct bytes line)
+{
+    return (!output->is_torn || write_text(output, BYTES_LITERAL("\n"))) && write_text(output, line);
 }
 
 /* The journal's protocol requires a message that is too long for a datagram to be passed as a sealed file. */
@@ -210,7 +244,7 @@ static bool write_journal(const struct outputs *outputs, struct bytes line, cons
                priorities[record->level > LOG_FATAL ? LOG_FATAL : record->level], (int)strcspn(caller, "/"),
                caller, program_invocation_short_name);
     buf_append_bytes(&message, line);
-    int journal = outputs->files[0];
+    int journal = outputs->files[0].file;
     /* A journal that was restarted may have a new socket under the same name. */
     bool sent =
         send_to_journal(journal, buf_bytes(&message)) ||
@@ -219,15 +253,33 @@ static bool write_journal(const struct outputs *outputs, struct bytes line, cons
     return sent;
 }
 
-static void write_outputs(struct bytes line, const struct log_record *record, int64_t wall)
+/* Returns false if an output has lost the line. */
+static bool write_record(const struct log_record *record, int64_t wall)
 {
-    const struct outputs *outputs = &state.outputs;
-    if (outputs->is_journal) {
-        if (!write_journal(outputs, line, record)) write_line(STDERR_FILENO, line);
-        return;
-    }
-    for (size_t i = 0; i < outputs->count; i++) write_line(outputs->files[i], line);
+    struct outputs *outputs = &state.outputs;
+    bool is_written = true;
+    buf_clear(&state.line);
+    logging_format_line(&state.line, state.format, record, wall);
+    struct bytes line = buf_bytes(&state.line);
+    if (outputs->is_journal)
+        return has_room(&outputs->files[0]) &&
+               (write_journal(outputs, line, record) || write_line(&outputs->files[1], line));
+    for (size_t i = 0; i < outputs->count; i++)
+        is_written = write_line(&outputs->files[i], line) && is_written;
     if (outputs->rotation != NULL) log_rotation_write(outputs->rotation, line, wall);
+    return is_written;
+}
+
+static void report_dropped(int64_t wall)
+{
+    const struct log_field count = LOG_UINT("dropped-lines", state.dropped);
+    const struct log_record record = {.level = LOG_WARN,
+                                      .file = __FILE__,
+                                      .line = __LINE__,
+                                      .message = "dropped log lines because their reader took none",
+                                      .fields = &count,
+                                      .field_count = 1};
+    if (write_record(&record, wall)) state.dropped = 0;
 }
 
 static void emit(void *context, const struct log_record *record)
@@ -236,14 +288,22 @@ static void emit(void *context, const struct log_record *record)
     int64_t wall = clock_wall();
     pthread_mutex_lock(&state.mutex);
     if (!is_sampled_out(record, wall)) {
-        buf_clear(&state.line);
-        logging_format_line(&state.line, state.format, record, wall);
-        write_outputs(buf_bytes(&state.line), record, wall);
+        if (!write_record(record, wall))
+            state.dropped++;
+        else if (state.dropped > 0)
+            report_dropped(wall);
     }
     pthread_mutex_unlock(&state.mutex);
 }
 
 /* ---- outputs ---- */
+
+static void add_output(struct outputs *outputs, int file)
+{
+    struct stat status;
+    bool is_regular = fstat(file, &status) == 0 && S_ISREG(status.st_mode);
+    outputs->files[outputs->count++] = (struct output){.file = file, .has_reader = !is_regular};
+}
 
 static struct error *open_journal(const char *path, struct outputs *outputs)
 {
@@ -258,7 +318,8 @@ static struct error *open_journal(const char *path, struct outputs *outputs)
         if (journal >= 0) close(journal);
         return error;
     }
-    outputs->files[outputs->count++] = journal;
+    add_output(outputs, journal);
+    add_output(outputs, STDERR_FILENO);
     outputs->is_journal = true;
     outputs->journal = address;
     return NULL;
@@ -281,7 +342,7 @@ static struct error *open_output(const char *name, const struct logging_options 
         output = open(name, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
         if (output < 0) return error_system(errno, "open sink \"%s\": open %s", name, name);
     }
-    outputs->files[outputs->count++] = output;
+    add_output(outputs, output);
     return NULL;
 }
 
@@ -296,7 +357,7 @@ static bool names_output(const char *list, const char *name)
 static void close_outputs(struct outputs *outputs)
 {
     for (size_t i = 0; i < outputs->count; i++)
-        if (outputs->files[i] > STDERR_FILENO) close(outputs->files[i]);
+        if (outputs->files[i].file > STDERR_FILENO) close(outputs->files[i].file);
     log_rotation_close(outputs->rotation);
     *outputs = (struct outputs){0};
 }
