@@ -253,6 +253,12 @@ void peer_became_inactive(struct peer *peer, const char *why)
              LOG_STRING("error", why));
 }
 
+bool peers_lack_member(const struct peers *peers, uint64_t id)
+{
+    return peers->cluster != NULL && cluster_member(peers->cluster, peers->config.member_id) != NULL &&
+           cluster_member(peers->cluster, id) == NULL;
+}
+
 void peer_url_failed(struct peer *peer, size_t url)
 {
     if (peer->url == url && peer->urls.count > 0) peer->url = (peer->url + 1) % peer->urls.count;

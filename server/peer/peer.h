@@ -81,6 +81,8 @@ void peers_send_snapshot(struct peers *peers, struct node_peer_message *message,
                          const struct backend_reader *reader);
 /* Updates the member list. The cluster is copied. Any thread. */
 void peers_set_membership(struct peers *peers, const struct cluster *cluster);
+/* Whether the member list is known, and lacks this id. */
+bool peers_lack_member(const struct peers *peers, uint64_t id);
 
 /* Forwards a request that only the leader can answer (node_request.for_leader) and that belongs to a struct
  * rpc. Retries it, here or at a new leader, until it has a result. The engine's on_reply is not called for

@@ -67,20 +67,28 @@ static void close_when_idle(struct auto_maintenance *maintenance)
 
 /* ---- the state of the member ---- */
 
-static bool has_alarm(struct auto_maintenance *maintenance, size_t type, uint64_t member_id)
+/* The id of a NOSPACE alarm that is this member's to disarm; 0: none. One without an id was raised by hand. */
+static uint64_t find_nospace(struct auto_maintenance *maintenance)
 {
-    int64_t count = metric_gauge_read(type == CORRUPT ? &maintenance->node->alarm_corrupt
-                                                      : &maintenance->node->alarm_nospace);
-    for (int64_t i = 0; i < count && i < NODE_ALARMS_SHOWN; i++)
-        if (metric_read(&maintenance->node->alarm_members[type][i]) == member_id) return true;
-    return false;
+    int64_t count = metric_gauge_read(&maintenance->node->alarm_nospace);
+    for (int64_t i = 0; i < count && i < NODE_ALARMS_SHOWN; i++) {
+        uint64_t id = metric_read(&maintenance->node->alarm_members[NOSPACE][i]);
+        if (id == maintenance->config.member_id ||
+            (id != 0 && peers_lack_member(maintenance->config.peers, id)))
+            return id;
+    }
+    return 0;
 }
 
 /* Any thread. */
 static bool is_corrupt(struct auto_maintenance *maintenance)
 {
-    return has_alarm(maintenance, CORRUPT, maintenance->config.member_id) ||
-           has_alarm(maintenance, CORRUPT, 0);
+    int64_t count = metric_gauge_read(&maintenance->node->alarm_corrupt);
+    for (int64_t i = 0; i < count && i < NODE_ALARMS_SHOWN; i++) {
+        uint64_t id = metric_read(&maintenance->node->alarm_members[CORRUPT][i]);
+        if (id == maintenance->config.member_id || id == 0) return true;
+    }
+    return false;
 }
 
 static struct upkeep_view look(struct auto_maintenance *maintenance)
@@ -96,7 +104,7 @@ static struct upkeep_view look(struct auto_maintenance *maintenance)
         .leads = is_leader ? (uint64_t)metric_gauge_read(&maintenance->node->term) : 0,
         .size = (uint64_t)metric_gauge_read(&maintenance->node->db_size),
         .in_use = (uint64_t)metric_gauge_read(&maintenance->node->db_size_in_use),
-        .is_full = has_alarm(maintenance, NOSPACE, maintenance->config.member_id),
+        .is_full = find_nospace(maintenance) != 0,
         .is_occupied = metric_gauge_read(&backend_metrics(maintenance->config.backend)->defragmenting) != 0,
         .is_behind = metric_gauge_read(&maintenance->node->published) == 0 ||
                      metric_gauge_read(&maintenance->node->applying_snapshot) != 0,
@@ -112,7 +120,10 @@ static void is_disarmed(struct rpc *rpc)
     struct auto_maintenance *maintenance = rpc->context;
     if (rpc->request.error == API_OK)
         log_info(maintenance->config.logger,
-                 "disarmed the NOSPACE alarm of this member because there is space again");
+                 maintenance->alarm.memberid == maintenance->config.member_id
+                     ? "disarmed the NOSPACE alarm of this member because there is space again"
+                     : "disarmed the NOSPACE alarm of a former member because there is space",
+                 LOG_HEX("member-id", maintenance->alarm.memberid));
     else
         log_warn(maintenance->config.logger, "failed to disarm the NOSPACE alarm",
                  LOG_STRING("error", rpc_text(&rpc->request)));
@@ -123,13 +134,13 @@ static void is_disarmed(struct rpc *rpc)
 
 static void disarm_when_there_is_room(struct auto_maintenance *maintenance, const struct upkeep_view *view)
 {
-    uint64_t quota = options_quota(maintenance->options);
-    if (!maintenance->options->auto_disarm_nospace || maintenance->is_disarming || !view->is_full) return;
+    uint64_t quota = options_quota(maintenance->options), id = find_nospace(maintenance);
+    if (!maintenance->options->auto_disarm_nospace || maintenance->is_disarming || id == 0) return;
     if (quota != 0 && view->size >= quota / 100 * ROOM_PERCENT) return;
     etcdserverpb__alarm_request__init(&maintenance->alarm);
     maintenance->alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
     maintenance->alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    maintenance->alarm.memberid = maintenance->config.member_id;
+    maintenance->alarm.memberid = id;
     buf_clear(&maintenance->raw);
     message_pack(&maintenance->raw, &maintenance->alarm.base);
     maintenance->rpc = (struct rpc){

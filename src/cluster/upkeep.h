@@ -38,7 +38,7 @@ struct upkeep_view {
     uint64_t leads;          /* the term in which it is the leader; 0: it is not */
     uint64_t size;           /* of the database, in bytes */
     uint64_t in_use;         /* the part of it that a defragmentation would not free */
-    bool is_full;            /* it has raised the alarm NOSPACE */
+    bool is_full;            /* it has raised the alarm NOSPACE, or a former member has */
     bool is_occupied;        /* somebody defragments it by hand */
     bool is_behind;          /* it is still joining the cluster, or installing a snapshot */
     bool is_corrupt;         /* there is a CORRUPT alarm for it, or one that names no member */
