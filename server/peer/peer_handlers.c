@@ -61,14 +61,34 @@ static bool is_of_this_cluster(const struct http_exchange *exchange)
     return bytes_equal(id, bytes_from_string(peers_of(exchange)->cluster_id_text));
 }
 
-static void refuse(struct http_exchange *exchange, int status, const char *text)
+/* `text` is etcd's, and goes to the sender. `advice` is only logged; it may be NULL. */
+static void refuse_with_advice(struct http_exchange *exchange, int status, const char *text,
+                               const char *advice)
 {
     struct bytes from = BYTES_LITERAL("unknown");
     http_request_header(exchange, "x-server-from", &from);
     log_warn(peers_of(exchange)->logger, "refused a request from a remote peer",
              LOG_BYTES("remote-peer-id", from), LOG_STRING("remote-addr", http_exchange_peer(exchange)),
-             LOG_BYTES("path", http_request(exchange)->path), LOG_STRING("error", text));
+             LOG_BYTES("path", http_request(exchange)->path), LOG_STRING("error", text),
+             advice != NULL ? LOG_STRING("advice", advice) : (struct log_field){.kind = LOG_FIELD_ABSENT});
     http_error(exchange, status, text);
+}
+
+static void refuse(struct http_exchange *exchange, int status, const char *text)
+{
+    refuse_with_advice(exchange, status, text, NULL);
+}
+
+static void refuse_misdirected(struct http_exchange *exchange, struct bytes to)
+{
+    char *advice =
+        mem_printf("the sender expects member %.*s at this address, but this is member %s. If this member "
+                   "runs on another one's data directory, start it on its own. If it has moved, or replaces "
+                   "that member, correct the cluster with \"etcdctl member update\" or \"member remove\"",
+                   (int)(to.size < PEER_ID_SIZE ? to.size : PEER_ID_SIZE),
+                   to.size > 0 ? (const char *)to.data : "", peers_of(exchange)->member_id_text);
+    refuse_with_advice(exchange, 412, "to field mismatch", advice);
+    free(advice);
 }
 
 /* The sender may be a new member that is not applied here yet. Its headers contain its URLs. */
@@ -98,7 +118,10 @@ static bool check_headers(struct http_exchange *exchange, const char *method)
     if (!version_fits(exchange))
         refuse(exchange, 412, "incompatible version");
     else if (!is_of_this_cluster(exchange))
-        refuse(exchange, 412, "cluster ID mismatch");
+        refuse_with_advice(exchange, 412, "cluster ID mismatch",
+                           "the sender belongs to another cluster: one of the two was founded or restored "
+                           "with another --initial-cluster or token, or has taken over an address. Compare "
+                           "\"etcdctl member list\" at both, and stop or replace the odd one");
     else if (peers->closed)
         refuse(exchange, 503, "etcdserver: server stopped");
     else
@@ -162,7 +185,7 @@ static void serve_stream(struct http_exchange *exchange)
         remember_sender(exchange);
         refuse(exchange, 404, "error sender not found");
     } else if (!bytes_equal(to, bytes_from_string(peers->member_id_text))) {
-        refuse(exchange, 412, "to field mismatch");
+        refuse_misdirected(exchange, to);
     } else {
         peer_writer_attach(&peers_find(peers, id)->writers[stream], exchange);
     }

@@ -51,7 +51,8 @@ static void add_difference_details(struct triage *triage, struct model_finding *
     if (member != NULL)
         SAY(finding, advice,
             "keep a copy of every data directory. Then run member remove %" PRIx64
-            ", empty its data directory, add it again, and finally run alarm disarm",
+            " and member add, move its data directory away, start it with the settings that member add "
+            "prints, and finally run alarm disarm",
             member->id);
     else
         SAY(finding, advice,
