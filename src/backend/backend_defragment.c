@@ -259,7 +259,7 @@ struct error *backend_defragment(struct backend *backend, bool *is_fatal)
              LOG_UINT("current-db-size-bytes", before.size), LOG_SIZE("current-db-size", before.size),
              LOG_UINT("current-db-size-in-use-bytes", before.in_use),
              LOG_SIZE("current-db-size-in-use", before.in_use));
-    char *path = mem_printf("%s.tmp.defrag", backend->path);
+    char *target = fs_follow_links(backend->fs, backend->path), *path = mem_printf("%s.tmp.defrag", target);
     bool again = false;
     pthread_mutex_lock(&backend->write_lock);
     struct error *error = backend_check_path(backend);
@@ -271,6 +271,7 @@ struct error *backend_defragment(struct backend *backend, bool *is_fatal)
         error = replace(backend, path, is_fatal, &again);
     }
     free(path);
+    free(target);
     if (error == NULL) {
         uint64_t took = backend_now(backend) - began;
         stats_of(backend, &after);

@@ -2,14 +2,17 @@
  *
  *     <index>.snap.db ──rename──▶ db        under the write lock: no commit or defragmentation can interfere
  *
+ * If db is a symbolic link, the file is first copied to the link's target, which may be on another volume.
  * Readers of the previous file keep it open until they are done.
  */
 #include "backend/backend_internal.h"
+#include "base/memory.h"
 #include "base/wire.h"
 #include "wal/snap.h"
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 struct error *backend_reader_index(const struct backend_reader *reader, uint64_t *index)
 {
@@ -86,7 +89,19 @@ static struct error *put_in_place(struct backend *backend, struct bolt *image)
     return error;
 }
 
-struct error *backend_install(struct backend *backend, const char *path, uint64_t index)
+static struct error *copy_image(struct fs *fs, const char *from, const char *to)
+{
+    struct bolt *image;
+    struct bolt_tx *tx = NULL;
+    TRY(bolt_open(fs, from, &(const struct bolt_options){.read_only = true}, &image));
+    struct error *error = bolt_begin_read(image, &tx);
+    if (error == NULL) error = bolt_compact_to(tx, fs, to, NULL, NULL);
+    if (tx != NULL) bolt_end_read(tx);
+    error_free(bolt_close(image));
+    return error;
+}
+
+static struct error *take_file(struct backend *backend, const char *path)
 {
     const struct bolt_options options = {
         .initial_map_size = backend->map_size,
@@ -94,9 +109,28 @@ struct error *backend_install(struct backend *backend, const char *path, uint64_
         .lock = true,
     };
     struct bolt *image;
+    TRY(bolt_open(backend->fs, path, &options, &image));
+    return put_in_place(backend, image);
+}
+
+/* The received file stays until the copy has its name, so that a restart can begin again. */
+static struct error *take_copy(struct backend *backend, const char *path, const char *target)
+{
+    char *copy = mem_printf("%s.tmp.received", target);
+    struct error *error = copy_image(backend->fs, path, copy);
+    if (error == NULL) error = take_file(backend, copy);
+    if (error == NULL) error_free(fs_remove(backend->fs, path)); /* or it is removed with other old ones */
+    free(copy);
+    return error;
+}
+
+struct error *backend_install(struct backend *backend, const char *path, uint64_t index)
+{
     assert(backend->in_flight == NULL && !backend->read_only);
-    struct error *error = bolt_open(backend->fs, path, &options, &image);
-    if (error == NULL) error = put_in_place(backend, image);
+    char *target = fs_follow_links(backend->fs, backend->path);
+    struct error *error =
+        strcmp(target, backend->path) == 0 ? take_file(backend, path) : take_copy(backend, path, target);
+    free(target);
     if (error == NULL) error = backend_start_over(backend);
     backend_close_replaced(backend); /* frees its disk space */
     if (error == NULL && backend->index != index)

@@ -84,7 +84,8 @@ struct error *bolt_close(struct bolt *db) __attribute__((warn_unused_result));
 /* The same for a file that has no name any more: see fs_file_discard. */
 struct error *bolt_discard(struct bolt *db) __attribute__((warn_unused_result));
 
-/* Renames the open file, replacing any other file with that name, and makes this durable. Call it on the
+/* Renames the open file, replacing any other file with that name, and makes this durable. A symbolic link
+ * stays, and its target is replaced. Call it on the
  * writer's thread. *renamed says whether the file has the new name, even if an error is returned. */
 struct error *bolt_rename(struct bolt *db, const char *path, bool *renamed)
     __attribute__((warn_unused_result));

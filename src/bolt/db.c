@@ -158,18 +158,19 @@ static struct error *create(struct fs *fs, const char *path, const struct bolt_o
     uint32_t page_size = options->page_size == 0 ? BOLT_DEFAULT_PAGE_SIZE : options->page_size;
     if (page_size < PAGE_SIZE_MIN || page_size > PAGE_SIZE_MAX || (page_size & (page_size - 1)) != 0)
         return error_new(ERROR_INVALID, "a page size of %" PRIu32 " bytes is invalid", page_size);
-    char *temporary = mem_printf("%s.tmp.new", path);
+    char *target = fs_follow_links(fs, path), *temporary = mem_printf("%s.tmp.new", target);
     *file = NULL;
     struct error *error = fs_open(fs, temporary, FS_WRITE | FS_CREATE, file);
     if (error == NULL && options->lock) error = fs_file_lock(*file, FS_LOCK_EXCLUSIVE);
     if (error == NULL) error = write_new_file(*file, page_size);
-    if (error == NULL) error = fs_rename(fs, temporary, path);
-    if (error == NULL) error = sync_parent(fs, path);
+    if (error == NULL) error = fs_rename(fs, temporary, target);
+    if (error == NULL) error = sync_parent(fs, target);
     if (error != NULL && *file != NULL) {
         error_free(fs_file_close(*file));
         *file = NULL;
     }
     free(temporary);
+    free(target);
     return error;
 }
 
@@ -227,12 +228,16 @@ struct error *bolt_open(struct fs *fs, const char *path, const struct bolt_optio
 
 struct error *bolt_rename(struct bolt *db, const char *path, bool *renamed)
 {
-    *renamed = false;
-    TRY(fs_rename(db->fs, db->path, path));
-    *renamed = true;
-    free(db->path);
-    db->path = mem_strdup(path);
-    return sync_parent(db->fs, path);
+    char *target = fs_follow_links(db->fs, path);
+    struct error *error = fs_rename(db->fs, db->path, target);
+    *renamed = error == NULL;
+    if (*renamed) {
+        free(db->path);
+        db->path = mem_strdup(path);
+        error = sync_parent(db->fs, target);
+    }
+    free(target);
+    return error;
 }
 
 static struct error *close_with(struct bolt *db, struct error *(*close_file)(struct fs_file *file))

@@ -49,6 +49,11 @@ struct error *fs_rename(struct fs *fs, const char *from, const char *to)
     return fs->vtable->rename(fs, from, to);
 }
 
+char *fs_follow_links(struct fs *fs, const char *path)
+{
+    return fs->vtable->follow_links != NULL ? fs->vtable->follow_links(fs, path) : mem_strdup(path);
+}
+
 struct error *fs_remove(struct fs *fs, const char *path)
 {
     return fs->vtable->remove(fs, path);

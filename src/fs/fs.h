@@ -9,7 +9,7 @@
  * - Written data survives a power failure only after sync or sync_data has returned. A new, renamed or
  *   removed name does so only after sync_directory of its folder has returned. Never retry a failed fsync:
  *   the kernel may have dropped the data, so a later success proves nothing. The caller must stop.
- * - rename replaces a file atomically.
+ * - rename replaces a file atomically, or the symbolic link that has its name.
  *
  * Paths are absolute or relative to the working directory. Threads: an `fs` may be used on any thread; an
  * `fs_file` on only one at a time, but pread, map, is_cached and advise may run during a pwrite.
@@ -97,6 +97,7 @@ struct fs_vtable {
     /* Lists the files and folders in a folder, sorted bytewise, without "." and "..". Free the names with
      * fs_names_free(). */
     struct error *(*list)(struct fs *fs, const char *path, char ***names, size_t *count);
+    /* A file that is replaced passes on its owner and permissions, as far as this process may give them. */
     struct error *(*rename)(struct fs *fs, const char *from, const char *to);
     struct error *(*remove)(struct fs *fs, const char *path); /* a file; ERROR_NOT_FOUND if it is missing */
     struct error *(*remove_tree)(struct fs *fs, const char *path); /* need not exist */
@@ -105,6 +106,7 @@ struct fs_vtable {
     struct error *(*mode)(struct fs *fs, const char *path, unsigned *mode); /* permission bits, 07777 */
     /* The number of bytes that this process can still write to the disk that holds `path`. */
     struct error *(*space)(struct fs *fs, const char *path, uint64_t *bytes);
+    char *(*follow_links)(struct fs *fs, const char *path); /* NULL: there are no links */
 };
 
 struct fs {
@@ -118,6 +120,9 @@ struct fs *fs_real(void);
 void fs_real_lock_maps(void);
 /* If the system has refused such a lock since the last call, its errno; otherwise 0. The file works anyway. */
 int fs_real_take_lock_failure(void);
+/* The error of an operation that was to create `path`. Tells a lack of inodes from one of space. */
+struct error *fs_real_creation_error(int system, const char *operation, const char *path)
+    __attribute__((returns_nonnull, warn_unused_result));
 
 /* Call these functions instead of using the tables. On error *file, *names and *data are NULL and
  * counts are 0. */
@@ -142,6 +147,9 @@ struct error *fs_settle_directory(struct fs *fs, const char *path) __attribute__
 struct error *fs_exists(struct fs *fs, const char *path, bool *exists) __attribute__((warn_unused_result));
 struct error *fs_mode(struct fs *fs, const char *path, unsigned *mode) __attribute__((warn_unused_result));
 struct error *fs_space(struct fs *fs, const char *path, uint64_t *bytes) __attribute__((warn_unused_result));
+/* The path of the file that a symbolic link leads to, even if that does not exist; for any other path, a copy. A
+ * file that is to replace it must be written beside that path, which may be on another volume. New string. */
+char *fs_follow_links(struct fs *fs, const char *path) __attribute__((returns_nonnull, warn_unused_result));
 
 struct error *fs_file_close(struct fs_file *file) __attribute__((warn_unused_result));
 /* Closes a file that was opened for writing and durably lost its name, because it was removed or replaced.

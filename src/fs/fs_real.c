@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +26,7 @@ enum {
     DIRECTORY_MODE = 0700,
     FILE_MODE = 0600,
     UMASK_FILE_MODE = 0666,
+    LINKS_MAX = 40,               /* followed in a row, as by Linux */
     REMOVE_TREE_DESCRIPTORS = 16, /* folders that nftw() keeps open at a time */
     DISCARD_BYTES = 8 << 20,      /* freed at a time */
     READ_AHEAD_BYTES = 128 << 10, /* asked for at a time, because Linux may ignore the rest */
@@ -305,6 +307,20 @@ static const struct fs_file_vtable real_file_vtable = {
     .advise = real_advise,
 };
 
+struct error *fs_real_creation_error(int system, const char *operation, const char *path)
+{
+    struct statvfs status;
+    struct error *error = error_system(system, "%s %s", operation, path);
+    char *folder = fs_parent(path);
+    if (system == ENOSPC && statvfs(folder, &status) == 0 && status.f_files > 0 && status.f_favail == 0)
+        error = error_wrap(
+            error,
+            "the file system of %s has no free inodes (see df -i), so remove files there, however small",
+            folder);
+    free(folder);
+    return error;
+}
+
 static struct error *real_open(struct fs *fs, const char *path, unsigned flags, struct fs_file **file)
 {
     (void)fs;
@@ -316,7 +332,7 @@ static struct error *real_open(struct fs *fs, const char *path, unsigned flags, 
     int descriptor;
     do descriptor = open(path, open_flags, mode);
     while (descriptor < 0 && errno == EINTR);
-    if (descriptor < 0) return error_system(errno, "open %s", path);
+    if (descriptor < 0) return fs_real_creation_error(errno, "open", path);
     struct real_file *real = mem_alloc(sizeof(*real));
     *real = (struct real_file){.base = {.vtable = &real_file_vtable},
                                .descriptor = descriptor,
@@ -335,7 +351,7 @@ static struct error *make_one_directory(const char *path)
         if (S_ISDIR(status.st_mode)) return NULL;
         system = ENOTDIR;
     }
-    return error_system(system, "mkdir %s", path);
+    return fs_real_creation_error(system, "mkdir", path);
 }
 
 static struct error *real_make_directory(struct fs *fs, const char *path)
@@ -384,9 +400,37 @@ static struct error *real_list(struct fs *fs, const char *path, char ***names, s
     return NULL;
 }
 
+/* Changes only what differs, because a service's filter may forbid chown. The permissions of a group are not given
+ * to another one. */
+static struct error *take_permissions(int descriptor, const struct stat *earlier, const char *path)
+{
+    struct stat own;
+    if (fstat(descriptor, &own) != 0) return error_system(errno, "stat %s", path);
+    mode_t mode = earlier->st_mode & ACCESSPERMS;
+    if (own.st_uid == earlier->st_uid && own.st_gid == earlier->st_gid && (own.st_mode & ACCESSPERMS) == mode)
+        return NULL;
+    if (own.st_gid != earlier->st_gid && fchown(descriptor, (uid_t)-1, earlier->st_gid) != 0)
+        mode &= (mode_t)~S_IRWXG;
+    (void)fchmod(descriptor, mode);
+    if (own.st_uid != earlier->st_uid) (void)!fchown(descriptor, earlier->st_uid, (gid_t)-1);
+    return fsync(descriptor) == 0 ? NULL : error_system(errno, "fsync %s", path);
+}
+
+static struct error *pass_on_permissions(const char *from, const char *to)
+{
+    struct stat earlier;
+    if (lstat(to, &earlier) != 0 || !S_ISREG(earlier.st_mode)) return NULL;
+    int descriptor = open(from, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (descriptor < 0) return error_system(errno, "rename %s to %s", from, to);
+    struct error *error = take_permissions(descriptor, &earlier, from);
+    close(descriptor);
+    return error;
+}
+
 static struct error *real_rename(struct fs *fs, const char *from, const char *to)
 {
     (void)fs;
+    TRY(pass_on_permissions(from, to));
     if (rename(from, to) != 0) return error_system(errno, "rename %s to %s", from, to);
     return NULL;
 }
@@ -468,6 +512,22 @@ static struct error *real_space(struct fs *fs, const char *path, uint64_t *bytes
     return NULL;
 }
 
+static char *real_follow_links(struct fs *fs, const char *path)
+{
+    char *found = mem_strdup(path), target[PATH_MAX];
+    (void)fs;
+    for (unsigned links = 0; links < LINKS_MAX; links++) {
+        ssize_t size = readlink(found, target, sizeof(target));
+        if (size <= 0) break;
+        const char *slash = strrchr(found, '/');
+        int folder = target[0] == '/' || slash == NULL ? 0 : (int)(slash + 1 - found);
+        char *next = mem_printf("%.*s%.*s", folder, found, (int)size, target);
+        free(found);
+        found = next;
+    }
+    return found;
+}
+
 static const struct fs_vtable real_vtable = {
     .open = real_open,
     .make_directory = real_make_directory,
@@ -479,6 +539,7 @@ static const struct fs_vtable real_vtable = {
     .exists = real_exists,
     .mode = real_mode,
     .space = real_space,
+    .follow_links = real_follow_links,
 };
 
 struct fs *fs_real(void)

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/random.h>
@@ -122,20 +121,6 @@ static int open_directly(struct replacement *file, const struct stat *found)
     return open(file->path, O_WRONLY | O_TRUNC | O_CLOEXEC);
 }
 
-/* Follows symbolic links, even to a file that does not exist yet. */
-static void follow_links(struct replacement *file)
-{
-    char target[PATH_MAX];
-    for (unsigned links = 0; links < NAMES_TRIED; links++) {
-        ssize_t size = readlink(file->path, target, sizeof(target));
-        if (size <= 0) return;
-        int folder = target[0] == '/' ? 0 : (int)(name_of(file->path) - file->path);
-        char *path = mem_printf("%.*s%.*s", folder, file->path, (int)size, target);
-        free(file->path);
-        file->path = path;
-    }
-}
-
 /* Returns a descriptor, or -1 with errno. */
 static int open_descriptor(struct replacement *file)
 {
@@ -148,7 +133,9 @@ static int open_descriptor(struct replacement *file)
     if (names_descriptor(file->path) || (exists && !S_ISREG(found.st_mode)))
         return open_directly(file, exists ? &found : NULL);
     if ((file->flags & REPLACEMENT_OF_NAME) != 0) return open_part(file, NULL);
-    follow_links(file);
+    char *target = fs_follow_links(fs_real(), file->path);
+    free(file->path);
+    file->path = target;
     return open_part(file, exists ? &found : NULL);
 }
 
@@ -165,7 +152,7 @@ struct error *replacement_open(struct replacement *file, const char *path, unsig
     int descriptor = open_descriptor(file);
     if (descriptor >= 0) file->stream = fdopen(descriptor, "w");
     if (file->stream != NULL) return NULL;
-    struct error *error = error_system(errno, "open %s", path);
+    struct error *error = fs_real_creation_error(errno, "open", path);
     if (descriptor >= 0) close(descriptor);
     deinit(file);
     return error;

@@ -81,6 +81,27 @@ static struct error *find_database(struct fs *fs, const char *path, bool *exists
     return error;
 }
 
+static struct error *explain_no_database(struct fs *fs, const char *path)
+{
+    bool exists = false;
+    TRY(fs_exists(fs, path, &exists));
+    if (exists)
+        return error_new(
+            ERROR_NOT_FOUND,
+            "database file (%s) of the backend is empty: if a copy of it was cut short, copy it again", path);
+    char *target = fs_follow_links(fs, path);
+    struct error *error =
+        strcmp(target, path) == 0
+            ? error_new(ERROR_NOT_FOUND,
+                        "database file (%s) of the backend is missing: if it was moved, put it back", path)
+            : error_new(ERROR_NOT_FOUND,
+                        "database file (%s) of the backend is a link to %s, which is missing: if its volume "
+                        "is not mounted, mount it",
+                        path, target);
+    free(target);
+    return error;
+}
+
 /* The index of the last entry whose effects the database contains. */
 static uint64_t applied_index(const struct member *member)
 {
@@ -416,12 +437,7 @@ static struct error *load_snapshot_and_log(const struct member_options *options,
     struct wal_content content = {0};
     struct error *error = load_snapshot(options, member, &snapshot);
     if (error == NULL && snapshot.index > 0 && member->backend == NULL)
-        error = with_advice(
-            member,
-            error_new(ERROR_NOT_FOUND,
-                      "database file (%s) of the backend is missing: if it was moved, put it back",
-                      member->directory.database),
-            false);
+        error = with_advice(member, explain_no_database(options->fs, member->directory.database), false);
     if (error == NULL) error = load_log(options, member, preload, &snapshot, &content);
     if (error != NULL) error = blame_broken_snapshot(options, member, snapshot.index, error);
     wal_content_deinit(&content);
