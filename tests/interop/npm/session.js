@@ -1,0 +1,42 @@
+// What an application does with npm's etcd3. The argument is the server's URL.
+const { Etcd3 } = require('etcd3');
+const assert = require('assert');
+const client = new Etcd3({ hosts: process.argv[2] });
+(async () => {
+    await client.delete().prefix('js/');
+    await client.put('js/a').value('1');
+    assert.strictEqual(await client.get('js/a').string(), '1');
+    await client.put('js/b').value('2');
+    assert.deepStrictEqual(await client.getAll().prefix('js/').strings(), { 'js/a': '1', 'js/b': '2' });
+    assert.deepStrictEqual(await client.getAll().prefix('js/').sort('Key', 'Descend').keys(), ['js/b', 'js/a']);
+    const txn = await client.if('js/a', 'Value', '==', '1').then(client.put('js/a').value('3')).else(client.get('js/a')).commit();
+    assert.strictEqual(txn.succeeded, true);
+    const watcher = await client.watch().prefix('js/w').create();
+    const seen = new Promise((resolve) => {
+        const events = [];
+        const add = (text) => { events.push(text); if (events.length === 2) resolve(events); };
+        watcher.on('put', (kv) => add('put ' + kv.key + ' ' + kv.value)).on('delete', (kv) => add('delete ' + kv.key));
+    });
+    await client.put('js/w1').value('x');
+    await client.delete().key('js/w1');
+    assert.deepStrictEqual(await seen, ['put js/w1 x', 'delete js/w1']);
+    await watcher.cancel();
+    const lease = client.lease(20);
+    await lease.put('js/leased').value('v');
+    assert.strictEqual(await client.get('js/leased').string(), 'v');
+    await lease.keepaliveOnce();
+    await lease.revoke();
+    assert.strictEqual(await client.get('js/leased').string(), null);
+    const lock = client.lock('js-lock');
+    await lock.acquire();
+    await assert.rejects(client.lock('js-lock').acquire());
+    await lock.release();
+    const election = client.election('js-election', 10);
+    const campaign = election.campaign('me');
+    await new Promise((resolve, reject) => campaign.on('elected', resolve).on('error', reject));
+    assert.strictEqual(await election.leader(), 'me');
+    await campaign.resign();
+    assert.strictEqual(await client.delete().prefix('js/').then((answer) => answer.deleted), '2');
+    client.close();
+})().catch((error) => { console.error(error); process.exit(1); });
+setTimeout(() => { console.error('timeout'); process.exit(2); }, 40000).unref();
