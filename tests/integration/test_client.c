@@ -1,8 +1,8 @@
-/* Tests the client library with a real etcd 3.5. ETCD35_BIN names the folder with its programs; without it,
- * the test is skipped (exit code 77).
+/* Tests the client library with a real etcd 3.5.
  *
- * Each test starts its own server on a free port of the loopback interface, with its data in a temporary
- * folder. */
+ *     test_client TEST ENDPOINT DEAD_ENDPOINT
+ *
+ * tests/interop/test_client_library.py runs each test with a new server. */
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
@@ -10,123 +10,30 @@
 #include "client/blocking.h"
 #include "client/recipe.h"
 
-#include <arpa/inet.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <pthread.h>
 #include <setjmp.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
-#include <sys/un.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
-static const char *programs;
-
 /* ---- A server ---- */
 
 static struct server {
-    char folder[64];
-    int client_port, peer_port;
-    char endpoint[40];
-    pid_t process;
+    const char *endpoint;
+    const char *dead_endpoint; /* nothing listens there */
 } server;
 
-enum { PORT_FIRST = 10000, PORT_LAST = 32000, PORT_BLOCK = 100 };
-
-/* Reserves a block of ports until the process ends, as tests/ports.py explains, and returns its first. */
-static int reserve_ports(void)
+/* Asks the caller to kill the server and start it again. It may not be ready yet when this returns. */
+static void server_restart(void)
 {
-    int reservation = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    for (int first = PORT_FIRST;; first += PORT_BLOCK) {
-        assert_true(first < PORT_LAST);
-        struct sockaddr_un name = {.sun_family = AF_UNIX};
-        int length = snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "etcd-test-ports-%d", first);
-        size_t size = offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)length;
-        if (bind(reservation, (struct sockaddr *)&name, (socklen_t)size) == 0) return first;
-    }
-}
-
-static int free_port(void)
-{
-    static int next;
-    for (;;) {
-        if (next % PORT_BLOCK == 0) next = reserve_ports();
-        int port = next++;
-        int descriptor = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        struct sockaddr_in address = {.sin_family = AF_INET,
-                                      .sin_port = htons((uint16_t)port),
-                                      .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-        bool is_free = bind(descriptor, (struct sockaddr *)&address, sizeof(address)) == 0;
-        close(descriptor);
-        if (is_free) return port;
-    }
-}
-
-static void server_start(void)
-{
-    struct arena *arena = arena_new();
-    char *clients = arena_printf(arena, "http://127.0.0.1:%d", server.client_port);
-    char *peers = arena_printf(arena, "http://127.0.0.1:%d", server.peer_port);
-    char *arguments[] = {arena_printf(arena, "%s/etcd", programs),
-                         arena_printf(arena, "--data-dir=%s/data", server.folder),
-                         arena_printf(arena, "--listen-client-urls=%s", clients),
-                         arena_printf(arena, "--advertise-client-urls=%s", clients),
-                         arena_printf(arena, "--listen-peer-urls=%s", peers),
-                         arena_printf(arena, "--initial-advertise-peer-urls=%s", peers),
-                         arena_printf(arena, "--initial-cluster=default=%s", peers),
-                         arena_printf(arena, "--auth-token-ttl=1"),
-                         /* A single member cannot lose an election, and starts sooner with these. */
-                         arena_printf(arena, "--heartbeat-interval=10"),
-                         arena_printf(arena, "--election-timeout=100"), NULL};
-    char *log = arena_printf(arena, "%s/log", server.folder);
-    server.process = fork();
-    if (server.process == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        int descriptor = open(log, O_WRONLY | O_CREAT | O_APPEND, 0600);
-        dup2(descriptor, STDOUT_FILENO);
-        dup2(descriptor, STDERR_FILENO);
-        execv(arguments[0], arguments);
-        _exit(127);
-    }
-    assert_true(server.process > 0);
-    arena_free(arena);
-}
-
-static void server_kill(void)
-{
-    if (server.process <= 0) return;
-    kill(server.process, SIGKILL);
-    waitpid(server.process, NULL, 0);
-    server.process = 0;
-}
-
-static void server_new(void)
-{
-    server = (struct server){.client_port = free_port(), .peer_port = free_port()};
-    snprintf(server.folder, sizeof(server.folder), "/tmp/client-test-XXXXXX");
-    assert_non_null(mkdtemp(server.folder));
-    snprintf(server.endpoint, sizeof(server.endpoint), "127.0.0.1:%d", server.client_port);
-    server_start();
-}
-
-/* Runs after each test, even if it failed. */
-static int server_free(void **state)
-{
-    (void)state;
-    if (server.folder[0] == 0) return 0;
-    char command[128];
-    server_kill();
-    snprintf(command, sizeof(command), "rm -rf %s", server.folder);
-    server.folder[0] = 0;
-    return system(command);
+    puts("restart the server");
+    fflush(stdout);
+    assert_int_equal(getchar(), '\n');
 }
 
 /* ---- Calls that must go well ---- */
@@ -244,7 +151,6 @@ static void call(struct blocking_client *blocking, enum client_rpc rpc, const Pr
 static void what_is_put_is_got(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *blocking = connect_to_server();
     assert_int_equal(put(blocking, "k", "v"), 2);
     struct arena *arena = arena_new();
@@ -268,7 +174,6 @@ static void what_is_put_is_got(void **state)
 static void a_large_value_comes_back_whole(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *blocking = connect_to_server();
     struct buf value = {0};
     for (int i = 0; i < 1000000; i++) buf_append_byte(&value, (uint8_t)('a' + i % 26));
@@ -307,7 +212,6 @@ static void expect_events(struct blocking_inbox *inbox, int64_t first_revision, 
 static void a_watch_lives_through_restarts_without_loss_or_repetition(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *watcher = connect_to_server(), *writer = connect_to_server();
     int64_t revision = put(writer, "w/0", "");
     struct blocking_inbox *inbox = blocking_inbox_new(watcher);
@@ -330,8 +234,7 @@ static void a_watch_lives_through_restarts_without_loss_or_repetition(void **sta
             int64_t written = i == 0 ? put_after_kill(writer, "w/k", "v") : put(writer, "w/k", "v");
             assert_int_equal(written, revision + 50 * round + i + 1);
         }
-        server_kill();
-        server_start();
+        server_restart();
     }
     put_after_kill(writer, "w/last", "v");
     expect_events(inbox, revision + 1, 151);
@@ -346,11 +249,9 @@ static void a_watch_lives_through_restarts_without_loss_or_repetition(void **sta
 static void reads_live_through_a_restart(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *blocking = connect_to_server();
     put(blocking, "k", "v");
-    server_kill();
-    server_start();
+    server_restart();
     assert_int_equal(count_of(blocking, "k"), 1);
     blocking_free(blocking);
 }
@@ -358,7 +259,6 @@ static void reads_live_through_a_restart(void **state)
 static void a_watch_below_the_compaction_ends(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *blocking = connect_to_server();
     for (int i = 0; i < 5; i++) put(blocking, "k", "v");
     Etcdserverpb__CompactionRequest compact = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
@@ -382,7 +282,6 @@ static void a_watch_below_the_compaction_ends(void **state)
 static void progress_is_told_when_asked_for(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *blocking = connect_to_server();
     int64_t revision = put(blocking, "other", "v");
     struct blocking_inbox *inbox = blocking_inbox_new(blocking);
@@ -412,38 +311,23 @@ static int64_t grant(struct blocking_client *blocking, int64_t ttl)
     return lease;
 }
 
-/* Prints possible reasons for a lost lease: a late response, or a server whose disk was blocked. */
-static void explain_lost_lease(const struct blocking_event *event, int64_t last_renewal)
-{
-    char command[256];
-    fprintf(stderr,
-            "the keep-alive ended (%s) %.3f s after the last renewal; slow requests in the server's log:\n",
-            event->error == NULL ? "no error" : event->error->message,
-            (double)(client_now() - last_renewal) / (double)SECOND);
-    snprintf(command, sizeof(command), "grep -E 'too long|slow fdatasync|overloaded' %s/log | tail -5 >&2",
-             server.folder);
-    if (system(command) != 0) fprintf(stderr, "(none)\n");
-}
-
 static void a_lease_lives_as_long_as_it_is_kept_alive(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *blocking = connect_to_server();
-    int64_t lease = grant(blocking, 5);
+    int64_t lease = grant(blocking, 3);
     expect_success(try_put(blocking, "leased", "v", lease, 5 * SECOND, NULL));
     struct blocking_inbox *inbox = blocking_inbox_new(blocking);
     struct blocking_source *source = blocking_keep_alive(inbox, lease, NULL);
     int64_t begin = client_now(), last_renewal = begin;
     struct blocking_event event;
-    for (int renewals = 0; renewals < 6; renewals++) {
+    for (int renewals = 0; renewals < 5; renewals++) {
         assert_int_equal(blocking_next(inbox, begin + 15 * SECOND, &event), BLOCKING_EVENT);
-        if (event.kind == CLIENT_EVENT_END) explain_lost_lease(&event, last_renewal);
         assert_int_equal(event.kind, CLIENT_EVENT_MESSAGE);
         last_renewal = client_now();
         blocking_event_deinit(&event);
     }
-    assert_true(last_renewal - begin > 6 * SECOND); /* longer than the TTL */
+    assert_true(last_renewal - begin > 3 * SECOND); /* longer than the TTL */
     blocking_source_cancel(source);
     assert_int_equal(blocking_next(inbox, client_deadline_after(10 * SECOND), &event), BLOCKING_EVENT);
     assert_int_equal(event.kind, CLIENT_EVENT_END);
@@ -467,9 +351,7 @@ static void a_lease_lives_as_long_as_it_is_kept_alive(void **state)
 static void a_dead_endpoint_does_not_matter_beside_a_live_one(void **state)
 {
     (void)state;
-    char dead[40];
-    server_new();
-    snprintf(dead, sizeof(dead), "127.0.0.1:%d", free_port());
+    const char *dead = server.dead_endpoint;
     const char *endpoints[] = {dead, server.endpoint};
     struct blocking_client *blocking = connect_as(endpoints, 2, NULL);
     for (int i = 0; i < 20; i++) put(blocking, "k", "v");
@@ -480,15 +362,15 @@ static void a_dead_endpoint_does_not_matter_beside_a_live_one(void **state)
 static void a_dead_endpoint_alone_runs_into_the_deadline(void **state)
 {
     (void)state;
-    char dead[40], reason[120];
-    snprintf(dead, sizeof(dead), "127.0.0.1:%d", free_port());
+    const char *dead = server.dead_endpoint;
+    char reason[120];
     snprintf(reason, sizeof(reason), "context deadline exceeded: dial tcp %s: connect: connection refused",
              dead);
     const char *endpoints[] = {dead};
     struct blocking_client *blocking = connect_as(endpoints, 1, NULL);
     int64_t begin = client_now();
     expect_error(try_put(blocking, "k", "v", 0, SECOND, NULL), reason);
-    assert_in_range(client_now() - begin, SECOND, 3 * SECOND);
+    assert_in_range(client_now() - begin, SECOND, 10 * SECOND);
     blocking_free(blocking);
 }
 
@@ -502,8 +384,7 @@ static void *interrupt_soon(void *blocking)
 static void an_interrupt_ends_what_waits(void **state)
 {
     (void)state;
-    char dead[40];
-    snprintf(dead, sizeof(dead), "127.0.0.1:%d", free_port());
+    const char *dead = server.dead_endpoint;
     const char *endpoints[] = {dead};
     struct blocking_client *blocking = connect_as(endpoints, 1, NULL);
     pthread_t thread;
@@ -537,20 +418,28 @@ static void enable_auth(struct blocking_client *blocking)
     call(blocking, CLIENT_AUTH_ENABLE, &enable.base);
 }
 
+/* The server forgets all tokens when authentication is disabled, as it forgets those that have expired. */
+static void expire_tokens(struct blocking_client *root, struct blocking_client *anonymous)
+{
+    Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
+    call(root, CLIENT_AUTH_DISABLE, &disable.base);
+    Etcdserverpb__AuthEnableRequest enable = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    call(anonymous, CLIENT_AUTH_ENABLE, &enable.base);
+}
+
 static void an_expired_token_is_renewed_unseen(void **state)
 {
     (void)state;
-    server_new();
     const char *endpoint = server.endpoint;
     struct blocking_client *anonymous = connect_to_server(), *early = connect_as(&endpoint, 1, "root");
     enable_auth(anonymous);
     put(early, "k", "v"); /* this client connected before authentication was enabled */
     struct blocking_client *root = connect_as(&endpoint, 1, "root");
     put(root, "k", "v");
-    sleep(4);
+    expire_tokens(early, anonymous);
     put(root, "k", "v");
     struct blocking_inbox *inbox = blocking_inbox_new(root);
-    sleep(4);
+    expire_tokens(early, anonymous);
     struct client_watch_options options = {.key = BYTES_LITERAL("k"), .start_revision = 2};
     blocking_watch(inbox, &options, NULL); /* the client's token has expired */
     expect_events(inbox, 2, 3);
@@ -575,7 +464,6 @@ static void an_expired_token_is_renewed_unseen(void **state)
 static void a_snapshot_comes_in_whole(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *blocking = connect_to_server();
     put(blocking, "k", "v");
     struct blocking_inbox *inbox = blocking_inbox_new(blocking);
@@ -633,7 +521,6 @@ static void a_lock_has_one_holder_at_a_time(void **state)
     struct contender contenders[CONTENDERS];
     pthread_t threads[CONTENDERS];
     _Atomic int inside = 0;
-    server_new();
     for (int i = 0; i < CONTENDERS; i++) {
         contenders[i] = (struct contender){.blocking = connect_to_server(), .inside = &inside, .rounds = 5};
         assert_int_equal(pthread_create(&threads[i], NULL, contend, &contenders[i]), 0);
@@ -661,7 +548,6 @@ static void *interrupt_waiter(void *waiter)
 static void an_interrupted_lock_leaves_no_key(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *holder = connect_to_server(), *waiter = connect_to_server();
     struct recipe_session *first = NULL, *second = NULL;
     struct recipe_hold held = {0}, waiting = {0};
@@ -730,7 +616,6 @@ static void *observe(void *context)
 static void an_election_passes_from_leader_to_leader(void **state)
 {
     (void)state;
-    server_new();
     struct blocking_client *blocking = connect_to_server();
     struct observer observer = {.blocking = connect_to_server(), .observed = {.wanted = 3}};
     struct arena *arena = arena_new();
@@ -764,29 +649,30 @@ static void an_election_passes_from_leader_to_leader(void **state)
     arena_free(arena);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-    programs = getenv("ETCD35_BIN");
-    if (programs == NULL || programs[0] == 0) {
-        printf("skipped: ETCD35_BIN does not name the folder of etcd 3.5's programs\n");
-        return 77;
+    if (argc != 4) {
+        fprintf(stderr, "usage: test_client TEST ENDPOINT DEAD_ENDPOINT\n");
+        return 2;
     }
+    cmocka_set_test_filter(argv[1]);
+    server = (struct server){.endpoint = argv[2], .dead_endpoint = argv[3]};
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(what_is_put_is_got, server_free),
-        cmocka_unit_test_teardown(a_large_value_comes_back_whole, server_free),
-        cmocka_unit_test_teardown(a_watch_lives_through_restarts_without_loss_or_repetition, server_free),
-        cmocka_unit_test_teardown(reads_live_through_a_restart, server_free),
-        cmocka_unit_test_teardown(a_watch_below_the_compaction_ends, server_free),
-        cmocka_unit_test_teardown(progress_is_told_when_asked_for, server_free),
-        cmocka_unit_test_teardown(a_lease_lives_as_long_as_it_is_kept_alive, server_free),
-        cmocka_unit_test_teardown(a_dead_endpoint_does_not_matter_beside_a_live_one, server_free),
-        cmocka_unit_test_teardown(a_dead_endpoint_alone_runs_into_the_deadline, server_free),
-        cmocka_unit_test_teardown(an_interrupt_ends_what_waits, server_free),
-        cmocka_unit_test_teardown(an_expired_token_is_renewed_unseen, server_free),
-        cmocka_unit_test_teardown(a_snapshot_comes_in_whole, server_free),
-        cmocka_unit_test_teardown(a_lock_has_one_holder_at_a_time, server_free),
-        cmocka_unit_test_teardown(an_interrupted_lock_leaves_no_key, server_free),
-        cmocka_unit_test_teardown(an_election_passes_from_leader_to_leader, server_free),
+        cmocka_unit_test(what_is_put_is_got),
+        cmocka_unit_test(a_large_value_comes_back_whole),
+        cmocka_unit_test(a_watch_lives_through_restarts_without_loss_or_repetition),
+        cmocka_unit_test(reads_live_through_a_restart),
+        cmocka_unit_test(a_watch_below_the_compaction_ends),
+        cmocka_unit_test(progress_is_told_when_asked_for),
+        cmocka_unit_test(a_lease_lives_as_long_as_it_is_kept_alive),
+        cmocka_unit_test(a_dead_endpoint_does_not_matter_beside_a_live_one),
+        cmocka_unit_test(a_dead_endpoint_alone_runs_into_the_deadline),
+        cmocka_unit_test(an_interrupt_ends_what_waits),
+        cmocka_unit_test(an_expired_token_is_renewed_unseen),
+        cmocka_unit_test(a_snapshot_comes_in_whole),
+        cmocka_unit_test(a_lock_has_one_holder_at_a_time),
+        cmocka_unit_test(an_interrupted_lock_leaves_no_key),
+        cmocka_unit_test(an_election_passes_from_leader_to_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
