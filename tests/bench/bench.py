@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Compares our etcd with a real one: throughput, latency, memory, start time.
 
   usage: bench.py --ours DIR/etcd [--peer etcd] [--rounds N] [--seconds S] [--keys N] [--loader DIR/bench_load]
@@ -17,10 +17,9 @@ import re
 import shutil
 import statistics
 import sys
-import tempfile
 import time
 
-from servers import Failure, Server, Steps, end_on_signal, frame, run_program, unit_seconds
+from servers import Failure, Sandbox, Server, Steps, end_on_signal, frame, run_program, unit_seconds
 
 KEY = b"bench-key-000001"
 VALUE = b"v" * 256
@@ -34,30 +33,30 @@ CALLS = {
 
 
 def make_certificate(work):
-    paths = os.path.join(work, "cert.pem"), os.path.join(work, "key.pem")
+    paths = work.path("cert.pem"), work.path("key.pem")
     run_program(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
                  "-subj", "/CN=bench", "-addext", "subjectAltName=IP:127.0.0.1", "-out", paths[0], "-keyout", paths[1]])
     return paths
 
 
 class Three:
-    """Three members running the same program; `client` is the leader's port."""
+    """Three members running the same program; `port` is the leader's port."""
 
     def __init__(self, name, program, work):
         self.name = name
         self.members = [Server("%s%d" % (name, number), program, work) for number in range(3)]
         for member in self.members:
-            member.together = ",".join("%s=http://127.0.0.1:%d" % (other.name, other.peer) for other in self.members)
+            member.initial_cluster = ",".join(f"{other.name}={other.peer_url}" for other in self.members)
 
     def start(self):
         for member in self.members:
             member.spawn()
         for member in self.members:
             member.wait_healthy()
-        leaders = [member for member in self.members if b"\netcd_server_is_leader 1\n" in member.get("/metrics")]
+        leaders = [member for member in self.members if member.metric("etcd_server_is_leader", default=0)]
         if not leaders:
             raise Failure("%s: none of the three members leads" % self.name)
-        self.client = leaders[0].client
+        self.port = leaders[0].port
 
     def processor_time(self):
         return sum(member.processor_time() for member in self.members)
@@ -73,13 +72,13 @@ class Three:
 
 def h2load(server, call, connections, streams, seconds, work, tls=False):
     path, body = CALLS[call]
-    body_file = os.path.join(work, "body")
+    body_file = work.path("body")
     with open(body_file, "wb") as f:
         f.write(body)
     out = run_program(
         ["h2load", "-D", str(seconds), "-c", str(connections), "-m", str(streams), "-t", "1",
          "-H", "content-type: application/grpc", "-H", "te: trailers", "-d", body_file,
-         ("https://127.0.0.1:%d%s" if tls else "http://127.0.0.1:%d%s") % (server.secure if tls else server.client, path)])
+         ("https://127.0.0.1:%d%s" if tls else "http://127.0.0.1:%d%s") % (server.secure if tls else server.port, path)])
     rate = float(re.search(r"finished in [^,]+, ([0-9.]+) req/s", out).group(1))
     failed = re.search(r"(\d+) failed, (\d+) errored, (\d+) timeout", out).groups()
     if any(int(x) for x in failed):
@@ -111,23 +110,22 @@ def main():
     if not shutil.which("h2load"):
         sys.exit("bench: h2load is missing (Debian: nghttp2-client)")
     end_on_signal()
-    work = tempfile.mkdtemp(prefix="etcd-bench")
     steps = Steps("bench")
     servers = []
-    try:
-        certificate = make_certificate(work) if options.tls else None
-        servers = [Server(name, program, work, certificate)
-                   for name, program in (("ours", options.ours), ("peer", options.peer)) if program]
-        run(servers, options, work, steps)
-        for server in servers:
-            server.stop()
-        three_members(options, work, steps)
-    except Failure as failure:
-        steps.note("the rest", failure)
-    finally:
-        for server in servers:
-            server.kill()
-        shutil.rmtree(work, ignore_errors=True)
+    with Sandbox() as work:
+        try:
+            certificate = make_certificate(work) if options.tls else None
+            servers = [Server(name, program, work, certificate)
+                       for name, program in (("ours", options.ours), ("peer", options.peer)) if program]
+            run(servers, options, work, steps)
+            for server in servers:
+                server.stop()
+            three_members(options, work, steps)
+        except Failure as failure:
+            steps.note("the rest", failure)
+        finally:
+            for server in servers:
+                server.kill()
     sys.exit(steps.status())
 
 

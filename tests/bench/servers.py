@@ -11,12 +11,15 @@ import struct
 import subprocess
 import sys
 import time
-import urllib.error
-import urllib.request
+import types
+
+import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir))
-import wire  # noqa: E402
-from ports import free_port  # noqa: E402
+from harness import wire
+from harness.member import Member
+from harness.sandbox import Sandbox as Sandbox  # for the scripts
+from harness.waiting import wait_for
 
 START_SECONDS = 120
 
@@ -78,108 +81,73 @@ def unit_seconds(text):
     return float(number) * {"us": 1e-6, "ms": 1e-3, "s": 1}[unit]
 
 
-class Server:
-    def __init__(self, name, program, work, certificate=None, directory=None):
-        self.name, self.program = name, program
-        self.together = None  # --initial-cluster, if there are several members
-        self.joins = False  # true: the cluster is already running
-        self.launcher = []  # a command that starts the program
-        self.data = os.path.join(directory or work, name)
-        self.log = open(os.path.join(work, name + ".log"), "w")
-        self.client, self.secure, self.peer = free_port(), free_port(), free_port()
-        self.certificate = certificate
-        self.process = None
+class Server(Member):
+    """Any program that has etcd's flags. What goes wrong is a Failure. With a certificate, `secure` is a second port with TLS."""
 
-    @property
-    def address(self):
-        return "127.0.0.1:%d" % self.client
-
-    @property
-    def peer_url(self):
-        return "http://127.0.0.1:%d" % self.peer
+    def __init__(self, name, program, sandbox, certificate=None, directory=None):
+        super().__init__(sandbox, name, "--log-level=error", "--quota-backend-bytes=8589934592",
+                         release=types.SimpleNamespace(etcd=program, ours=False))
+        self.data = os.path.join(directory or sandbox.folder, name)
+        if certificate:
+            self.secure = sandbox.port()
+            self.flags += [f"--listen-client-urls={self.endpoint},https://127.0.0.1:{self.secure}",
+                           f"--cert-file={certificate[0]}", f"--key-file={certificate[1]}"]
 
     def spawn(self):
-        client = "http://" + self.address
-        listen, flags = client, []
-        if self.certificate:
-            listen += ",https://127.0.0.1:%d" % self.secure
-            flags = ["--cert-file=" + self.certificate[0], "--key-file=" + self.certificate[1]]
-        if self.joins:
-            flags += ["--initial-cluster-state=existing"]
         try:
-            self.process = subprocess.Popen(
-                [*self.launcher, self.program, "--name=" + self.name, "--data-dir=" + self.data, *flags,
-                 "--listen-client-urls=" + listen,
-                 "--advertise-client-urls=" + client, "--listen-peer-urls=" + self.peer_url,
-                 "--initial-advertise-peer-urls=" + self.peer_url,
-                 "--initial-cluster=" + (self.together or self.name + "=" + self.peer_url),
-                 "--log-level=error", "--quota-backend-bytes=8589934592"],
-                stdout=self.log, stderr=self.log)
+            super().spawn()
         except OSError as error:
-            raise Failure(f"{self.program} cannot be started: {error.strerror}") from None
+            raise Failure(f"{self.release.etcd} cannot be started: {error.strerror}") from None
 
     def start(self):
+        """Returns the seconds until it is healthy."""
         began = time.monotonic()
         self.spawn()
         self.wait_healthy()
         return time.monotonic() - began
 
-    def get(self, path):
-        with urllib.request.urlopen("http://" + self.address + path, timeout=1) as answer:
-            return answer.read()
-
     def post(self, path, fields, timeout=600):
         """Makes a call through the JSON gateway. Byte strings are encoded in base64."""
-        body = json.dumps({name: base64.b64encode(value).decode() if isinstance(value, bytes) else value
-                           for name, value in fields.items()}).encode()
+        body = {name: base64.b64encode(value).decode() if isinstance(value, bytes) else value for name, value in fields.items()}
         try:
-            with urllib.request.urlopen(urllib.request.Request("http://" + self.address + path, body), timeout=timeout) as answer:
-                return json.load(answer)
-        except urllib.error.HTTPError as error:
-            raise Failure(f"{path}: {error.read().decode(errors='replace').strip()}") from None
+            answer = self.http(path, body, timeout=timeout)
         except OSError as error:
             raise Failure(f"{path}: {error}") from None
+        if answer.status != 200:
+            raise Failure(f"{path}: {answer.text.strip()}")
+        return json.loads(answer.text)
 
     def complaint(self):
         """Returns the last line of the server's log."""
-        with open(self.log.name, errors="replace") as log:
-            lines = log.read().split("\n")
-        return next((line for line in reversed(lines) if line.strip()), "its log is empty")
+        return (self.log().strip() or "its log is empty").splitlines()[-1]
 
     def wait_until(self, what, is_so):
-        limit = time.monotonic() + START_SECONDS
-        while True:
-            try:
-                if is_so():
-                    return
-            except (OSError, Failure):
-                pass
-            if self.process.poll() is not None:
+        def look():
+            if not self.running:
                 raise Failure(f"{self.name} ended before it was {what}: {self.complaint()}")
-            if time.monotonic() > limit:
-                raise Failure(f"{self.name} was not {what} after {START_SECONDS} s: {self.complaint()}")
-            time.sleep(0.002)
+            with contextlib.suppress(OSError, Failure):
+                return is_so()
+        try:
+            wait_for(what, look, START_SECONDS, pause=0.002)
+        except pytest.fail.Exception:
+            raise Failure(f"{self.name} was not {what} after {START_SECONDS} s: {self.complaint()}") from None
 
     def wait_healthy(self):
-        self.wait_until("healthy", lambda: b'"true"' in self.get("/health"))
+        self.wait_until("healthy", lambda: '"true"' in self.http("/health", timeout=1).text)
 
     def stop(self):
-        self.process.send_signal(signal.SIGTERM)
+        if self.process is None:
+            return
+        self.process.terminate()
         try:
-            self.process.wait(30)
-        except subprocess.TimeoutExpired:
+            self.ended(30)
+        except pytest.fail.Exception:
             self.kill()
             raise Failure(f"{self.name} did not end within 30 s of SIGTERM") from None
 
-    def kill(self):
-        if self.process and self.process.poll() is None:
-            self.process.kill()
-            self.process.wait()
-
     def resident(self):
         """Returns the resident memory in megabytes."""
-        with open("/proc/%d/status" % self.process.pid) as f:
-            return int(re.search(r"VmRSS:\s+(\d+)", f.read()).group(1)) / 1024
+        return self.memory() / 2**20
 
     def processor_time(self):
         """Returns the seconds that all threads have used, in the kernel, too."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Measures the slowest requests: how long small puts, gets and events take during other work, with our etcd and a real one.
 
 usage: tail.py --ours DIR/etcd [--peer etcd] [--megabytes M] [--rate R] [--seconds S] [--only WORD,...]
@@ -23,12 +23,11 @@ import shutil
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from machine import Disk, Probe, fdatasync_time, round_trip_time
-from servers import Failure, Server, Steps, end_on_signal, frame, run_program
+from servers import Failure, Sandbox, Server, Steps, end_on_signal, frame, run_program
 
 PROGRAMS = os.path.join(os.getcwd(), "tests/bench")  # where make builds them
 VALUE = 1000
@@ -113,7 +112,7 @@ class Side:
 
     def ask(self, fields, path, clients, rate, size=0):
         """Sends `rate` requests per second for options.seconds."""
-        body = os.path.join(self.work, "body")
+        body = os.path.join(self.work.folder, "body")
         with open(body, "wb") as file:
             file.write(frame(fields))
         run_program(["h2load", "-D", self.options.seconds, "-c", clients, "-m", 1, "--rps", max(1, rate // clients), "-w", 24,
@@ -168,11 +167,11 @@ def catch_up(side):
 
 def member_joins(side):
     """Adds a learner, as the cluster would have to wait for the disk of a voter."""
-    learner = Server(side.server.name + "-learner", side.server.program, side.work, directory=side.options.data)
+    learner = Server(side.server.name + "-learner", side.server.release.etcd, side.work, directory=side.options.data)
     side.server.post("/v3/cluster/member/add", {"peerURLs": [learner.peer_url], "isLearner": True})
-    learner.together = f"{side.server.name}={side.server.peer_url},{learner.name}={learner.peer_url}"
-    learner.joins = True
-    learner.launcher = ["nice"]  # in a real cluster it would not take processors from the leader
+    learner.initial_cluster = f"{side.server.name}={side.server.peer_url},{learner.name}={learner.peer_url}"
+    learner.flags.append("--initial-cluster-state=existing")
+    learner.wrapper = ["nice"]  # in a real cluster it would not take processors from the leader
     side.learner = learner
     catch_up(side)
 
@@ -308,7 +307,7 @@ def print_rows(title, results, undisturbed):
 
 def single_put_time(side):
     """Sends one put after the other on one connection and returns the median time. Ignores the first half, which fills caches."""
-    body, log = (os.path.join(side.work, name) for name in ("body", "requests"))
+    body, log = (os.path.join(side.work.folder, name) for name in ("body", "requests"))
     with open(body, "wb") as file:
         file.write(frame({1: b"single", 2: b"v" * 256}))
     run_program(["h2load", "-n", 4000, "-c", 1, "-m", 1, "--log-file=" + log, "-H", "content-type: application/grpc",
@@ -395,15 +394,12 @@ def main():
     if not shutil.which("h2load"):
         sys.exit("tail: h2load is missing (Debian: nghttp2-client)")
     end_on_signal()
-    work = tempfile.mkdtemp(prefix="etcd-tail")
-    options.data = options.data or work
     steps = Steps("bench-tail")
     table = collections.defaultdict(lambda: collections.defaultdict(list))
-    try:
+    with Sandbox() as work:
+        options.data = options.data or str(work.folder)
         for _ in range(options.rounds):
             run_round(options, work, steps, table)
-    finally:
-        shutil.rmtree(work, ignore_errors=True)
     if options.rounds > 1 and table:
         print_medians(table, options.rounds)
     sys.exit(steps.status())
