@@ -90,10 +90,10 @@ class Terminal:
     def settle(self, rest=0):
         """Reads until all keys are handled, the servers have answered, and no frame is half drawn. rest: for how long all must
         sleep, to outlast short timers."""
-        deadline = time.monotonic() + self.settle_limit
-        while time.monotonic() < deadline:
+        begun = time.monotonic()
+        while (waited := time.monotonic() - begun) < self.settle_limit:
             rests = not self._has_unread_keys() and are_at_rest([self.child.pid, *self.sandbox.pids()], rest)
-            if not self.read(0 if rests else 0.005) and rests:
+            if not self.read(0 if rests else min(0.005 + waited / 2, 0.1)) and rests:
                 return
 
     def pump(self, seconds):
@@ -162,15 +162,13 @@ class Terminal:
                 self.pump(0.08)
         return self
 
-    def mouse(self, button, x, y):
+    def mouse(self, button, x, y, times=1):
         """Sends a mouse event. Button 0 is the left one; 64 and 65 turn the wheel up and down."""
-        if re.search(rb"\x1b\[\?10[0-9;]*1006", self.raw) is not None:
-            self.send(f"\x1b[<{button};{x + 1};{y + 1}M" + (f"\x1b[<0;{x + 1};{y + 1}m" if button == 0 else ""))
-            return
-        self.child.send(b"\x1b[M" + bytes((button + 32, x + 33, y + 33)))
-        if button == 0:
-            self.child.send(b"\x1b[M" + bytes((3 + 32, x + 33, y + 33)))
-        self.settle()
+        if re.search(rb"\x1b\[\?10[0-9;]*1006", self.raw):
+            press, release = (b"\x1b[<%d;%d;%d%c" % (button, x + 1, y + 1, end) for end in b"Mm")
+        else:
+            press, release = (b"\x1b[M" + bytes((code + 32, x + 33, y + 33)) for code in (button, 3))
+        self.send((press + release if button == 0 else press) * times)
 
     def resize(self, width, height):
         self.screen.resize(height, width)

@@ -3,13 +3,13 @@ import os
 import re
 import time
 import urllib.error
-from pathlib import Path
 
 import grpc
 import pytest
 
 LIMIT = 30  # seconds; what takes longer has failed
-_STATUS = re.compile(rb"^State:\s+(\S).*^voluntary_ctxt_switches:\s+(\d+)", re.M | re.S)
+_STATE, _SLEEPS = re.compile(rb"\nState:\s+(\S)"), re.compile(rb"\nvoluntary_ctxt_switches:\s+(\d+)")
+_LISTS_CHILDREN = os.path.exists("/proc/thread-self/children")  # not every kernel does
 
 
 def wait_for(what, look, limit=LIMIT, pause=0.02):
@@ -37,15 +37,22 @@ def holds_for(what, look, seconds, pause=0.02):
         time.sleep(pause)
 
 
+def _read(path):
+    """A terminal reads many of these files after each key, and pathlib would take most of that time."""
+    with open(path, "rb", buffering=0) as file:
+        return file.read(8192)
+
+
 def _threads(pids):
     """Yields the state of each thread, and how often it has gone to sleep."""
     for pid in pids:
         if not os.path.exists(f"/proc/{pid}"):
             continue
-        for thread in Path(f"/proc/{pid}/task").iterdir():
-            yield _STATUS.search((thread / "status").read_bytes()).groups()
-            if (thread / "children").exists():  # not every kernel has this file
-                yield from _threads(map(int, (thread / "children").read_bytes().split()))
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            status = _read(f"/proc/{pid}/task/{thread}/status")
+            yield _STATE.search(status)[1], _SLEEPS.search(status)[1]
+            if _LISTS_CHILDREN:
+                yield from _threads(map(int, _read(f"/proc/{pid}/task/{thread}/children").split()))
 
 
 def are_at_rest(pids, seconds=0):
@@ -54,9 +61,11 @@ def are_at_rest(pids, seconds=0):
     A thread that waits for the processor or the disk does not sleep. So if all threads sleep at the same moment, they have
     handled all that they were sent, and only a timer or new input makes them go on."""
     try:
-        before = list(_threads(pids))
-        if any(state not in b"STZ" for state, _ in before):
-            return False
+        before = []
+        for state, sleeps in _threads(pids):
+            if state not in b"STZ":
+                return False
+            before.append((state, sleeps))
         time.sleep(seconds)
         return list(_threads(pids)) == before
     except (FileNotFoundError, ProcessLookupError):  # a thread has just ended
