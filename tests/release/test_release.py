@@ -76,7 +76,7 @@ def test_release_has_the_manual_pages_and_their_guides(release):
 
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_release_has_the_notice_of_every_library_in_a_program(release, program):
-    linked = libraries_among(re.findall(r"^/\S+/(lib[^/]+\.a)\(", (WORK / f"maps/{program}.map").read_text(), re.M))
+    linked = libraries_among(re.findall(r"^/\S+/(lib[\w-]+\.a)\(", (WORK / f"maps/{program}.map").read_text(), re.M))
     noticed = noticed_libraries(program)
     assert linked | {"uthash.h"} == set(noticed)
     for _, package in noticed.values():
