@@ -150,9 +150,9 @@ def test_a_member_that_joins_drops_the_origin_of_another_cluster(sandbox, member
     add_again(cluster, newcomer, newcomer_id)
     shutil.copytree(member.data, newcomer.data, ignore=shutil.ignore_patterns("snap", "wal"))
     origin = newcomer.data / "member/origin"
-    assert origin.exists()
+    origin.write_text("origin 1\nrevision 1234\n")
     newcomer.start()
-    assert not origin.exists()
+    assert origin.read_text() == (cluster.others(newcomer)[0].data / "member/origin").read_text()
 
 
 def test_restored_members_ignore_one_that_was_down_meanwhile(sandbox):
