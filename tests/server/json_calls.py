@@ -8,8 +8,8 @@ import socket
 from harness.waiting import LIMIT
 
 NEWER_FIELDS = re.compile(r',"(hash_revision|storageVersion|dbSizeQuota|downgradeInfo)":("[^"]*"|\{[^}]*\})')  # of 3.6
-VOLATILE = re.compile(r'"(cluster_id|member_id|raft_term|memberID|leader|raftIndex|raftAppliedIndex|raftTerm|dbSize|dbSizeInUse|hash)"'
-                      r':("[^"]*"|\d+)')
+VOLATILE = re.compile(r'"(cluster_id|member_id|raft_term|memberID|leader|raftIndex|raftAppliedIndex|raftTerm|'
+                      r'dbSize|dbSizeInUse|hash)":("[^"]*"|\d+)')
 
 
 def b64(text):

@@ -237,7 +237,8 @@ def test_endless_headers_are_survived(connect, data, times):
 @plain_and_tls
 def test_a_header_of_4_kb_that_is_referenced_12000_times_is_survived(connect):
     headers = PUT_HEADERS + b"\x40\x01a\x7f" + varint(3900 - 127) + b"b" * 3900 + b"\xbe" * 12000
-    flood(connect(timeout=2), (frame(h2.HEADERS, END_HEADERS | END_STREAM, stream, headers) for stream in range(1, 200 * ROUNDS, 2)))
+    streams = range(1, 200 * ROUNDS, 2)
+    flood(connect(timeout=2), (frame(h2.HEADERS, END_HEADERS | END_STREAM, stream, headers) for stream in streams))
 
 
 @tls_in_soak
@@ -313,7 +314,7 @@ def test_idle_connections_cost_little(server, connect):
 
 @only_tls
 def test_unfinished_and_broken_handshakes_delay_nobody_and_are_closed(server, connect):
-    """There are more than a member allows at a time, so it closes the oldest. What may still become a handshake has ten seconds."""
+    """There are too many, so the member closes the oldest. What may still become a handshake has ten seconds."""
     def start(data):
         raw = connect(plain=True, preface=False)
         raw.send(data)
@@ -328,7 +329,8 @@ def test_unfinished_and_broken_handshakes_delay_nobody_and_are_closed(server, co
     oldest.expect_closed("the oldest")
     garbage = [generator.randbytes(65536), bytes(5000), b"GET / HTTP/1.1\r\n\r\n", h2.PREFACE, b"\x15\x03\x01\0\2\2\x28",
                b"\x16\x03\x01\xff\xff" + b"x" * 70000, b"\x16\x03\x01\0\4\x01\xff\xff\xff" * 1000, b"\x16\x03\x01\0\0" * 10000,
-               b"\x16\x03\x01\0\1\1" * 10000, HELLO + generator.randbytes(505), b"\x17\x03\x03\x40\x00" + generator.randbytes(16384)]
+               b"\x16\x03\x01\0\1\1" * 10000, HELLO + generator.randbytes(505),
+               b"\x17\x03\x03\x40\x00" + generator.randbytes(16384)]
     for data, raw in [(data, start(data)) for data in garbage]:
         raw.expect_closed(f"{data[:30]}", LIMIT)
     slow.expect_closed("the slow one", LIMIT)
@@ -336,8 +338,8 @@ def test_unfinished_and_broken_handshakes_delay_nobody_and_are_closed(server, co
 
 @only_tls
 def test_renegotiation_is_refused(server, certificates):
-    done = run(installed("openssl"), "s_client", "-connect", server.address, "-tls1_2", "-CAfile", certificates.authority.certificate,
-               "-cert", certificates.client.certificate, "-key", certificates.client.key,
-               input="R\n" + "GET /health HTTP/1.0\r\n\r\n" * 3, status=None)
+    done = run(installed("openssl"), "s_client", "-connect", server.address, "-tls1_2",
+               "-CAfile", certificates.authority.certificate, "-cert", certificates.client.certificate,
+               "-key", certificates.client.key, input="R\n" + "GET /health HTTP/1.0\r\n\r\n" * 3, status=None)
     assert "RENEGOTIATING" in done.stdout + done.stderr and '"health"' not in done.stdout
     server.wait_for_log("local error: tls: no renegotiation")

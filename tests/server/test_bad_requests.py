@@ -1,4 +1,4 @@
-"""Wrong requests that gRPC can carry get the errors of etcd, word for word. A real etcd answers them too, which proves the table."""
+"""Wrong requests that gRPC can carry get the errors of etcd, word for word. A real etcd proves the table."""
 import random
 
 import pytest
@@ -13,6 +13,7 @@ OUT_OF_RANGE, EXHAUSTED, NOT_FOUND = "OUT_OF_RANGE", "RESOURCE_EXHAUSTED", "NOT_
 UNMARSHAL = "grpc: error unmarshalling request: "
 NO_KEY = INVALID, "etcdserver: key is not provided"
 FUTURE = OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"
+COMPACTED = OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"
 NO_LEASE = NOT_FOUND, "etcdserver: requested lease not found"
 
 # name: (method, request, code, text)
@@ -33,16 +34,17 @@ REQUESTS = {
     "129 operations":
         ("KV/Txn", rpc.TxnRequest(success=[range_op(b"k")] * 129), INVALID, "etcdserver: too many operations in txn request"),
     "empty operation": ("KV/Txn", rpc.TxnRequest(success=[rpc.RequestOp()]), INVALID, "etcdserver: key not found"),
-    "key twice": ("KV/Txn", rpc.TxnRequest(success=[put_op(b"k")] * 2), INVALID, "etcdserver: duplicate key given in txn request"),
+    "key twice":
+        ("KV/Txn", rpc.TxnRequest(success=[put_op(b"k")] * 2), INVALID, "etcdserver: duplicate key given in txn request"),
     "future range": ("KV/Range", rpc.RangeRequest(key=b"k", revision=1 << 40), *FUTURE),
     "future compaction": ("KV/Compact", rpc.CompactionRequest(revision=1 << 40), *FUTURE),
     "future hash": ("Maintenance/HashKV", rpc.HashKVRequest(revision=99999), *FUTURE),
-    "negative compaction":
-        ("KV/Compact", rpc.CompactionRequest(revision=-1), OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"),
+    "negative compaction": ("KV/Compact", rpc.CompactionRequest(revision=-1), *COMPACTED),
     "put with unknown lease": ("KV/Put", rpc.PutRequest(key=b"k", lease=99), *NO_LEASE),
     "revoke unknown lease": ("Lease/LeaseRevoke", rpc.LeaseRevokeRequest(ID=99), *NO_LEASE),
     "no value to keep": ("KV/Put", rpc.PutRequest(key=b"none", ignore_value=True), INVALID, "etcdserver: key not found"),
-    "ignored value": ("KV/Put", rpc.PutRequest(key=b"none", value=b"v", ignore_value=True), INVALID, "etcdserver: value is provided"),
+    "ignored value":
+        ("KV/Put", rpc.PutRequest(key=b"none", value=b"v", ignore_value=True), INVALID, "etcdserver: value is provided"),
     "long lease": ("Lease/LeaseGrant", rpc.LeaseGrantRequest(TTL=9000000001), OUT_OF_RANGE, "etcdserver: too large lease TTL"),
 }
 
@@ -101,7 +103,8 @@ def test_an_unknown_sort_order_is_refused(ours):
 def test_damaged_messages_are_survived(ours):
     generator = random.Random(first_seed(7))
     sound = [("KV/Txn", rpc.TxnRequest(success=[put_op(b"k"), range_op(b"k")]).SerializeToString()),
-             ("KV/Range", message({1: "k", 2: "z"})), ("Lease/LeaseGrant", message({1: 5, 2: 77})), ("Maintenance/Status", b"\n\0")]
+             ("KV/Range", message({1: "k", 2: "z"})), ("Lease/LeaseGrant", message({1: 5, 2: 77})),
+             ("Maintenance/Status", b"\n\0")]
     for _ in range(scale(600, in_soak=12000)):
         method, request = generator.choice(sound)
         data = bytearray(request)

@@ -15,8 +15,9 @@ from http2_calls import begin
 @pytest.fixture(scope="module")
 def tuned(module_sandbox):
     return module_sandbox.member(
-        "--max-txn-ops=2", "--max-request-bytes=2000", "--io-threads=2", "--max-cluster-version=3.6", "--max-concurrent-streams=7",
-        "--watch-progress-notify-interval=100ms", "--enable-grpc-gateway=false", "--grpc-keepalive-min-time=1ms", name="tuned").start()
+        "--max-txn-ops=2", "--max-request-bytes=2000", "--io-threads=2", "--max-cluster-version=3.6",
+        "--max-concurrent-streams=7", "--watch-progress-notify-interval=100ms", "--enable-grpc-gateway=false",
+        "--grpc-keepalive-min-time=1ms", name="tuned").start()
 
 
 @pytest.mark.quick

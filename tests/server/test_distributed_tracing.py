@@ -54,7 +54,8 @@ class Collector(grpc.GenericRpcHandler):
 
     def start_member(self, rate, *options, release=OURS, env=None):
         prefix = "--" if release.ours else "--experimental-"
-        flags = [f"{prefix}distributed-tracing-{one}" for one in (f"address=127.0.0.1:{self.port}", f"sampling-rate={rate}", *options)]
+        options = f"address=127.0.0.1:{self.port}", f"sampling-rate={rate}", *options
+        flags = [f"{prefix}distributed-tracing-{option}" for option in options]
         return self.sandbox.member(f"{prefix}enable-distributed-tracing=true", *flags, release=release, env=env).start()
 
 
@@ -64,7 +65,8 @@ def checked_span(resource, fields):
     assert (fields[1][0].hex() == TRACE) == bool(parent) and any(fields[2][0])
     assert described.pop("net.sock.peer.addr", "127.0.0.1") == "127.0.0.1"
     described.pop("net.sock.peer.port", None)
-    return Span(fields[5][0].decode(), fields[6][0], described, resource, fields.get(3), fields_of(fields.get(15, [b""])[0]), parent)
+    status = fields_of(fields.get(15, [b""])[0])
+    return Span(fields[5][0].decode(), fields[6][0], described, resource, fields.get(3), status, parent)
 
 
 def spans_of_calls(sandbox, rate, release=OURS):
@@ -86,7 +88,8 @@ def spans(module_sandbox):
 
 @pytest.mark.quick
 def test_every_call_has_a_span_unless_its_caller_is_not_sampled(spans):
-    assert [span.name for span in spans] == [f"etcdserverpb.{method}" for method, _, metadata in CALLS if UNSAMPLED not in metadata]
+    sampled = [f"etcdserverpb.{method}" for method, _, metadata in CALLS if UNSAMPLED not in metadata]
+    assert [span.name for span in spans] == sampled
     assert spans[0].resource.items() >= {"service.name": "store", "service.instance.id": "one"}.items()
 
 
@@ -100,7 +103,8 @@ def test_the_spans_are_those_of_etcd(sandbox, spans):
 
 def test_a_rate_above_a_million_is_refused(sandbox):
     member = sandbox.member("--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{sandbox.port()}")
-    assert "is not from 0 to 1000000" in run(*member.command(f"--distributed-tracing-sampling-rate={ALWAYS + 1}"), status=1).stderr
+    refused = run(*member.command(f"--distributed-tracing-sampling-rate={ALWAYS + 1}"), status=1)
+    assert "is not from 0 to 1000000" in refused.stderr
 
 
 def first_export(collector, env):

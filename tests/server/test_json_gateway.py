@@ -47,7 +47,8 @@ def test_readable_takes_and_gives_what_etcdctl_prints(server):
     assert '"key":"/größe"' in first_lines(server, "watch?readable", {"create_request": create}, 2)[-1]
 
 
-@pytest.mark.parametrize("query, body", [("readable", {"key_base64": "!!"}), ("readable=false", {"key": "ö"})], ids=["on", "off"])
+@pytest.mark.parametrize("query, body", [("readable", {"key_base64": "!!"}), ("readable=false", {"key": "ö"})],
+                         ids=["on", "off"])
 def test_what_must_be_base64_is_checked(server, query, body):
     assert server.http(f"/v3/kv/range?{query}", json.dumps(body, ensure_ascii=False).encode()).status == 400
 
@@ -201,8 +202,8 @@ def test_requests_beyond_the_limit_on_streams_wait(sandbox):
 
 def test_hosts_and_origins_are_checked_on_the_port_for_http(sandbox):
     port, listed, unlisted = sandbox.port(), "http://a.example:1", "http://b.example:1"
-    member = sandbox.member(f"--cors={listed}", "--host-whitelist=127.0.0.1", f"--listen-client-http-urls=http://127.0.0.1:{port}")
-    member.start()
+    member = sandbox.member(f"--cors={listed}", "--host-whitelist=127.0.0.1")
+    member.start(f"--listen-client-http-urls=http://127.0.0.1:{port}")
 
     def put(**headers):
         return member.http("/v3/kv/put", {"key": "Zm9v"}, headers, port=port)
@@ -243,7 +244,7 @@ def test_a_waiting_lock_and_an_observer_outlive_the_leader(sandbox):
         waiting = pool.submit(ask, follower, "lock/lock", name=b64("l"))
         assert observed(observer) == "1"
         # Before it waits, the lock reads a key, and that read may fail together with the leader.
-        wait_for("the second waits", lambda: count(other, b"l") == 2 and follower.metric("etcd_debugging_mvcc_watcher_total") == 1)
+        wait_for("it waits", lambda: count(other, b"l") == 2 and follower.metric("etcd_debugging_mvcc_watcher_total") == 1)
         leader.kill()
         cluster.leader()
         assert not waiting.done()

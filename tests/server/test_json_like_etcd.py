@@ -198,5 +198,6 @@ def test_locks_and_elections_have_the_permissions_of_their_caller(compare, calle
         steps = [(path, answer(member, f"/v3/{path}", body, headers=headers)[-3:]) for path, body in calls]
         if caller == "ann":
             steps.append(first_lines(member, "watch", {"create_request": {"key": b64("b/x")}}, 1, headers))
-        return [re.sub(r'"(\w*revision|rev|lease|key)":"[^"]*"', r'"\1":<>', str(step)) for step in steps] if has_account else steps
+        volatile = re.compile(r'"(\w*revision|rev|lease|key)":"[^"]*"')
+        return [volatile.sub(r'"\1":<>', str(step)) for step in steps] if has_account else steps
     compare(story)

@@ -123,7 +123,8 @@ def test_a_gate_makes_connections_start_from_the_advertised_address(sandbox):
         run(*member.place.command, "ip", "addr", "add", f"{member.peer_host}/24", "dev", member.place.device)
     one.initial_cluster = other.initial_cluster = cluster.initial_cluster()
     cluster.start()
-    shown = run(*one.place.command, installed("ss"), "-Htn", "state", "established", "dst", f"{other.peer_host}:{other.peer_port}")
+    target = f"{other.peer_host}:{other.peer_port}"
+    shown = run(*one.place.command, installed("ss"), "-Htn", "state", "established", "dst", target)
     assert {line.split()[2].rpartition(":")[0] for line in shown.stdout.splitlines()} == {one.peer_host}
     assert one.records("starting an etcd server")[0]["local-address"] == one.peer_host
 

@@ -169,4 +169,4 @@ def test_scrapes_in_protobuf_give_the_same_panels_and_a_killed_member_raises_an_
     assert "MembersDown" not in prometheus.firing()
     prometheus.cluster[0].kill()
     wait_for("the alert", lambda: "MembersDown" in prometheus.firing(), pause=0.2)
-    wait_for("failures to send", lambda: prometheus.query("sum(rate(etcd_network_peer_sent_failures_total[1m])) > 0.01"), pause=0.2)
+    wait_for("failures", lambda: prometheus.query("sum(rate(etcd_network_peer_sent_failures_total[1m])) > 0.01"), pause=0.2)

@@ -21,8 +21,8 @@ FIELDS = {
     "starting etcd server": "local-member-id local-server-version cluster-version",
     "kvstore restored": "current-rev",
     "added member": "cluster-id local-member-id added-peer-id added-peer-peer-urls added-peer-is-learner",
-    "now serving peer/client/metrics":
-        "local-member-id initial-advertise-peer-urls listen-peer-urls advertise-client-urls listen-client-urls listen-metrics-urls",
+    "now serving peer/client/metrics": "local-member-id initial-advertise-peer-urls listen-peer-urls "
+                                       "advertise-client-urls listen-client-urls listen-metrics-urls",
     "serving peer traffic": "address",
     "published local member to cluster through raft": "local-member-id local-member-attributes cluster-id publish-timeout",
     "set initial cluster version": "cluster-id local-member-id cluster-version",

@@ -31,19 +31,21 @@ def test_snapshots_follow_the_count_and_keep_only_the_catchup_entries(sandbox):
     wait_for("the log is compacted", lambda: any(line["compact-index"] > 90 for line in member.records("compacted Raft logs")))
 
 
-def test_surplus_snapshots_and_segments_are_deleted_at_the_start(sandbox):
-    """A segment has 64 MiB. The third begins with about the 97th entry, and the one before is kept until a snapshot covers it."""
+@pytest.mark.parametrize("size, segments", [pytest.param(1, (1, 1, 1), id="one segment"),
+                                            pytest.param(1400000, (3, 2, 1), id="three segments", marks=pytest.mark.soak)])
+def test_surplus_snapshots_and_segments_are_deleted_at_the_start(sandbox, size, segments):
+    """The third segment begins with about the 97th large entry, and the one before is kept until a snapshot covers it."""
     member = sandbox.member("--snapshot-count=10", "--snapshot-catchup-entries=1", "--unsafe-no-fsync")
     member.start("--max-snapshots=0", "--max-wals=0")
 
     def files(kind):
         return list(member.data.glob(f"member/{kind}/*.{kind}"))
     for written in range(0, 110, 10):  # a member that falls behind would make fewer snapshots
-        put_singly(member, 10, b"x" * 1400000)
+        put_singly(member, 10, b"x" * size)
         wait_for("a snapshot", lambda after=written: any(int(file.stem.split("-")[1], 16) > after for file in files("snap")))
     member.stop()
-    assert len(files("snap")) > 4 and len(files("wal")) > 2
-    for kept in (4, 2), (2, 1):
+    assert len(files("snap")) > 4 and len(files("wal")) >= segments[0]
+    for kept in (4, segments[1]), (2, segments[2]):
         member.start(f"--max-snapshots={kept[0]}", f"--max-wals={kept[1]}")
         wait_for(f"{kept} snapshots and segments", lambda kept=kept: (len(files("snap")), len(files("wal"))) == kept)
         member.stop()

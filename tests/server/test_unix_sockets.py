@@ -27,13 +27,15 @@ def start_member(sandbox, name, peers, client, *flags):
 
 
 def put(endpoint, *flags):
-    run(OURS.etcdctl, f"--endpoints={endpoint}", f"--dial-timeout={LIMIT}s", f"--command-timeout={LIMIT}s", *flags, "put", "k", "v")
+    run(OURS.etcdctl, f"--endpoints={endpoint}", f"--dial-timeout={LIMIT}s", f"--command-timeout={LIMIT}s", *flags,
+        "put", "k", "v")
 
 
 @pytest.mark.quick
 def test_member_gateway_proxy_and_etcdctl_use_files_alone(sandbox):
     client, peer, metrics, gateway, proxy, proxy_metrics = (f"localhost:{sandbox.port()}" for _ in range(6))
-    member = start_member(sandbox, "one", {"one": f"unix://{peer}"}, f"unix://{client}", f"--listen-metrics-urls=UNIX://{metrics}")
+    member = start_member(sandbox, "one", {"one": f"unix://{peer}"}, f"unix://{client}",
+                          f"--listen-metrics-urls=UNIX://{metrics}")
     listens_only_on(member, client, peer, metrics)
     put(f"unix://{client}")
     start = "start", f"--endpoints=unix://{client}"
