@@ -449,30 +449,19 @@ static char *read_file(const char *name)
     return text;
 }
 
-/* Every rule must have a row in the guide, and every test function named in a row must exist. */
+/* tests/triage/test_triage_guide.py checks that the tests that the rows name exist. */
 static void the_guide_lists_every_rule(void **state)
 {
     (void)state;
-    char *guide = read_file("doc/triage.md"), *test = read_file("tests/process/triage.py");
+    char *guide = read_file("doc/triage.md");
     for (size_t i = 0; findings_rule_id(i) != NULL; i++) {
         char cell[64];
         snprintf(cell, sizeof(cell), " | %s | ", findings_rule_id(i));
         const char *row = strstr(guide, cell);
         if (row == NULL) print_error("doc/triage.md has no row for %s\n", findings_rule_id(i));
         assert_non_null(row);
-        const char *end = strchr(row, '\n');
-        const char *cause = end;
-        while (cause[-2] != '|') cause--;
-        if (strncmp(cause, "the unit", 8) == 0 || strncmp(cause, "tests/", 6) == 0) continue;
-        size_t size = strcspn(cause, ", |");
-        char definition[80];
-        snprintf(definition, sizeof(definition), "def %.*s(scene)", (int)size, cause);
-        if (strstr(test, definition) == NULL)
-            print_error("nothing causes %s: no %s\n", findings_rule_id(i), definition);
-        assert_non_null(strstr(test, definition));
     }
     free(guide);
-    free(test);
 }
 
 int main(void)

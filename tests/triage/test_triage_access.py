@@ -1,0 +1,101 @@
+"""Logins, certificates, URLs, links and clocks."""
+import re
+import time
+
+import pytest
+from diagnosis import first_is, goes
+from harness import users
+from harness.certificates import Authority, Security
+from harness.programs import OPTIMIZED, installed, run
+from harness.waiting import wait_for
+
+LONG_AGO = "200101000000Z"
+CLOCK_AHEAD = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <time.h>
+int clock_gettime(clockid_t id, struct timespec *now)
+{
+    static int (*real)(clockid_t, struct timespec *);
+    if (real == NULL) real = (int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime");
+    int status = real(id, now);
+    if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE) now->tv_sec += 7;
+    return status;
+}
+"""
+
+
+def test_login_missing(sandbox, release):
+    member = sandbox.member("--bcrypt-cost=4", release=release).start()
+    users.enable(member, "secret")
+    first_is("login-needed", [member], health="UNKNOWN" if release.ours else None)
+    first_is("login-needed", [member], "--user=root:wrong", health="UNKNOWN")
+    goes("login-needed", [member], "--user=root:secret")
+
+
+def serve_with_certificate(sandbox, release, end):
+    """Returns the member, etcdtop's flag, and a function that renews the certificate."""
+    authority = Authority(sandbox.path("ca"), "authority")
+    old, new = (authority.issue("m1", names="IP:127.0.0.1", start=LONG_AGO, end=until) for until in (end, "491231000000Z"))
+    member = sandbox.member(release=release, security=Security(authority, old)).spawn()
+    member.wait_for_log("ready to serve client requests")
+    wait_for("it listens", member.listens)
+    return member, f"--cacert={authority.certificate}", lambda: old.replace(new)
+
+
+def test_certificate_expired(sandbox, release):
+    member, trust, renew = serve_with_certificate(sandbox, release, "210101000000Z")
+    first_is("certificate-expired", [member], trust, health="UNKNOWN", says="expired")
+    renew()
+    goes("certificate-expired", [member], trust)
+
+
+def test_certificate_expires(sandbox, release):
+    member, trust, renew = serve_with_certificate(sandbox, release, time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + 5.5 * 86400)))
+    first_is("certificate-expires", [member], trust, health="DEGRADED", says="in 5 days")
+    renew()
+    goes("certificate-expires", [member], trust)
+
+
+def test_wrong_client_url(sandbox, release):
+    wrong = f"http://127.0.0.1:{sandbox.port()}"
+    member = sandbox.member(release=release).start(f"--advertise-client-urls={wrong}")
+    first_is("client-url-wrong", [member], health="DEGRADED", says=wrong)
+    member.kill()
+    goes("client-url-wrong", [member.start()])
+
+
+@pytest.mark.soak
+def test_wrong_peer_url(cluster, sandbox):
+    leader, victim, wrong = cluster.leader(), cluster.followers()[0], f"http://127.0.0.1:{sandbox.port()}"
+    victim_id = victim.id()
+    cluster.change(lambda client: client.member_update(ID=victim_id, peerURLs=[wrong]), on=leader)
+    victim.kill()  # the fault shows only with new connections
+    victim.start()
+    first_is("peer-url-wrong", cluster, health="DEGRADED", says=wrong)
+    cluster.change(lambda client: client.member_update(ID=victim_id, peerURLs=[victim.peer_url]), on=leader)
+    goes("peer-url-wrong", cluster)
+
+
+@pytest.mark.soak
+def test_partition(sandbox, release):
+    cluster = sandbox.cluster([release] * 3, network=sandbox.network()).start()
+    victim = cluster.followers()[0]
+    time.sleep(5)  # a member that has just started is not reported as cut off
+    cluster.cut(victim)
+    wait_for("it has noticed", lambda: victim.status().leader == 0)
+    first_is("partition", cluster, health="DEGRADED", says=f"{victim} does not reach")
+    cluster.heal()
+    goes("partition", cluster)
+
+
+@pytest.mark.soak
+def test_clock_off(sandbox):
+    library = sandbox.path("clock.so")
+    run(installed("cc"), "-shared", "-fPIC", "-x", "c", "-", "-o", library, "-ldl", input=CLOCK_AHEAD)
+    member = sandbox.member(release=OPTIMIZED, env={"LD_PRELOAD": str(library)}).start()  # a sanitizer must be loaded first
+    finding = first_is("clock-off", [member], health="DEGRADED")
+    assert re.search("is [678] s ahead", finding["text"])  # the Date header has whole seconds
+    member.kill()
+    member.env.clear()
+    goes("clock-off", [member.start()])

@@ -1,0 +1,151 @@
+"""Quotas, full and slow disks, and backups."""
+import os
+
+import pytest
+from diagnosis import MIB, comes, faults, first_is, goes, look, rules, run_next
+from harness.client import grpc, refusal
+from harness.load import Writer
+from harness.programs import installed
+from harness.waiting import wait_for
+
+COMMITS_SOON = "--backend-batch-interval=10ms"
+NO_SPACE = "database space exceeded"
+
+
+def grow(client, key):
+    """Puts half a MiB, as every revision before did, and waits until the size of the database shows it."""
+    written = (client.put(key, os.urandom(MIB // 2)).header.revision - 1) * MIB // 2
+    wait_for("a commit", lambda: client.status_().dbSize >= written)
+
+
+def use_up_quota(client, keys):
+    assert NO_SPACE in refusal(lambda: [grow(client, key) for key in keys]).details()
+
+
+def follow_the_advice(member):
+    """Runs the suggested commands until the member accepts writes again."""
+    steps = []
+    while found := faults(report := look([member])):
+        steps.append((found[0]["id"], found[0]["next"].split()[0]))
+        assert len(steps) < 8, steps
+        compactions = member.log().count("finished scheduled compaction")
+        run_next(found[0], member)
+        if steps[-1][1] == "compaction":
+            member.wait_for_log("finished scheduled compaction", times=compactions + 1)
+        try:  # as clients do all the time: etcd counts what a compaction has freed with the next write that it accepts
+            member.client.put(b"small", b"x")
+        except grpc.RpcError as error:
+            assert NO_SPACE in error.details()
+    assert ("alarm-left", "alarm") in steps
+    assert report["can_write"]
+
+
+def test_quota_used_up(sandbox, release):
+    quota = 32 * MIB
+    member = sandbox.member(f"--quota-backend-bytes={quota}", COMMITS_SOON, release=release).start()
+    while member.client.status_().dbSize < 0.8 * quota:
+        grow(member.client, b"same")
+    first_is("quota-high", [member], health="DEGRADED")
+    use_up_quota(member.client, [b"same"] * 100)
+    first_is("no-space", [member], health="CRITICAL")
+    follow_the_advice(member)
+
+
+def test_quota_full_of_data(sandbox, release):
+    """Without a history to compact, keys must be deleted. That is one revision, but it frees most of the space."""
+    member = sandbox.member(f"--quota-backend-bytes={8 * MIB}", COMMITS_SOON, release=release).start()
+    use_up_quota(member.client, [b"data/%d" % number for number in range(100)])
+    member.client.compact(member.client.revision())
+    first_is("no-space", [member], health="CRITICAL", says="the history is compacted")
+    member.client.delete(b"data/", range_end=b"data0")
+    follow_the_advice(member)
+
+
+def test_disk_full(sandbox):
+    """The disk fills up with other files. The member must say so in time, and start again as soon as a part of them is gone."""
+    member = sandbox.member()
+    sandbox.small_disk(member.data, 200)
+    first_is("disk-full", [member.start()], health="DEGRADED", says="nearly full")
+    junk = member.data / "junk"
+    junk.write_bytes(bytes(120 * MIB))
+    acknowledged = []
+    with pytest.raises(grpc.RpcError):
+        for number in range(100):
+            acknowledged.append(member.client.put(b"fill/%d" % number, os.urandom(MIB)))
+    assert acknowledged
+    member.ended()
+    assert "the disk is full; free space on it, then start this member again" in member.log()
+    os.truncate(junk, 104 * MIB)
+    assert member.start().client.everything(count_only=True).count >= len(acknowledged)
+    member.kill()
+    sandbox.small_disk(member.data, 2000)
+    goes("disk-full", [member.start()])
+
+
+def test_backups_fail(sandbox, monkeypatch):
+    folder = sandbox.path("backups")
+    member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder}", "--backup-interval=1s").start()
+    wait_for("a backup", lambda: list(folder.glob("*.db")))
+    folder.rename(sandbox.path("gone"))  # in one step, since the member keeps adding files
+    folder.touch()  # permissions do not stop root, so a file takes its place
+    comes([member], says="the last attempt failed")
+    monkeypatch.chdir(sandbox.folder)
+    run_next(first_is("backup-late", [member], says="the last attempt failed"), member)
+    assert sandbox.path("backup.db").exists()
+
+
+@pytest.mark.soak
+def test_fragmented(sandbox, release):
+    member = sandbox.member(COMMITS_SOON, release=release).start()
+    for number in range(80):
+        member.client.put(b"fill/%d" % number, os.urandom(MIB // 2))
+    member.client.compact(member.client.delete(b"fill/", range_end=b"fill0").header.revision)
+    comes([member])
+    run_next(first_is("fragmented", [member]), member)
+    goes("fragmented", [member])
+
+
+@pytest.mark.soak
+def test_no_compaction(sandbox, release):
+    member = sandbox.member(f"--quota-backend-bytes={16 * MIB}", release=release).start()
+    member.client.fill([(b"counter", b"x" * 300)] * 20_000)
+    run_next(first_is("no-compaction", [member], health="DEGRADED"), member)
+    goes("no-compaction", [member])
+
+
+def slow_down_disk(member, milliseconds):
+    """Delays every sync until the process that is returned is stopped."""
+    strace = member.sandbox.spawn(installed("strace"), "-f", "-p", member.pid, "-e", "trace=fdatasync,fsync",
+                                  "-e", f"inject=fdatasync,fsync:delay_exit={milliseconds * 1000}")
+    strace.wait_for_log("attached")
+    return strace
+
+
+@pytest.mark.soak
+@pytest.mark.timed
+def test_slow_disks(cluster):
+    victim, writer = cluster.followers()[0], Writer(cluster)
+    delays = [slow_down_disk(victim, 150)]
+    writer.goes_on(10)
+    first_is("disk-slow", cluster, health="DEGRADED", says=victim.name, interval="2s")
+    delays += [slow_down_disk(other, 150) for other in cluster.others(victim)]
+    writer.goes_on(5)
+    first_is("disks-slow", cluster, health="DEGRADED", interval="3s")
+    for delay in delays:
+        delay.stop()
+    wait_for("the disks are quick again", lambda: not {"disk-slow", "disks-slow"} & set(rules(look(cluster))))
+
+
+@pytest.mark.soak
+def test_disk_hangs(cluster, release):
+    """The leader's disk finishes nothing for a while. Another member must lead, and nothing may be lost. etcd itself does not
+    answer then."""
+    rule, victim = "disk-hangs" if release.ours else "member-hangs", cluster.leader()
+    delay = slow_down_disk(victim, 20_000)
+    writer = Writer(cluster, pause=0.01)
+    cluster.leader(among=cluster.others(victim))
+    first_is(rule, cluster, health="DEGRADED", says=victim.name)
+    delay.stop()
+    writer.finish()
+    goes(rule, cluster)
+    writer.check(victim)

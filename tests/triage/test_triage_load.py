@@ -1,0 +1,105 @@
+"""Clients that do harm, and those that only keep a cluster busy."""
+import os
+import threading
+import time
+
+import pytest
+from diagnosis import DISKS, MIB, faults, first_is, goes, look, rules
+from harness import options
+from harness.client import rpc
+from harness.load import Load, Worker
+from harness.waiting import wait_for
+
+pytestmark = pytest.mark.soak
+
+
+class Nuisance(Worker):
+    def __init__(self, cluster, act):
+        self.act = act
+        super().__init__(cluster, loyal=True)
+
+
+@pytest.fixture
+def single(sandbox, release):
+    return sandbox.cluster([release]).start()
+
+
+def fires_only_during(rule, cluster, act, says, clients):
+    assert rule not in rules(look(cluster))
+    nuisances = [Nuisance(cluster, act) for _ in range(clients)]
+    wait_for("the clients are at work", lambda: all(nuisance.done > 3 for nuisance in nuisances))
+    first_is(rule, cluster, health="DEGRADED", says=says, interval="1s")
+    for nuisance in nuisances:
+        nuisance.finish()
+    goes(rule, cluster)
+
+
+@pytest.mark.timed
+def test_hot_key(single):
+    value = os.urandom(100_000)
+    fires_only_during("hot-key", single, lambda client: client.fill([(b"/config/state", value), (b"/other", b"x")]), "/config/state", 4)
+
+
+@pytest.mark.timed
+def test_reads_everything(single):
+    single[0].client.fill((b"fill/%d" % number, os.urandom(MIB // 2)) for number in range(32))
+    fires_only_during("reads-everything", single, lambda client: client.everything(), "range requests/s", 2)
+
+
+@pytest.mark.timed
+def test_lease_storm(single):
+    def grant(client):
+        for call in [client.later("grant_", TTL=60) for _ in range(100)]:
+            call.result()
+    fires_only_during("lease-storm", single, grant, "too many new leases", 2)
+
+
+def test_slow_watchers(member, sandbox):
+    over = threading.Event()
+    sandbox.defer(over.set)
+
+    def requests():
+        yield from [rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"watched"))] * 1000
+        over.wait()
+    unread = member.connect().watch(requests())
+    wait_for("the watchers exist", lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 1000)
+    for _ in range(40):
+        member.client.put(b"watched", os.urandom(50_000))
+    first_is("slow-watchers", [member], health="DEGRADED", says="behind", interval="1s")
+    unread.cancel()
+    goes("slow-watchers", [member])
+
+
+@pytest.mark.timed
+def test_member_far_behind(sandbox, release):
+    """The link takes seconds, and there are more writes in that time than the rule allows."""
+    cluster = sandbox.cluster([release] * 3, network=sandbox.network(slow=True)).start()
+    cluster.move_leader(cluster[0])  # the clients write there
+    victim = cluster[2]
+    victim.place.delay(2500)
+
+    def put(client):
+        for call in [client.later("put_", key=b"many", value=b"x") for _ in range(1000)]:
+            call.result()
+    nuisances = [Nuisance(cluster, put) for _ in range(3)]
+    wait_for("it falls behind", lambda: any(one["id"] == "behind" and victim.name in one["text"] for one in faults(look(cluster))))
+    for nuisance in nuisances:
+        nuisance.finish()
+    victim.place.delay(0)
+    goes("behind", cluster)
+
+
+def test_no_rule_fires_on_a_busy_cluster_and_only_the_right_one_in_a_rolling_restart(cluster):
+    def unexpected(*allowed):
+        return faults(look(cluster, interval="1s"), but=(*DISKS, *allowed))
+    load, end = Load(cluster), time.monotonic() + 10 * options.seconds
+    while time.monotonic() < end:
+        assert unexpected() == []
+    for member in cluster:
+        member.stop()
+        cluster.leader()
+        assert unexpected("member-down") == []
+        member.start()
+        load.goes_on()
+        assert unexpected() == []
+    load.finish()

@@ -1,0 +1,143 @@
+"""Members that do not answer, that do not belong, or whose data differs."""
+import json
+import tarfile
+
+import pytest
+from diagnosis import comes, faults, first_is, goes, run_next
+from harness.client import rpc
+from harness.programs import ETCD35, OURS, built, run
+from harness.waiting import wait_for
+
+
+def test_follower_killed(cluster):
+    victim, other = cluster.followers()
+    victim.kill()
+    first_is("member-down", cluster, health="DEGRADED", says=victim.name)
+    first_is("member-down", [other], says=victim.name)
+    victim.start()
+    goes("member-down", cluster)
+
+
+def test_leader_killed(cluster):
+    victim = cluster.leader()
+    victim.kill()
+    cluster.leader()
+    first_is("member-down", cluster, health="DEGRADED", says=victim.name)
+    victim.start()
+    goes("member-down", cluster)
+
+
+def test_member_stopped(cluster):
+    victim = cluster.followers()[0]
+    victim.freeze()
+    first_is("member-hangs", cluster, health="DEGRADED", says=victim.name)
+    victim.thaw()
+    goes("member-hangs", cluster)
+
+
+def test_quorum_lost(cluster):
+    survivor, *victims = cluster
+    for victim in victims:
+        victim.kill()
+    wait_for("the survivor has noticed", lambda: survivor.status().leader == 0)
+    first_is("quorum-lost", cluster, health="CRITICAL", says="1 of 3")
+    first_is("quorum-lost", [survivor], health="CRITICAL", says="1 of 3")
+    survivor.kill()
+    report = goes("quorum-lost", cluster.start())
+    assert (report["can_write"], report["may_fail"]) == (True, 1)
+
+
+@pytest.mark.quick
+def test_nothing_reachable(sandbox):
+    first_is("nothing-reachable", sandbox.cluster(), health="UNKNOWN")
+
+
+def test_two_clusters(cluster, sandbox, release):
+    other = sandbox.member(release=release).start()
+    first_is("two-clusters", [*cluster, other], says=other.endpoint)
+    first_is("two-clusters", [other, *cluster], says=other.endpoint)
+    goes("two-clusters", cluster)
+
+
+def test_added_and_never_started(sandbox, release):
+    cluster = sandbox.cluster([release] * 3, "--strict-reconfig-check=false").start()  # the check refuses for five seconds
+    cluster.add(f"http://127.0.0.1:{sandbox.port()}")
+    run_next(first_is("member-unstarted", cluster, health="DEGRADED", says="counts as a voter"), cluster[0])
+    goes("member-unstarted", cluster)
+
+
+@pytest.mark.soak
+def test_learner_left(cluster, release):
+    learner = cluster.join(release=release, learner=True)
+    comes(cluster, says="has caught up")
+    run_next(first_is("learner-ready", cluster, says=learner.name), cluster[0])
+    goes("learner-ready", cluster)
+
+
+@pytest.mark.soak
+def test_even_voters(sandbox, release):
+    cluster = sandbox.cluster([release] * 4).start()
+    first_is("even-voters", cluster, says="4 voters")
+    cluster.remove(cluster.followers()[0])
+    goes("even-voters", cluster)
+
+
+@pytest.mark.soak
+def test_mixed_versions(sandbox):
+    first_is("versions-mixed", sandbox.cluster([OURS, OURS, ETCD35]).start(), says="m3 runs 3.5")
+
+
+@pytest.mark.soak
+def test_version_held_back(sandbox):
+    member = sandbox.member("--max-cluster-version=3.6").start()
+    goes("version-held-back", [member])
+    member.ctl("downgrade", "enable", "3.5")
+    comes([member])
+    run_next(first_is("version-held-back", [member]), member)
+    goes("version-held-back", [member])
+
+
+@pytest.mark.soak
+def test_leader_flapping(cluster):
+    for _ in range(6):
+        cluster.move_leader(cluster.followers()[0])
+    first_is("leader-flaps", cluster, health="DEGRADED")
+    for member in cluster:  # resets the counters; otherwise this would take ten quiet minutes
+        member.kill()
+    goes("leader-flaps", cluster.start())
+
+
+def test_data_differs(sandbox):
+    cluster = sandbox.cluster().start()
+    client, victim, tool = cluster[0].client, cluster[2], built("tests/bolt/bolt_tool")
+    client.fill((b"key/%02d" % number, b"value") for number in range(40))
+    client.compact(client.revision() - 10)
+    cluster.catch_up()
+    victim.stop()
+    key, value = run(tool, "dump", victim.db, "key").stdout.splitlines()[-1].split(" ")
+    run(tool, "put", victim.db, "key", key, f"{value[:-2]}{int(value[-2:], 16) ^ 1:02x}")
+    victim.start()
+    first_is("hashes-differ", cluster, says=victim.name)
+    alarm = {"memberID": victim.id(), "alarm": rpc.CORRUPT}
+    client.alarm(action=rpc.AlarmRequest.ACTIVATE, **alarm)
+    first_is("corrupt", cluster, health="CRITICAL", says=victim.name)
+    client.alarm(action=rpc.AlarmRequest.DEACTIVATE, **alarm)
+    goes("corrupt", cluster)
+
+
+def test_etcdctl_diagnoses_by_the_same_rules_and_bundles_no_values(cluster, sandbox):
+    asked, victim, archive = cluster.leader(), cluster.followers()[0], sandbox.path("bundle.tar.gz")
+    wait_for("all is well", lambda: asked.ctl("diagnose", status=None).returncode == 0)
+    asked.client.put(b"key", b"a-value-that-nobody-needs-to-see")
+    victim.kill()
+    text = asked.ctl("diagnose", status=1).stdout
+    assert f"{victim} is down" in text
+    assert f"next      etcdctl --endpoints={victim.endpoint} endpoint health" in text
+    assert faults(json.loads(asked.ctl("diagnose", "-w", "json", status=1).stdout))[0]["id"] == "member-down"
+    asked.ctl("bundle", archive)
+    with tarfile.open(archive) as packed:
+        files = {entry.name.split("/", 1)[1]: packed.extractfile(entry).read() for entry in packed}
+    assert faults(json.loads(files["report.json"]))[0]["id"] == "member-down"
+    assert len([name for name in files if name.endswith("metrics.txt")]) == 2
+    assert [name for name, content in files.items() if b"nobody-needs-to-see" in content] == []
+    asked.ctl("bundle", archive, status=1)  # it overwrites no file
