@@ -1,211 +1,170 @@
-#!/usr/bin/env python3
-"""Tests export, import and diff with real servers: keys of every kind must be the same after they were saved to a file.
-
-    test_transfer.py --etcdctl FILE --etcd FILE
-
-TRANSFER_KEYS=100000 runs the long form. REPL_ETCDCTL and REPL_ETCD in the environment also set the programs.
-"""
+"""export, import, diff and bundle: keys of every kind must be the same after they were saved to a file."""
 import base64
 import hashlib
 import json
-import os
-import pathlib
 import random
-import re
-import shutil
 import socket
-import subprocess
-import sys
 import tarfile
-import tempfile
-import types
-import unittest
+from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import Cluster, own_environment, run_tests  # noqa: E402
+import pytest
+from harness.options import scale
+from harness.programs import OURS, run
 
-KEYS = int(os.environ.get('TRANSFER_KEYS', '800'))
+JSON_LINES = '{"key":"/form/1","value":"é😀"}\r\n{"key":"/form/2"}'
+YAML = "- key: /form/1\n  value: é😀\n", "- key: /form/2\n"
 
 
-def member(name, value):
-    """Returns the field as export writes it, so that files can be compared."""
+def field(name, value):
+    """As export writes it, so that files can be compared."""
     try:
         return {name: value.decode()}
     except UnicodeDecodeError:
-        return {name + '_base64': base64.b64encode(value).decode()}
+        return {f"{name}_base64": base64.b64encode(value).decode()}
 
 
-def values():
-    """Yields values of all kinds in turn."""
+def records(count):
     chance = random.Random(1)
-    kinds = [lambda i: b'', lambda i: b'text %d' % i, lambda i: bytes(chance.randrange(256) for _ in range(40)),
-             lambda i: 'ключ ✓ \u2028 \x1b[31m\x00\x7f'.encode(),
-             lambda i: b'line\n  indented\n\n', lambda i: json.dumps({'n': i, 'list': [1, None]}).encode()]
-    for i in range(KEYS):
-        yield kinds[i % len(kinds)](i) if i % (KEYS // 4) else os.urandom(1) * 1024 * 1024
+    large = scale([b"a", b"\xff"], in_soak=[b"a", b"\xff", b"\x00", b'"'])  # a MiB of each
+    for i in range(count):
+        kinds = (b"", b"text %d" % i, chance.randbytes(40), "ключ ✓ \u2028 \x1b[31m\x00\x7f".encode(), b"line\n  indented\n\n",
+                 json.dumps({"n": i, "list": [1, None]}).encode())
+        part, rest = divmod(i, count // len(large))
+        value = kinds[i % len(kinds)] if rest else large[part] * 1024 * 1024
+        key = b"/kind/%07d" % i if i % 7 else b'/kind/%07d/\xff\x00 "' % i
+        yield {**field("key", key), **field("value", value), **({"lease": f"{i + 1:016x}", "ttl": 3600} if i % 100 == 3 else {})}
 
 
-class Transfer(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.first = Cluster(1)
-        cls.second = Cluster(1, '--discovery-password=hunter', '-discovery-password', 'hunter')
-        cls.folder = tempfile.mkdtemp(prefix='transfer-')
-
-    @classmethod
-    def tearDownClass(cls):
-        cls.first.stop()
-        cls.second.stop()
-        shutil.rmtree(cls.folder, ignore_errors=True)
-
-    def path(self, name):
-        return os.path.join(self.folder, name)
-
-    def etcdctl(self, cluster, *words, status=0, **more):
-        ended = subprocess.run([run_tests.options.etcdctl, '--endpoints=' + cluster.endpoints] + list(words),
-                               env=own_environment(), capture_output=True, timeout=600, **more)
-        self.assertEqual(ended.returncode, status, ended.stderr.decode(errors='replace')[-2000:])
-        return ended.stdout.decode(errors='replace')
-
-    def hash_of(self, cluster):
-        answer = json.loads(self.etcdctl(cluster, 'endpoint', 'hashkv', '-w', 'json'))[0]['HashKV']
-        return answer['hash'], answer['header']['revision']
-
-    def test_1_keys_of_every_kind_come_back_equal(self):
-        with open(self.path('made'), 'w') as file:
-            for i, value in enumerate(values()):
-                key = b'/kind/%07d' % i if i % 7 else b'/kind/%07d/\xff\x00 "' % i
-                record = {**member('key', key), **member('value', value)}
-                if i % 100 == 3:
-                    record.update(lease='%016x' % (i + 1), ttl=3600)
-                file.write(json.dumps(record, ensure_ascii=False, separators=(',', ':')) + '\n')
-        self.assertEqual(self.etcdctl(self.first, 'import', self.path('made')),
-                         '%d created, 0 changed, 0 the same\n' % KEYS)
-        self.etcdctl(self.first, 'export', '-o', self.path('exported'))
-        self.etcdctl(self.second, 'import', self.path('exported'))
-        # Equal keys in equal batches must give the same history, including revisions and leases.
-        self.assertEqual(self.hash_of(self.first), self.hash_of(self.second))
-        self.etcdctl(self.second, 'export', '-o', self.path('again'))
-        with open(self.path('exported'), 'rb') as one, open(self.path('again'), 'rb') as other:
-            self.assertEqual(one.read(), other.read())
-        with open(self.path('exported')) as exported, open(self.path('made')) as made:
-            self.assertEqual(*(sorted(sorted(json.loads(line).items()) for line in file) for file in (exported, made)))
-        # YAML must contain the same keys. Importing keys that already exist must not put them again.
-        before = self.hash_of(self.second)
-        self.etcdctl(self.first, 'export', '--format=yaml', '-o', self.path('yaml'))
-        self.assertEqual(self.etcdctl(self.second, 'import', self.path('yaml')),
-                         '0 created, 0 changed, %d the same\n' % KEYS)
-        self.assertEqual(self.hash_of(self.second), before)
-
-    def test_2_differences_between_prefixes_revisions_clusters_and_files(self):
-        run = self.etcdctl
-        run(self.first, 'put', '/a/same', '1')
-        run(self.first, 'put', '/a/old', '1')
-        run(self.first, 'put', '/b/same', '1')
-        run(self.first, 'put', '/b/new', '1')
-        self.assertEqual(run(self.first, 'diff', '/a/', '/b/', status=1), '+ /b/new\n- /a/old\n')
-        revision = re.search('"revision":([0-9]+)', run(self.first, 'put', '/a/old', '{"a":1,"b":2}', '-w', 'json')).group(1)
-        run(self.first, 'put', '/a/old', '{"a":1,"b":3}')
-        self.assertEqual(run(self.first, 'diff', '/a/', '--rev=' + revision, status=1),
-                         '~ /a/old\n      {\n        "a": 1,\n    -   "b": 2\n    +   "b": 3\n      }\n')
-        self.assertEqual(run(self.first, 'diff', '/a/', '--to-endpoints=' + self.second.endpoints, status=1),
-                         '- /a/old\n- /a/same\n')
-        run(self.first, 'snapshot', 'save', self.path('snapshot'))
-        run(self.first, 'del', '/a/same')
-        self.assertEqual(run(self.first, 'diff', '/a/', '--from-file=' + self.path('snapshot'), status=1), '- /a/same\n')
-        self.assertEqual(run(self.first, 'diff', '/a/', '/nothing', '--to-file=/no/such', status=2), '')
-
-    def test_3_a_dry_run_changes_nothing_and_a_mistake_in_the_file_neither(self):
-        with open(self.path('dry'), 'w') as file:
-            file.write('{"key":"/dry/a","value":"1"}\n{"key":"/dry/b","value":"2"}\n')
-        self.etcdctl(self.first, 'put', '/dry/a', '0')
-        before = self.hash_of(self.first)
-        self.assertEqual(self.etcdctl(self.first, 'import', '--dry-run', self.path('dry')),
-                         '~ /dry/a\n    - 0\n    + 1\n+ /dry/b\n1 would be created, 1 would be changed, 0 the same\n')
-        with open(self.path('wrong'), 'w') as file:
-            file.write('{"key":"/dry/a","value":"1"}\n{"key":"/dry/b","value":2.5}\n')
-        self.etcdctl(self.first, 'import', self.path('wrong'), status=3)
-        self.assertEqual(self.hash_of(self.first), before)
-        self.assertEqual(self.etcdctl(self.first, 'import', '--keep-existing', self.path('dry')),
-                         '1 created, 0 changed, 0 the same, 1 left as they are\n')
-
-    def test_4_readable_json_has_text_as_text(self):
-        self.etcdctl(self.first, 'put', '/json/text', '<"é">')
-        self.etcdctl(self.first, 'put', '/json/binary', input=b'\xff')
-        answer = json.loads(self.etcdctl(self.first, 'get', '--prefix', '/json', '-w', 'json', '--readable'))
-        self.assertEqual([(kv['key'], kv.get('value', kv.get('value_base64'))) for kv in answer['kvs']],
-                         [('/json/binary', '/w=='), ('/json/text', '<"é">')])
-
-    def test_a_failed_export_keeps_the_earlier_file(self):
-        backup, link = pathlib.Path(self.path('backup')), self.path('link')
-        backup.write_text('earlier')
-        backup.chmod(0o640)
-        os.symlink(backup, link)
-        self.etcdctl(self.first, 'export', '-o', link, '--rev=99999999', status=1)
-        self.assertEqual(backup.read_text(), 'earlier')
-        with socket.create_server(('127.0.0.1', 0)) as listener:
-            silent = types.SimpleNamespace(endpoints='%s:%d' % listener.getsockname())
-            self.etcdctl(silent, 'export', '-o', link, '--command-timeout=50ms', status=1)
-            self.etcdctl(silent, 'diff', 'a', 'b', '--command-timeout=50ms', status=2)
-        self.assertEqual(backup.read_text(), 'earlier')
-        self.assertEqual(list(pathlib.Path(self.folder).glob('backup*.part')), [])
-        self.etcdctl(self.first, 'put', '/backup', '1')
-        self.etcdctl(self.first, 'export', '/backup', '-o', link)
-        self.assertEqual(backup.read_text(), self.etcdctl(self.first, 'export', '/backup', '-o', '/dev/stdout'))
-        self.assertEqual(backup.stat().st_mode & 0o777, 0o640)
-
-    def output_to(self, file, *words):
-        return subprocess.run([run_tests.options.etcdctl, '--endpoints=' + self.first.endpoints, *words], check=False,
-                              env=own_environment(), stdout=file, stderr=subprocess.PIPE, timeout=600)
-
-    def test_output_that_is_lost_is_told(self):
-        self.etcdctl(self.first, 'put', '/lost', '1')
-        for words in (['get', '/lost'], ['export', '/lost']):
-            with open('/dev/full', 'wb') as full:
-                ended = self.output_to(full, *words)
-            self.assertIn(b'no space left', ended.stderr.lower())
-
-    def test_a_snapshot_goes_to_the_standard_output_alone(self):
-        data = self.output_to(subprocess.PIPE, 'snapshot', 'save', '/dev/fd/1').stdout
-        self.assertEqual(hashlib.sha256(data[:-32]).digest(), data[-32:])
-
-    def test_diff_reads_a_pipe_and_refuses_revisions_that_a_file_lacks(self):
-        run, cluster = self.etcdctl, self.second
-        for value in '12':
-            revision = json.loads(run(cluster, 'put', '/rev', value, '-w', 'json'))['header']['revision']
-        exported = run(cluster, 'export', '/rev').encode()
-        run(cluster, 'diff', '/rev', '--from-file=/dev/stdin', input=exported)
-        run(cluster, 'diff', '/rev', '--from-file=-', '--rev=1', input=exported, status=2)
-        run(cluster, 'compaction', '--physical', str(revision))
-        run(cluster, 'snapshot', 'save', self.path('compacted'))
-        for wanted, status in ((revision - 1, 2), (revision, 0), (revision + 1, 2)):
-            run(cluster, 'diff', '/rev', '--from-file', self.path('compacted'), '--rev=%d' % wanted, status=status)
-
-    def test_import_reads_every_record_or_refuses_the_file(self):
-        one, two = '- key: /form/1\n  value: é😀\n', '- key: /form/2\n'
-        lines = '{"key":"/form/1","value":"é😀"}\r\n{"key":"/form/2"}'
-        self.etcdctl(self.first, 'import', '-', input=lines.encode())
-        for text in (f'{one}---\n{two}---\n'.encode(), ('\n' + one + two).replace('\n', '\n  ').encode(),
-                     lines.encode('utf-8-sig'), lines.encode('utf-16'), (one + two).encode('utf-16-be')):
-            self.assertEqual(self.etcdctl(self.first, 'import', '-', input=text), '0 created, 0 changed, 2 the same\n')
-        for text in (b'- key: a\n  key: b', b'- - key: a\n- key: b', b'- key: a\n  value: null', b'{"key":""}',
-                     b'{"key":"a","key_base64":"Yg=="}', lines.encode('utf-16') + b'x'):
-            self.etcdctl(self.first, 'import', '-', input=text, status=3)
-
-    def test_long_keys_and_unicode_line_breaks_come_back(self):
-        text = '\n'.join(json.dumps({'key': '/long/%08000d' % i, 'value': 'a \u2028 b \u2029 c'}) for i in range(128))
-        self.etcdctl(self.first, 'import', '-', input=text.encode())
-        exported = self.etcdctl(self.first, 'export', '/long/', '--format=yaml')
-        self.etcdctl(self.first, 'diff', '/long/', '--from-file=-', input=exported.encode())
-
-    def test_a_bundle_has_no_passwords(self):
-        self.etcdctl(self.second, 'bundle', self.path('bundle'))
-        with tarfile.open(self.path('bundle')) as archive:
-            pages = {os.path.basename(page.name): archive.extractfile(page).read() for page in archive}
-        self.assertEqual([name for name, page in pages.items() if b'hunter' in page], [])
-        self.assertEqual(json.loads(pages['vars.json'])['cmdline'][-3:],
-                         ['--discovery-password=***', '-discovery-password', '***'])
+def history(member):
+    answer = member.client.hash_kv()
+    return answer.hash, answer.header.revision
 
 
-if __name__ == '__main__':
-    sys.exit(run_tests(__doc__))
+def test_keys_of_every_kind_come_back_equal(sandbox):
+    count = scale(800, in_soak=100_000)
+    first, second = sandbox.member().start(), sandbox.member().start()
+    made, exported, again, yaml = map(sandbox.path, ("made", "exported", "again", "yaml"))
+    made.write_text("".join(json.dumps(record, ensure_ascii=False) + "\n" for record in records(count)), encoding="utf-8")
+    assert first.ctl("import", made, timeout=600).stdout == f"{count} created, 0 changed, 0 the same\n"
+    first.ctl("export", "-o", exported)
+    assert list(map(json.loads, exported.read_bytes().splitlines())) == list(records(count))
+    second.ctl("import", exported, timeout=600)
+    assert history(second) == history(first)  # equal keys in equal batches, including revisions and leases
+    second.ctl("export", "-o", again)
+    assert again.read_bytes() == exported.read_bytes()
+    first.ctl("export", "--format=yaml", "-o", yaml)
+    assert second.ctl("import", yaml, timeout=600).stdout == f"0 created, 0 changed, {count} the same\n"
+    assert history(second) == history(first)  # keys that are there are not put again
+
+
+def test_long_keys_and_unicode_line_breaks_come_back(server):
+    server.ctl("import", "-", input="\n".join(json.dumps({"key": f"/long/{i:08000}", "value": "a \u2028 b \u2029 c"}) for i in range(128)))
+    server.ctl("diff", "/long/", "--from-file=-", input=server.ctl("export", "/long/", "--format=yaml").stdout)
+
+
+@pytest.mark.quick
+def test_diff_compares_prefixes_revisions_clusters_and_files(server, member, sandbox):
+    def differences(*words, status=1):
+        return server.ctl("diff", "/a/", *words, status=status).stdout
+    server.client.fill((key, b"1") for key in (b"/a/same", b"/a/old", b"/b/same", b"/b/new"))
+    assert differences("/b/") == "+ /b/new\n- /a/old\n"
+    revision = server.client.put(b"/a/old", b'{"a":1,"b":2}').header.revision
+    server.client.put(b"/a/old", b'{"a":1,"b":3}')
+    assert differences(f"--rev={revision}") == '~ /a/old\n      {\n        "a": 1,\n    -   "b": 2\n    +   "b": 3\n      }\n'
+    assert differences(f"--to-endpoints={member.address}") == "- /a/old\n- /a/same\n"
+    server.ctl("snapshot", "save", sandbox.path("snapshot"))
+    server.client.delete(b"/a/same")
+    assert differences(f"--from-file={sandbox.path('snapshot')}") == "- /a/same\n"
+    assert differences("/nothing", "--to-file=/no/such", status=2) == ""
+
+
+def test_diff_reads_a_pipe_and_refuses_revisions_that_a_file_lacks(member, sandbox):
+    member.client.put(b"/rev", b"1")
+    revision = member.client.put(b"/rev", b"2").header.revision
+    exported = member.ctl("export", "/rev").stdout
+    member.ctl("diff", "/rev", "--from-file=/dev/stdin", input=exported)
+    member.ctl("diff", "/rev", "--from-file=-", "--rev=1", input=exported, status=2)
+    member.client.compact(revision)
+    member.ctl("snapshot", "save", sandbox.path("compacted"))
+    for wanted, status in (revision - 1, 2), (revision, 0), (revision + 1, 2):
+        member.ctl("diff", "/rev", "--from-file", sandbox.path("compacted"), f"--rev={wanted}", status=status)
+
+
+@pytest.mark.quick
+def test_a_dry_run_changes_nothing_and_a_mistake_in_the_file_neither(server, sandbox):
+    right, wrong = sandbox.path("right"), sandbox.path("wrong")
+    right.write_text('{"key":"/dry/a","value":"1"}\n{"key":"/dry/b","value":"2"}\n')
+    wrong.write_text('{"key":"/dry/a","value":"1"}\n{"key":"/dry/b","value":2.5}\n')
+    server.client.put(b"/dry/a", b"0")
+    before = history(server)
+    assert server.ctl("import", "--dry-run", right).stdout == (
+        "~ /dry/a\n    - 0\n    + 1\n+ /dry/b\n1 would be created, 1 would be changed, 0 the same\n")
+    server.ctl("import", wrong, status=3)
+    assert history(server) == before
+    assert server.ctl("import", "--keep-existing", right).stdout == "1 created, 0 changed, 0 the same, 1 left as they are\n"
+
+
+@pytest.mark.parametrize("text", [
+    JSON_LINES.encode(), JSON_LINES.encode("utf-8-sig"), JSON_LINES.encode("utf-16"), "".join(YAML).encode("utf-16-be"),
+    "---\n".join([*YAML, ""]).encode(), "".join(["\n", *YAML]).replace("\n", "\n  ").encode(),
+], ids=["json", "json-utf-8-sig", "json-utf-16", "yaml-utf-16-be", "yaml-documents", "yaml-indented"])
+def test_import_reads_every_record(server, text):
+    server.client.fill([(b"/form/1", "é😀".encode()), (b"/form/2", b"")])
+    assert server.ctl("import", "-", input=text, text=False).stdout == b"0 created, 0 changed, 2 the same\n"
+
+
+@pytest.mark.parametrize("text", [
+    b"- key: a\n  key: b", b"- - key: a\n- key: b", b"- key: a\n  value: null", b'{"key":""}', b'{"key":"a","key_base64":"Yg=="}',
+    JSON_LINES.encode("utf-16") + b"x",
+], ids=["key-twice", "nested", "null", "empty-key", "two-forms", "half-a-character"])
+def test_import_refuses_a_doubtful_file(server, text):
+    server.ctl("import", "-", input=text, text=False, status=3)
+
+
+def test_readable_json_has_text_as_text(server):
+    server.client.fill([(b"/json/text", '<"é">'.encode()), (b"/json/binary", b"\xff")])
+    binary, text = json.loads(server.ctl("get", "--prefix", "/json", "-w", "json", "--readable").stdout)["kvs"]
+    assert (binary["key"], binary["value_base64"]) == ("/json/binary", "/w==")
+    assert (text["key"], text["value"]) == ("/json/text", '<"é">')
+
+
+def test_a_failed_export_keeps_the_earlier_file(server, sandbox):
+    backup, link = sandbox.path("backup"), sandbox.path("link")
+    backup.write_text("earlier")
+    backup.chmod(0o640)
+    link.symlink_to(backup)
+    server.ctl("export", "-o", link, "--rev=99999999", status=1)
+    assert backup.read_text() == "earlier"
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        silent = OURS.etcdctl, f"--endpoints=127.0.0.1:{listener.getsockname()[1]}", "--command-timeout=50ms"
+        run(*silent, "export", "-o", link, status=1)
+        run(*silent, "diff", "a", "b", status=2)
+    assert backup.read_text() == "earlier"
+    assert list(sandbox.folder.glob("*.part")) == []
+    server.client.put(b"/backup", b"1")
+    server.ctl("export", "/backup", "-o", link)
+    assert backup.read_text() == server.ctl("export", "/backup", "-o", "/dev/stdout").stdout
+    assert backup.stat().st_mode & 0o777 == 0o640
+
+
+@pytest.mark.parametrize("command", ["get", "export"])
+def test_even_short_output_that_is_lost_is_told(server, sandbox, command):
+    server.client.put(b"/lost", b"1")
+    with open("/dev/full", "wb") as full:
+        etcdctl = sandbox.spawn(*server.ctl_command(command, "/lost"), stdout=full)
+    etcdctl.ended()
+    assert "no space left" in etcdctl.log().lower()
+
+
+def test_a_snapshot_goes_to_the_standard_output_alone(server):
+    data = server.ctl("snapshot", "save", "/dev/fd/1", text=False).stdout
+    assert hashlib.sha256(data[:-32]).digest() == data[-32:]
+
+
+def test_a_bundle_has_no_passwords(sandbox):
+    member = sandbox.member("--discovery-password=hunter", "-discovery-password", "hunter").start()
+    member.ctl("bundle", sandbox.path("bundle"))
+    with tarfile.open(sandbox.path("bundle")) as archive:
+        pages = {Path(page.name).name: archive.extractfile(page).read() for page in archive}
+    assert [name for name, page in pages.items() if b"hunter" in page] == []
+    assert json.loads(pages["vars.json"])["cmdline"][-3:] == ["--discovery-password=***", "-discovery-password", "***"]

@@ -1,0 +1,91 @@
+"""The shell with several members, users and alarms, and with members that do not answer."""
+import re
+
+import pytest
+from harness import users
+from harness.client import rpc
+from harness.programs import OURS, run
+
+
+@pytest.fixture(scope="module")
+def three(module_sandbox):
+    """Its leader changes only when it is told to."""
+    return module_sandbox.cluster(3, "--election-timeout=3000").start()
+
+
+def etcdctl(cluster, *words, **options):
+    return run(OURS.etcdctl, f"--endpoints={cluster.endpoints}", "--dial-timeout=30s", "--command-timeout=30s", *words, **options)
+
+
+def test_members_go_by_name_and_the_prompt_by_who_leads(start_shell, three):
+    old, new = three.leader(), three.followers()[0]
+    shell = start_shell(on=three.endpoints)
+    shell.wait_for_prompt(f"{old}> ")
+    assert "Leadership transferred from" in shell.run(f"move-leader {new}")
+    shell.wait_for_prompt(f"{new}> ")
+    assert "there is no member m7; there are" in shell.run("member remove m7")
+    shell.enter(f"member remove {new}").expect(rf"Remove member {new} \({new.id():x}\) from the cluster\? \[y/N\] ")
+    shell.run("n")
+    # One-shot commands expect ids, unless --by-name is given.
+    assert "Leadership transferred" in etcdctl(three, "move-leader", old, "--by-name").stdout
+    etcdctl(three, "move-leader", new, status=128)
+
+
+def test_a_snapshot_of_several_members_is_that_of_one(start_shell, three, sandbox):
+    path = sandbox.path("snapshot")
+    shown = start_shell(on=three.endpoints).run(f"snapshot save {path}")
+    assert re.search(rf"saving the snapshot of (http://)?127.0.0.1:\d+\nSnapshot saved at {path}", shown)
+    etcdctl(three, "snapshot", "save", path, status=5)
+    etcdctl(three, "snapshot", "save", path, "--any-endpoint")
+
+
+def test_endpoints_change_although_the_variable_is_set(start_shell, three):
+    shell = start_shell(on="", ETCDCTL_ENDPOINTS=three[0].address)
+    assert shell.run("\\endpoints").strip() == three[0].address
+    assert shell.run(f"\\endpoints {three[1].address}").strip() == three[1].address
+    assert shell.run("put k v") == "OK\n"
+
+
+def test_an_alarm_shows_in_the_prompt(start_shell, member):
+    shell = start_shell(on=member.address)
+    member.client.alarm(action=rpc.AlarmRequest.ACTIVATE, memberID=member.id(), alarm=rpc.NOSPACE)
+    shell.wait_for_prompt(r"m1 \[NOSPACE\]> ")
+    shell.enter("alarm disarm").expect(r"Clear 1 alarm\(s\)\? \[y/N\] ")
+    shell.run("y")
+    shell.wait_for_prompt("m1> ")
+
+
+def test_a_password_is_asked_for_once_for_each_user(start_shell, sandbox):
+    member = sandbox.member("--bcrypt-cost=4").start()
+    shell = start_shell(on=member.address)
+    users.enable(member, "secret").add_user("eve", "apple")
+    shell.enter("\\login root").expect("Password: ")
+    shell.run("secret")
+    shell.wait_for_prompt("root@m1> ")
+    shell.run(f"\\endpoints {member.address}")
+    shell.wait_for_prompt("root@m1> ")
+    shell.enter("get x --user eve").expect("Password: ")
+    assert "permission denied" in shell.run("apple")
+    assert "permission denied" in shell.run("get x --user eve")
+    shell.run("user list")  # logs in, for which Tab would not wait on a busy machine
+    shell.complete("user get \t", "eve +root")
+
+
+def test_a_dead_endpoint_is_told_in_a_sentence(start_shell, sandbox):
+    dead = f"127.0.0.1:{sandbox.port()}"
+    shell = start_shell("--dial-timeout=2s", on=dead, prompts=False)
+    greeting = shell.expect(re.escape(f"{dead}?> "))
+    assert "connection refused); commands will try again" in greeting
+    assert '"level"' not in greeting
+
+
+def test_a_member_goes_and_comes_back(start_shell, member):
+    shell = start_shell(on=member.address)
+    member.kill()
+    shell.enter("get x").expect("get x\r\n")
+    shell.interrupt()
+    shell.wait_for_prompt(rf"{member.address}\?> ")
+    member.start()
+    shell.run("put x back")
+    shell.wait_for_prompt("m1> ")
+    assert shell.run("get x") == "x\nback\n"
