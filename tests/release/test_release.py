@@ -30,9 +30,7 @@ def full_text(licence):
 
 @pytest.fixture(scope="module")
 def made():
-    done = make("release", status=None)
-    assert done.returncode == 0 or "the mirror lacks the source" in done.stderr, done.stderr[-3000:]
-    return done
+    return make("release")
 
 
 @pytest.fixture(scope="module")
@@ -90,13 +88,16 @@ def test_release_has_the_full_licences(release):
     assert "Redistributions in binary form" in (release / "Documentation/licenses/libcrypt-dev").read_text()
 
 
-def test_release_is_packed_only_with_its_sources(sandbox, made, release):
-    if made.returncode != 0:
-        assert not (BUILD / f"{release.name}.tar.gz").exists()
-        pytest.skip("the mirror lacks the source of a library")
+def test_archive_has_the_whole_release(sandbox, release):
     run("sha256sum", "--check", "SHA256SUMS", cwd=BUILD)
     run("tar", "-xf", BUILD / f"{release.name}.tar.gz", cwd=sandbox.folder)
     run("diff", "-r", release, sandbox.path(release.name))
+
+
+def test_source_archive_is_complete_or_not_made(sandbox, made):
+    if "the mirror lacks the source" in made.stderr:
+        assert not (BUILD / f"etcd-v{VERSION}-source.tar").exists()
+        pytest.skip("the mirror lacks the source of a library")
     run("tar", "-xf", BUILD / f"etcd-v{VERSION}-source.tar", "--strip-components=1", cwd=sandbox.folder)
     assert sandbox.path(f"{NAME}-{VERSION}.tar.xz").is_file()
     descriptions = "".join(path.read_text() for path in sandbox.folder.glob("libraries/*.dsc"))
