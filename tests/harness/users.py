@@ -28,9 +28,9 @@ class Answer:
 class User:
     """A connection that sends this metadata with every call."""
 
-    def __init__(self, member, metadata=(), timeout=20):
+    def __init__(self, member, metadata=(), timeout=20, credentials=None):
         self.member, self.metadata, self.timeout = member, tuple(metadata), timeout
-        self.channel = Client(member).channel
+        self.channel = Client(member, credentials=credentials).channel
         member.sandbox.defer(self.close)
 
     def close(self):
