@@ -1,0 +1,108 @@
+"""Reads of a database that is not in the page cache are set aside and give the same answers.
+A backup is not left in the cache, and the log reads the blocks that it will overwrite ahead of time."""
+import ctypes
+import mmap
+import os
+
+import pytest
+from harness.client import range_op
+from harness.waiting import are_at_rest, wait_for
+
+KEYS, VALUE = 40, 200000
+ALL = range_op(b"\0", range_end=b"\0")
+READS = {
+    # Backwards, so that the kernel's read-ahead cannot stay in front of a slow client.
+    "gets": lambda client: [client.get(b"key%d" % number).kvs[0] for number in reversed(range(KEYS))],
+    "range": lambda client: list(client.everything().kvs),
+    "transaction": lambda client: list(client.txn(success=[ALL, ALL]).responses),
+    "hash": lambda client: client.hash_kv().hash,
+    "watch": lambda client: client.events(2, KEYS + 1),
+}
+
+
+def cached_share(path, start=0, end=None):
+    """Asks mincore(2), which loads nothing."""
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), end or 0, access=mmap.ACCESS_COPY) as mapped:
+        pages = ctypes.create_string_buffer(-(-len(mapped) // mmap.PAGESIZE))
+        address = ctypes.c_void_p(ctypes.addressof(ctypes.c_char.from_buffer(mapped)))
+        assert ctypes.CDLL(None).mincore(address, ctypes.c_size_t(len(mapped)), pages) == 0
+    wanted = pages.raw[start // mmap.PAGESIZE:]
+    return sum(page & 1 for page in wanted) / len(wanted)
+
+
+def evict(path, leaving=0.0, **part):
+    """The kernel keeps the pages that are mapped, and those that it is still reading."""
+    with open(path, "rb") as file:
+        def look():
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            return cached_share(path, **part) <= leaving
+        wait_for(f"{path} leaves the page cache", look)
+
+
+def would_wait(file, offset):
+    """Asks as the server does. The question starts the read, and a fast disk may have finished before the answer."""
+    try:
+        os.preadv(file.fileno(), [bytearray(1)], offset, os.RWF_NOWAIT)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _a_disk_behind_the_cache(module_sandbox):
+    with open(module_sandbox.path("probe"), "w+b", buffering=0) as file:
+        file.write(bytes(KEYS * VALUE))
+        os.fsync(file.fileno())
+        for advice in os.POSIX_FADV_DONTNEED, os.POSIX_FADV_RANDOM:
+            os.posix_fadvise(file.fileno(), 0, 0, advice)
+        if not any(would_wait(file, offset) for offset in range(0, KEYS * VALUE, mmap.PAGESIZE)):
+            pytest.skip("this file system does not evict pages, or does not tell")
+
+
+@pytest.fixture(scope="module")
+def filled(module_sandbox):
+    """A stopped member, and its answers from the cache."""
+    member = module_sandbox.member().start()
+    for number in range(KEYS):
+        member.client.put(b"key%d" % number, os.urandom(VALUE))
+    answers = {name: read(member.client) for name, read in READS.items()}
+    member.stop()
+    return member, answers
+
+
+@pytest.fixture
+def restarted(filled):
+    """It has mapped almost nothing yet, and it commits no more. A commit, such as those that follow each start, would touch
+    an evicted page, and the kernel would load all around it: with some disks, the whole database."""
+    member, _ = filled
+    member.start("--backend-batch-interval=1h")
+    wait_for("the first commit is over", lambda: are_at_rest([member.pid]))
+    yield member
+    member.stop()
+
+
+@pytest.mark.parametrize("read", READS)
+def test_a_read_from_the_disk_is_set_aside_and_gives_the_same_answer(filled, restarted, read):
+    _, answers = filled
+    commits = restarted.metric("etcd_disk_backend_commit_duration_seconds_count")
+    misses = restarted.metric("etcd_disk_backend_cache_misses_total")
+    evict(restarted.db, leaving=0.5, end=KEYS * VALUE)
+    assert READS[read](restarted.client) == answers[read]
+    assert restarted.metric("etcd_disk_backend_commit_duration_seconds_count") == commits, "a commit may have filled the cache"
+    assert restarted.metric("etcd_disk_backend_cache_misses_total") > misses
+
+
+def test_a_backup_is_not_left_in_the_cache(restarted, sandbox):
+    restarted.ctl("snapshot", "save", sandbox.path("backup"))
+    assert cached_share(sandbox.path("backup")) < 0.5
+
+
+def test_the_log_reads_ahead_of_its_writes(member):
+    segment, = member.data.glob("member/wal/*.wal")
+    with open(segment, "r+b") as file:  # the first segment is only allocated; the later ones have real zeros
+        os.pwrite(file.fileno(), bytes(10 * VALUE), VALUE)
+        os.fsync(file.fileno())
+    ahead = {"start": 3 * VALUE, "end": 4 * VALUE}
+    evict(segment, **ahead)
+    member.client.put(b"large", os.urandom(2 * VALUE))
+    wait_for("the log has read ahead", lambda: cached_share(segment, **ahead) == 1)
