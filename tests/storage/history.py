@@ -35,10 +35,6 @@ def crc32c(data, crc=0):
 assert crc32c(b"123456789") == 0xE3069283
 
 
-class Inconsistent(Exception):
-    pass
-
-
 class History:
     """Takes events in order, checks each against the current state, and keeps rows and state."""
 
@@ -55,23 +51,16 @@ class History:
     def add(self, event):
         kv = event.kv
         main = kv.mod_revision
-        if main == self.revision:
-            self.sub += 1
-        elif main == self.revision + 1:
-            self.revision, self.sub = main, 0
-        else:
-            raise Inconsistent(f"revision {main} follows {self.revision}")
+        assert main - self.revision in (0, 1), f"revision {main} follows {self.revision}"
+        self.revision, self.sub = main, self.sub + 1 if main == self.revision else 0
         before = self.live.get(kv.key)
         if event.type == DELETE:
-            if before is None:
-                raise Inconsistent(f"{kv.key!r}, deleted at {main}, was not there")
+            assert before is not None, f"{kv.key!r}, deleted at {main}, was not there"
             del self.live[kv.key]
             row = kv_pb2.KeyValue(key=kv.key).SerializeToString()
         else:
             version, created = (1, main) if before is None else (before.version + 1, before.create_revision)
-            if (kv.version, kv.create_revision) != (version, created):
-                raise Inconsistent(f"{kv.key!r} at {main}: version {kv.version}, created {kv.create_revision}; "
-                                   f"its history says {version}, {created}")
+            assert (kv.version, kv.create_revision) == (version, created), f"{kv} follows {before}"
             self.live[kv.key] = kv
             row = kv.SerializeToString()
         suffix = b"t" if event.type == DELETE else b""
