@@ -1,0 +1,124 @@
+"""A new cluster starts at our version, and its operator takes it back to etcd 3.5 and forward again.
+In a cluster that is at 3.7, our members present themselves as members of that version."""
+import json
+
+import pytest
+from harness.programs import ETCD35, OURS
+from harness.users import enable
+from harness.waiting import wait_for
+from stored_state import endpoint_status, snap_files
+
+QUICK = "--downgrade-check-time=200ms"
+ADVICE = '"option":"--max-cluster-version=3.6"'
+
+
+def version(member):
+    return json.loads(member.http("/version").text)
+
+
+def all_say(members, expected, downgrading=False):
+    """Waits for this version of the cluster and of the storage."""
+    def says(member):
+        if version(member)["etcdcluster"] != expected:
+            return False
+        status = endpoint_status(member)
+        return (status["storageVersion"], status["downgradeInfo"].get("enabled", False)) == (expected, downgrading)
+    for member in members:
+        wait_for(f"{member} is at {expected}, downgrading: {downgrading}", lambda member=member: says(member), pause=0.1)
+
+
+def replace(members, release, *flags):
+    """In turn, but it waits only after the last one: alone, they may have no quorum."""
+    for member in members:
+        member.stop()
+        member.release, member.flags = release, list(flags)
+        member.spawn()
+    for member in members:
+        member.wait_until_ready()
+
+
+def test_a_cluster_goes_back_to_etcd_3_5_and_forward_again(sandbox):
+    cluster = sandbox.cluster(3, QUICK).start()
+    all_say(cluster, "3.6.0")
+    cluster[0].ctl("downgrade", "enable", "3.5")
+    all_say(cluster, "3.5.0", downgrading=True)
+    for member in cluster:
+        member.wait_for_log("The server is ready to downgrade")
+    leader = cluster.leader()
+    follower, last = cluster.others(leader)
+    for _ in range(2):
+        replace([leader, follower], ETCD35)
+    assert cluster.leader() is last, "a member that has just been started was made the leader"
+    all_say([last], "3.5.0", downgrading=True)
+    replace([leader, follower], OURS, QUICK)
+    all_say(cluster, "3.5.0", downgrading=True)
+
+    replace(cluster, ETCD35, "--experimental-downgrade-check-time=200ms")
+    wait_for("the downgrade ends", lambda: any("the cluster has been downgraded" in member.log() for member in cluster))
+    wait_for("its end is committed", lambda: last.http("/downgrade/enabled", port=last.peer_port).text == "false")
+    advised = {member: member.log().count(ADVICE) for member in cluster}
+    replace(cluster, OURS, QUICK)
+    all_say(cluster, "3.5.0")
+    for member in cluster:
+        member.wait_for_log(ADVICE, times=advised[member] + 1)
+    replace(cluster, OURS, QUICK, "--max-cluster-version=3.6")
+    all_say(cluster, "3.6.0")
+
+
+def test_a_downgrade_that_is_canceled_while_a_member_is_down_says_what_raises_the_version(sandbox):
+    first, second, down = cluster = sandbox.cluster(3, QUICK).start()
+    all_say(cluster, "3.6.0")
+    down.ctl("downgrade", "enable", "3.5")
+    all_say(cluster, "3.5.0", downgrading=True)
+    for member in cluster:
+        member.kill()  # so that the others forget its version at once
+    second.spawn()
+    first.start().ctl("downgrade", "cancel")
+    first.wait_for_log(ADVICE)
+
+
+def test_members_follow_a_cluster_at_3_7_and_its_downgrade(sandbox):
+    cluster = sandbox.cluster(2, QUICK, "--max-cluster-version=3.7").start()
+    all_say(cluster, "3.7.0")
+    cluster.flags = [QUICK]
+    cluster.join()
+    replace(cluster, OURS, QUICK)
+    all_say(cluster, "3.7.0")
+    assert {version(member)["etcdserver"] for member in cluster} == {"3.7.1"}
+    cluster[0].ctl("downgrade", "enable", "3.6")
+    all_say(cluster, "3.6.0", downgrading=True)
+    replace(cluster, OURS, QUICK)
+    all_say(cluster, "3.6.0")
+    assert {version(member)["etcdserver"] for member in cluster} == {"3.6.14"}
+
+
+def test_auth_status_needs_no_login_at_3_7(sandbox):
+    member = sandbox.member("--max-cluster-version=3.7", "--bcrypt-cost=4").start()
+    all_say([member], "3.7.0")
+    enable(member)
+    assert "Authentication Status: true" in member.ctl("auth", "status").stdout
+
+
+@pytest.mark.parametrize("target", ["3.6", "3.7"])
+def test_the_v2_entries_of_etcd_3_5_are_left_behind_when_the_version_rises(sandbox, target):
+    """etcd 3.7 can neither replay them nor take them from a leader."""
+    member, = cluster = sandbox.cluster([ETCD35]).start()
+    replace(cluster, OURS)
+    all_say(cluster, "3.5.0")
+    assert snap_files(member) == []
+    replace(cluster, OURS, f"--max-cluster-version={target}")
+    all_say(cluster, f"{target}.0")
+    wait_for("a snapshot", lambda: snap_files(member))
+    assert "applied snapshot" in cluster.join().log()
+
+
+def test_our_own_v2_entries_are_left_behind(sandbox):
+    """Until all members have been seen, one may be an etcd 3.4, so the others publish themselves in its format."""
+    first, second, late = cluster = sandbox.cluster(3, "--strict-reconfig-check=false")
+    second.spawn()
+    first.start().wait_for_log('"cluster-version":"3.0"')
+    second.wait_until_ready()
+    replace([first], OURS, *first.flags)
+    late.start()
+    all_say(cluster, "3.6.0")
+    assert "applied snapshot" in cluster.join().log()
