@@ -153,7 +153,8 @@ def test_a_damaged_database_is_refused(copy, kind):
 
 # hashkv does hash wrong values: revealing them is its purpose.
 @pytest.mark.parametrize(("command", "kind"), [
-    *itertools.product(["snapshot status", "hashkv"], ["both metas", "cut short", "wiped"]), ("snapshot status", "a bit of a value")])
+    *itertools.product(["snapshot status", "hashkv"], ["both metas", "cut short", "wiped"]),
+    ("snapshot status", "a bit of a value")])
 def test_etcdutl_refuses_a_damaged_database(copy, command, kind):
     DATABASE_DAMAGE[kind][0](copy.db)
     before = digests(copy.data)

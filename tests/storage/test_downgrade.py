@@ -9,6 +9,7 @@ from harness.waiting import wait_for
 from stored_state import endpoint_status, snap_files
 
 QUICK = "--downgrade-check-time=200ms"
+STABLE = "--election-timeout=4000"
 ADVICE = '"option":"--max-cluster-version=3.6"'
 
 
@@ -37,20 +38,31 @@ def replace(members, release, *flags):
         member.wait_until_ready()
 
 
+def test_a_leader_that_stops_does_not_hand_over_to_a_member_that_has_just_started(sandbox):
+    """That may be an etcd 3.5, which as the leader would end a downgrade too early."""
+    cluster = sandbox.cluster(3, STABLE).start()
+    leader = cluster.leader()
+    fresh, settled = sorted(cluster.others(leader), key=lambda member: member.id())
+    replace([fresh], OURS, STABLE)
+    leader.client.put(b"key")
+    cluster.catch_up()
+    leader.stop()
+    assert [record["transferee-member-id"] for record in leader.records("leadership transfer starting")] == [f"{settled.id():x}"]
+
+
 def test_a_cluster_goes_back_to_etcd_3_5_and_forward_again(sandbox):
-    cluster = sandbox.cluster(3, QUICK).start()
+    cluster = sandbox.cluster(3, QUICK, STABLE).start()
     all_say(cluster, "3.6.0")
     cluster[0].ctl("downgrade", "enable", "3.5")
     all_say(cluster, "3.5.0", downgrading=True)
     for member in cluster:
         member.wait_for_log("The server is ready to downgrade")
-    leader = cluster.leader()
-    follower, last = cluster.others(leader)
-    for _ in range(2):
-        replace([leader, follower], ETCD35)
-    assert cluster.leader() is last, "a member that has just been started was made the leader"
+    last = cluster.leader()
+    for member in cluster.others(last) * 2:  # one at a time, so that the leader keeps its quorum
+        replace([member], ETCD35, STABLE)
     all_say([last], "3.5.0", downgrading=True)
-    replace([leader, follower], OURS, QUICK)
+    for member in cluster.others(last):
+        replace([member], OURS, QUICK)
     all_say(cluster, "3.5.0", downgrading=True)
 
     replace(cluster, ETCD35, "--experimental-downgrade-check-time=200ms")

@@ -9,7 +9,6 @@ import itertools
 
 import pytest
 from harness.options import scale
-from harness.ports import free_port
 from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, FIRST_RELEASE, OURS
 from harness.users import OK, READ, User, as_user, enable
 from harness.waiting import holds_for, wait_for
@@ -160,7 +159,7 @@ def promote(cell):
 def move(cell):
     """Gives every member another peer address than it started with."""
     for member in cell.cluster:
-        member.peer_port = free_port()
+        member.peer_port = member.sandbox.port()
         cell.cluster.change(lambda client, member=member: client.member_update(ID=cell.ids[member], peerURLs=[member.peer_url]))
         cell.finish(member)
         member.start()
@@ -227,7 +226,8 @@ IN_CHECK = [
     (ETCD35, "v2-keys", "no-snap", "stopped", "one"),
 ]
 CELLS = [pytest.param(*cell, marks=() if cell in IN_CHECK else pytest.mark.soak)
-         for cell in itertools.product(SOURCES, SITUATIONS, ["snap", "no-snap"], ["stopped", "killed"], ["one", "rolling", "survivor"])
+         for cell in itertools.product(SOURCES, SITUATIONS, ["snap", "no-snap"], ["stopped", "killed"],
+                                       ["one", "rolling", "survivor"])
          if cell[1] != "v2-keys" or cell[0] in (ETCD34, ETCD35)]
 
 

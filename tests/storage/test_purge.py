@@ -3,7 +3,6 @@ import contextlib
 import fcntl
 import shutil
 
-from harness.ports import free_port
 from harness.waiting import holds_for, wait_for
 from stored_state import lease_on, segments, snap_files
 
@@ -37,7 +36,7 @@ def test_a_stop_during_the_removal_keeps_the_segments_that_are_needed(sandbox):
     member = sandbox.member("--unsafe-no-fsync").start("--max-wals=0")
     write_large_entries(member)
     # A member that is not alone waits for an election timeout before it is published.
-    member.client.member_add(f"http://{member.host}:{free_port()}", learner=True)
+    member.client.member_add(f"http://{member.host}:{sandbox.port()}", learner=True)
     member.wait_for_log("saved snapshot to disk")
     member.stop()
     oldest, *_, newest = segments(member)

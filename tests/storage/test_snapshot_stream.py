@@ -1,7 +1,6 @@
 """The call Snapshot: it shows a state that has existed, and a client that does not read costs little and is ended."""
 import hashlib
 import os
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.client import Client, grpc, refusal, rpc
@@ -110,7 +109,7 @@ def test_clients_that_read_nothing_are_ended_and_a_slow_one_is_not(sandbox):
     fill(member, 24)
     idle = readers(member)
     slow, stalled = begin_download(member), begin_download(member)
-    with urllib.request.urlopen(f"{member.endpoint}/v3/maintenance/snapshot", b"{}", timeout=120):
+    with member.http_stream("/v3/maintenance/snapshot", {}):
         wait_for("both are ended", lambda: next(slow, True) and member.log().count("does not read") == 2)
         list(slow)
         wait_for_readers(member, idle)
