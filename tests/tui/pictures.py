@@ -1,105 +1,76 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3 -B
 """pictures.py FOLDER: creates the pictures for the guide to etcdtop (doc/etcdtop.md) with a temporary cluster of three members.
 
-Runs in the build folder, as test_etcdtop.py does. `make pictures` calls it.
+Runs in the build folder. `make pictures` calls it.
 """
-import json
-import os
 import sys
-import time
+from pathlib import Path
 
-folder = os.path.abspath(sys.argv[1]) if len(sys.argv) == 2 else sys.exit(__doc__)
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from test_etcdtop import DOWN, ENTER, Server, Terminal  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-
-def start_cluster():
-    members = [Server() for _ in range(3)]
-    everybody = ",".join(f"m{i + 1}=http://{member.peer}" for i, member in enumerate(members))
-    for i, member in enumerate(members):
-        member.spawn(f"m{i + 1}", everybody)
-    for member in members:
-        member.await_health()
-    return members
+from harness.programs import OURS
+from harness.sandbox import Sandbox
+from harness.terminal import DOWN, ENTER
 
 
-def next_id(members, member):
-    other = members[(members.index(member) + 1) % len(members)]
-    return json.loads(other.control("endpoint", "status", "-w", "json"))[0]["Status"]["header"]["member_id"]
-
-
-def fill(server):
-    for name, value in (("limits", '{"rps":500,"burst":50}'), ("flags/dark-mode", "on"), ("flags/beta", "off")):
-        server.put(f"/config/{name}", value)
-    for service in ("api", "web", "worker"):
+def fill(client):
+    for name, value in (b"limits", b'{"rps":500,"burst":50}'), (b"flags/dark-mode", b"on"), (b"flags/beta", b"off"):
+        client.put(b"/config/" + name, value)
+    for service in b"api", b"web", b"worker":
         for i in range(3):
-            server.put(f"/services/{service}/{i}", f'{{"host":"10.0.0.{i + 10}","port":80{i}0}}')
+            client.put(b"/services/%s/%d" % (service, i), b'{"host":"10.0.0.%d","port":80%d0}' % (i + 10, i))
 
 
-def main():
-    os.makedirs(folder, exist_ok=True)
-    members = start_cluster()
-    try:
-        fill(members[0])
-        top = Terminal("--endpoints", ",".join(member.client for member in members), "-d", "200ms", width=100, height=26)
+def take_pictures(sandbox, folder):
+    def take(name):
+        top.send(f":picture {folder / name}.svg", ENTER).wait("the picture is in")
 
-        def take(name):
-            top.send(f":picture {os.path.join(folder, name)}.svg", ENTER)
-            top.wait("the picture is in")
+    def keep_busy(values):
+        for i, value in enumerate(values):
+            cluster[i % 3].client.put(b"/config/limits", value)
+            top.pump(0.02)
 
-        top.wait("● HEALTHY", "★ leader")
-        for i in range(40):
-            members[i % 3].put("/config/limits", f'{{"rps":{500 + i % 7},"burst":50}}')
-            top.pump(0)
-        take("overview")
-        top.send("K")
-        top.wait("/config/")
-        top.send(ENTER)
-        top.wait("limits")
-        top.send(DOWN, DOWN)
-        top.wait('"burst": 50')
-        take("keys")
-        top.send("g", "w")
-        top.wait("nothing has happened yet", absent="opening")
-        members[0].put("/config/limits", '{"rps":800,"burst":50}')
-        members[0].put("/config/flags/new", "on")
-        members[0].control("del", "/config/flags/beta")
-        members[0].put("/config/limits", '{"rps":800,"burst":90}')
-        top.wait("50→90")
-        take("stream")
-        top.send("q", "r")
-        for member in members:
-            status = json.loads(member.control("endpoint", "status", "-w", "json"))[0]["Status"]
-            if status["leader"] == status["header"]["member_id"]:
-                member.control("move-leader", f"{next_id(members, member):x}")
-                break
-        top.wait("raft  term", "as the leader has it")
-        for i in range(60):
-            members[i % 3].put("/config/limits", f'{{"rps":{i}}}')
+    cluster = sandbox.cluster().start()
+    client = cluster[0].client
+    fill(client)
+    top = sandbox.terminal(OURS.etcdtop, "--endpoints", ",".join(member.address for member in cluster), "-d", "200ms",
+                           width=100, height=26)
+    top.wait("● HEALTHY", "★ leader")
+    keep_busy(b'{"rps":%d,"burst":50}' % (500 + i % 7) for i in range(40))
+    take("overview")
+    top.send("K").wait("/config/")
+    top.send(ENTER).wait("limits")
+    top.send(DOWN, DOWN).wait('"burst": 50')
+    take("keys")
+    top.send("g", "w").wait("nothing has happened yet", absent="opening")
+    client.put(b"/config/limits", b'{"rps":800,"burst":50}')
+    client.put(b"/config/flags/new", b"on")
+    client.delete(b"/config/flags/beta")
+    client.put(b"/config/limits", b'{"rps":800,"burst":90}')
+    top.wait("50→90")
+    take("stream")
+    top.send("q", "r")
+    cluster.move_leader(cluster.followers()[0])
+    top.wait("raft  term", "as the leader has it")
+    keep_busy(b'{"rps":%d}' % i for i in range(60))
+    top.pump(1)
+    take("raft")
+    client.grant(600)
+    for name in "watches", "leases", "members", "database", "users", "metrics":
+        top.send(f":{name}", ENTER).wait("defrag" if name == "database" else name)
         top.pump(1)
-        take("raft")
-        members[0].control("lease", "grant", "600")
-        for name, sign in (("watches", "watches"), ("leases", "leases"), ("members", "members"), ("database", "defrag"),
-                           ("users", "users"), ("metrics", "metrics")):
-            top.send(f":{name}", ENTER)
-            top.wait(sign)
-            top.pump(1)
-            take(name)
-        members[2].stop()
-        top.send(":overview", ENTER)
-        top.wait("what to do first")
-        top.pump(2)
-        take("fault")
-        top.send(":triage", ENTER)
-        top.wait("m3")
-        time.sleep(1)
-        top.pump(2)
-        take("triage")
-        top.close()
-    finally:
-        for member in members:
-            member.close()
+        take(name)
+    cluster[2].kill()
+    top.send(":overview", ENTER).wait("what to do first")
+    top.pump(2)
+    take("fault")
+    top.send(":triage", ENTER).wait("m3")
+    top.pump(3)
+    take("triage")
 
 
 if __name__ == "__main__":
-    main()
+    target = Path(sys.argv[1]).resolve() if len(sys.argv) == 2 else sys.exit(__doc__)
+    target.mkdir(parents=True, exist_ok=True)
+    with Sandbox(in_memory=True) as made:
+        take_pictures(made, target)

@@ -1,0 +1,59 @@
+"""The tests of etcdtop keep their data in memory: on a busy disk, etcdtop would rightly not call a member healthy."""
+import pytest
+from harness.programs import OURS
+from harness.sandbox import Sandbox
+
+
+@pytest.fixture
+def sandbox():
+    with Sandbox(in_memory=True) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def shared_member():
+    with Sandbox(in_memory=True) as made:
+        yield made.member().start()
+
+
+@pytest.fixture
+def server(shared_member):
+    """m1, without keys and leases. A test that changes anything else takes a `member` of its own."""
+    for lease in shared_member.client.leases():
+        shared_member.client.revoke(lease)
+    shared_member.client.delete(b"\0", range_end=b"\0")
+    return shared_member
+
+
+@pytest.fixture
+def etcdtop(request, sandbox):
+    """Starts etcdtop, by default on `server`. Its settings last as long as the test. A message is shown for five
+    refreshes, so with a short interval a test on a busy machine can miss it."""
+    def start(*arguments, on=None, **settings):
+        return sandbox.terminal(OURS.etcdtop, "--endpoints", on or request.getfixturevalue("server").address, *arguments,
+                                XDG_CONFIG_HOME=sandbox.folder, **settings)
+    return start
+
+
+@pytest.fixture
+def top(etcdtop):
+    """Shows the overview of `server`."""
+    started = etcdtop()
+    started.wait("● HEALTHY")
+    return started
+
+
+@pytest.fixture
+def dead(sandbox):
+    """An address where nothing listens."""
+    return f"127.0.0.1:{sandbox.port()}"
+
+
+@pytest.fixture
+def lab(terminal):
+    """Starts the laboratory."""
+    def start(*arguments, **settings):
+        started = terminal(OURS.etcdtop, "lab", *arguments, **settings)
+        started.wait("q quit")
+        return started
+    return start

@@ -1,0 +1,53 @@
+"""etcdtop without a terminal: --once, and its options."""
+import json
+import re
+
+import pytest
+from harness.programs import OURS, run
+
+pytestmark = pytest.mark.quick
+
+
+def once(*arguments, status=0, **variables):
+    done = run(OURS.etcdtop, "--once", "-d", "200ms", *arguments, status=status, env={"LC_ALL": "C.UTF-8", **variables})
+    assert status != 0 or done.stderr == ""
+    return done.stdout
+
+
+def test_the_report_is_plain_text_as_wide_as_the_terminal(server):
+    text = once("--endpoints", server.address)
+    assert "● HEALTHY" in text
+    assert "m1" in text
+    assert "\x1b" not in text
+    assert max(map(len, text.split("\n"))) <= 80
+    assert "APPLIED" in once("--endpoints", server.address, COLUMNS="160")
+
+
+def test_an_option_overrides_its_variable(server, dead):
+    assert "HEALTHY" in once("--endpoints", server.address, ETCDCTL_ENDPOINTS=dead)
+
+
+def test_the_report_comes_as_json(server):
+    report = json.loads(once("-o", "json", ETCDCTL_ENDPOINTS=server.address))
+    assert (report["health"], report["members"][0]["name"], report["members"][0]["role"]) == ("HEALTHY", "m1", "leader")
+    assert report["members"][0]["db_size"] > 0
+    assert isinstance(report["puts_per_second"], float)
+
+
+def test_a_dead_endpoint_is_reported_with_status_1(server, dead):
+    assert "UNKNOWN  nothing answers" in once("--endpoints", dead, status=1)
+    report = json.loads(once("-o", "json", "--endpoints", f"{dead},{server.address}", status=1))
+    [down] = [member for member in report["members"] if not member["up"]]
+    assert "refused" in down["error"]
+    assert down["db_size"] is None
+
+
+@pytest.mark.parametrize("arguments", ["--nonsense", "-d 1ms", "-o json", "--once -o xml", "word", ""])
+def test_wrong_usage_ends_with_status_2(dead, arguments):
+    run(OURS.etcdtop, *arguments.split(), status=2, env={"ETCDCTL_ENDPOINTS": dead})
+
+
+def test_it_tells_its_version_and_its_options():
+    assert re.match(r"etcdtop version: \d+\.\d+\.\d+\n", run(OURS.etcdtop, "--version").stdout)
+    options = re.findall("--[a-z-]+", run(OURS.etcdtop, "--help").stdout)
+    assert {"--interval", "--once", "--read-only", "--endpoints", "--user"} <= set(options)

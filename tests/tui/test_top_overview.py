@@ -1,0 +1,177 @@
+"""etcdtop's overview and triage, and how it treats the terminal."""
+import os
+import re
+import signal
+import termios
+
+import pytest
+from harness.programs import OURS
+from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, RIGHT, UP, like
+
+LEAVES_THE_SCREEN = b"\x1b[?1049l"
+
+
+@pytest.fixture
+def degraded(etcdtop, server, dead):
+    top = etcdtop(on=f"{server.address},{dead}")
+    top.wait("DEGRADED", "✖ down", f"no member is known at {dead}", like("^▸ m1"))
+    return top
+
+
+def test_the_first_frame_waits_for_no_answer(etcdtop, member):
+    member.freeze()
+    top = etcdtop(on=member.address)
+    top.wait("etcdtop", "q quit")
+    # The verdict on a member that does not answer comes only when its time is up.
+    assert b"hangs" not in top.raw[:top.raw.index(b"quit")]
+
+
+@pytest.mark.quick
+def test_the_overview_shows_the_member(top, server):
+    top.wait("m1", server.address, "★ leader", "leader m1", "all is well", like(r"rev +\d+ +term +\d+"))
+    top.wait(like(r"put +\d[\d.k]*/s +range +\d"))
+
+
+def test_it_fits_every_size(top):
+    for width, height, columns in (120, 40, ("ID", "PEER")), (80, 24, ("RTT", "FSYNC")), (60, 15, ("ROLE", "DB")):
+        top.resize(width, height)
+        top.wait("HEALTHY", "events", *columns, like(r"\A.*write ok  read ok  0 may fail\n"), like(r"q quit.*\Z"))
+    for size in (20, 4), (3, 1), (80, 24):
+        top.resize(*size)
+    top.wait("HEALTHY", "q quit", "events")
+
+
+@pytest.mark.quick
+def test_keys_select_members_and_open_their_page(degraded, server, dead):
+    for down, up in (DOWN, UP), ("j", "k"), (DOWN, "\x10"), ("\x0e", UP), (END, HOME), ("G", "g"):
+        degraded.send(down).wait(like(f"^▸ .*{dead}"))
+        degraded.send(up).wait(like("^▸ m1"))
+    for opening in ENTER, RIGHT:
+        degraded.send(opening).wait("member", "● answers", "raft term", "leader", server.peer_url)
+        degraded.send(LEFT).wait("findings")
+    degraded.send(ENTER, "G").wait("history", "commit p99")
+    degraded.send("g").wait("endpoint")
+    degraded.send("q").wait("findings")
+
+
+def test_a_filter_hides_members_until_escape(degraded, dead):
+    row = like(f"{dead} +✖ down")
+    for start in "/", F3:
+        assert not row.search(degraded.send(start, "m1").wait("/m1: 1 of 2"))
+        degraded.send(ENTER).wait("/m1: 1 of 2", "q quit")
+        degraded.send(ESCAPE).wait(row, absent="/m1: 1 of 2")
+
+
+def test_help_lists_the_keys_of_the_view(top):
+    for key in "?", F1:
+        top.send(key).wait("Keys of this view (overview)", "browse the keys", "Everywhere", "run an etcdctl command")
+        top.send(ESCAPE).wait("findings")
+    top.send("K").wait("keys  all")
+    top.send("?").wait("Keys of this view (keys)", "show the key's earlier values")
+    top.send("q").wait("keys  all")
+
+
+def test_the_endpoint_is_copied_to_the_clipboard(top, server):
+    top.send("y").wait(f"copied {server.address}")
+    assert top.clipboard() == server.address.encode()
+
+
+def test_control_l_draws_the_screen_anew(top):
+    top.screen.erase_in_display(2)
+    top.send("\x0c").wait("HEALTHY", "findings")
+
+
+@pytest.mark.parametrize("keys", [["q"], [F10], ["\x03"], ["K", "q", "q"]], ids=["q", "F10", "control-c", "from-a-view"])
+def test_quitting_gives_the_terminal_back(top, sandbox, keys):
+    descriptor = os.dup(top.child.child_fd)
+    sandbox.defer(os.close, descriptor)
+    assert top.send(*keys).ended() == 0
+    assert termios.tcgetattr(descriptor)[3] & termios.ECHO
+    assert termios.tcgetattr(descriptor)[3] & termios.ICANON
+    assert LEAVES_THE_SCREEN in top.raw
+    assert b"ERROR: " not in top.raw
+
+
+def test_a_signal_gives_the_terminal_back(top):
+    top.child.kill(signal.SIGTERM)
+    assert top.ended() == 128 + signal.SIGTERM
+    assert LEAVES_THE_SCREEN in top.raw
+
+
+def test_an_unknown_terminal_is_refused(etcdtop):
+    top = etcdtop(TERM="nonsense")
+    assert top.ended() == 2
+    assert b'the terminal "nonsense" is not known' in top.raw
+
+
+@pytest.mark.parametrize(("arguments", "locale"), [([], "C"), (["--ascii"], "C.UTF-8")], ids=["locale", "option"])
+def test_ascii_and_one_colour_are_enough(etcdtop, arguments, locale):
+    top = etcdtop(*arguments, TERM="vt100", LC_ALL=locale)
+    top.wait("* HEALTHY", "* leader", "q quit")
+    assert top.raw.isascii()
+    assert not re.search(rb"\x1b\[[0-9;]*3[0-7]m", top.raw)
+
+
+@pytest.mark.parametrize(("variables", "colours"), [({"NO_COLOR": 1}, rb"\x1b\[[0-9;]*[34][0-8][;m]"),
+                                                    ({"TERM": "screen"}, rb"\x1b\[38;5;")], ids=["none", "eight"])
+def test_it_uses_no_more_colours_than_it_may(etcdtop, variables, colours):
+    top = etcdtop(**variables)
+    top.wait("● HEALTHY")
+    assert not re.search(colours, top.raw)
+
+
+@pytest.mark.quick
+def test_a_finding_is_explained_and_its_next_command_runs(degraded):
+    degraded.send("t").wait("triage  1 finding", "evidence", "connect: connection", "likely", "who reaches whom",
+                            "next      etcdctl member list -w table", "from here down", "DEGRADED")
+    degraded.send("y").wait("copied the whole report")
+    assert b"next      etcdctl member list -w table" in degraded.clipboard()
+    degraded.send(ENTER).wait(":member list -w table", "PEER ADDRS", "m1")
+    degraded.send("q").wait("triage  1 finding")
+
+
+def test_triage_says_that_nothing_is_wrong(top):
+    top.send("t").wait("triage  0 findings", "nothing is wrong that can be seen from here")
+
+
+def test_a_member_goes_away_and_comes_back(etcdtop, member):
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY", "★ leader", "leader m1")
+    member.kill()
+    text = top.wait("CRITICAL", "✖ down", "quorum lost", "what to do first", like(r"\?\d+s"), absent="★ leader")
+    top.wait(like(r"\?\d+s"), absent=re.search(r"\?\d+s", text)[0])  # the age of what it knows keeps growing
+    top.send("K").wait("keys  all")
+    top.send("q")
+    member.start()
+    top.wait("HEALTHY", "★ leader", "m1 answers again", absent="✖ down")
+    assert top.send("q").ended() == 0
+    assert b'"level"' not in top.raw  # the client's log
+
+
+def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
+    # The names differ from the foreign member's. A follower is frozen, so that no write meets an election.
+    cluster = sandbox.cluster(0, "--election-timeout=3000")
+    for name in "n1", "n2", "n3":
+        cluster.new_member(name=name)
+    for member in cluster:
+        member.initial_cluster = cluster.initial_cluster()
+    given, other = cluster.start().followers()
+    server.client.put(b"alien", b"x")
+    top = terminal(OURS.etcdtop, ETCDCTL_ENDPOINTS=f"{given.address},{server.address}", ETCDCTL_KEEPALIVE_TIME="1h")
+    top.settle_limit = 0.3  # four members seldom rest at the same moment, and each step below waits for its effect
+    top.wait("foreign", "1 may fail")
+    top.send("m").wait("membership", "foreign", absent="down")
+    top.send("d").wait(" database ")
+    top.send("j", "D").wait("not done", "belongs to another cluster")
+    top.send(":watch --prefix key --rev=1", ENTER).wait("stream  1 of 1")
+    for key in "key1", "key2", "key3":
+        if key == "key3":
+            given.freeze()
+            top.wait("0 may fail")
+        top.send(f":put {key} v", ENTER).wait("OK")
+        top.send("q").wait(like(f"NEW +{key}"))
+    top.send(":keys", ENTER).wait("3 keys", absent="alien")
+    top.send("!").wait(like(">$"), absent="3 keys  ")
+    top.send("put key4 v", ENTER).wait("OK")
+    assert other.client.get(b"key4").kvs[0].value == b"v"
+    assert server.client.get(b"key", range_end=b"kez").count == 0

@@ -1,0 +1,147 @@
+"""etcdtop's views of raft, watches, leases, members, the database, metrics and users."""
+import re
+
+import pytest
+from harness import users
+from harness.client import rpc
+from harness.terminal import CLEAR, ENTER, ESCAPE, like
+
+TITLES = {"r": " raft  term", "w": " watches  ", "l": " leases  ", "m": " members   ", "d": " database   ", "v": " metrics  of m1",
+          "u": " users  authentication is disabled"}
+
+
+@pytest.fixture
+def own(etcdtop, member):
+    """Shows the overview of `member`."""
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    return top
+
+
+def test_every_view_leads_to_every_other_and_back(top):
+    top.wait("t triage", "r raft", "w watch", "l leases", "q quit")
+    for first in TITLES:
+        top.send(first).wait(TITLES[first], "q back")
+        for second in TITLES:
+            top.send(second).wait(TITLES[second])
+        top.send("q").wait("findings")
+
+
+@pytest.mark.quick
+def test_every_view_has_help_and_survives_every_size(top):
+    for key, title in TITLES.items():
+        top.send(key).wait(title)
+        top.send("?").wait("Keys of this view (", "how far each member is in the log", "every metric of a member")
+        top.send("q").wait(title)
+        for size in (40, 10), (20, 3), (200, 60), (80, 24):
+            top.resize(*size)
+        top.wait(title)
+        top.send("q").wait("findings")
+
+
+def test_raft_shows_how_far_members_are(top, server):
+    top.send("r").wait("raft  term", "leader m1", like(r"★ m1 +█+▒* +\d"), like(r"committed \d+ ▴"), "terms and their leaders",
+                       like("^ +┴─+ now$"), "as the leader has it: m1")
+    before = server.status().raftIndex
+    server.client.fill([(b"k", b"v")] * 5)
+    top.wait(f"committed {before + 5} ▴", like(r"\d put"))
+    top.send(ENTER).wait("member  m1", "raft term")
+    top.send("q").wait("raft  term")
+
+
+def test_watches_are_counted(top, server, sandbox):
+    top.send("w").wait("0 watchers", "Every watcher has what has happened")
+    watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
+    top.wait("1 watchers", like("m1 +1 +1 +0 +0"))
+    watcher.kill()
+    top.wait("0 watchers")
+
+
+def test_leases_show_time_and_keys_and_can_be_revoked(etcdtop, server):
+    lease, other = (f"{server.client.grant(ttl).ID:016x}" for ttl in (1000, 2000))
+    server.client.put(b"with/lease", b"v", lease=int(lease, 16))
+    top = etcdtop()  # only now: it asks for the list of leases seldom
+    top.wait("HEALTHY")
+    top.send("l").wait("2 in all", like(f"{lease} +1[56]m +16m +1 +with/lease"), like(rf"{other} +3\dm +33m +0"))
+    top.send("/", lease, ENTER).wait("keys of the selected lease", "  with/lease", absent=other)
+    top.send("R").wait(f"lease {lease} keepalived with TTL(1000)")
+    for answer, outcome, keys_left in ("n", "(not done)", 1), ("y", f"lease {lease} revoked", 0):
+        top.send("q", "x").wait(f"Revoke lease {lease} and delete its keys? [y/N]")
+        top.send(answer).wait(outcome)
+        assert server.client.everything().count == keys_left
+    top.send("q", ESCAPE).wait(like(rf"{other} +\d+m"), absent=lease)
+
+
+def test_members_are_added_and_removed(own, dead):
+    own.send("m").wait(like("[0-9a-f]+ +m1 +leader"), "voters 1, answering 1; learners 0", "0 may fail")
+    own.send("L").wait("m1 leads already")
+    own.send("p").wait("m1 is no learner")
+    own.send("a", CLEAR, f"m2 --learner --peer-urls=http://{dead}", ENTER).wait("added as learner to cluster")
+    learner = re.search("([0-9a-f]{8,}) .*unstarted", own.send("q").wait("learners 1", "unstarted"))[1]
+    own.send("g" if own.row_with("unstarted") < own.row_with("leader") else "G", "x")
+    own.wait(like("Remove member .* from the cluster. .y/N."))
+    own.send("y").wait("removed from cluster")
+    own.send("q").wait("learners 0", absent=learner)
+
+
+def test_the_database_is_defragmented_hashed_and_compacted(own, member):
+    revision = member.client.put(b"k", b"1").header.revision
+    own.send("d").wait(like(r"m1 +\d+K +\d+K +\d+% +2.0G"), "● none")
+    own.send("x").wait("there is no alarm")
+    own.send("D").wait("Defragment 1 member?")
+    own.send("y").wait("Finished defragmenting etcd member")
+    own.send("q", "H").wait(like(rf"{member.address}, \d+"))
+    own.send("q", "c", CLEAR, str(revision), ENTER).wait(f"Forget all history before revision {revision}?")
+    own.send("y").wait(f"compacted revision {revision}")
+
+
+def test_looking_adds_nothing_to_the_log(etcdtop, server):
+    def after_rounds(count):
+        wanted = server.metric("grpc_server_started_total", grpc_method="Status") + count
+        top.until("more rounds", lambda: server.metric("grpc_server_started_total", grpc_method="Status") >= wanted)
+        return server.status().raftIndex
+    top = etcdtop("-d", "200ms")
+    assert after_rounds(3) == after_rounds(6)
+
+
+def test_an_alarm_is_shown_while_it_lasts(own, member):
+    member.client.alarm(action=rpc.AlarmRequest.ACTIVATE, memberID=member.id(), alarm=rpc.NOSPACE)
+    own.wait("the alarm NOSPACE still refuses writes", "m1 NOSPACE alarm raised")
+    member.client.alarm(action=rpc.AlarmRequest.DEACTIVATE, memberID=member.id(), alarm=rpc.NOSPACE)
+    own.wait("m1 NOSPACE alarm cleared", absent="still refuses writes")
+
+
+def test_metrics_are_filtered_and_counted(top, server):
+    top.send("v").wait("metrics  of m1", "etcd_cluster_version")
+    before = int(server.metric("etcd_mvcc_put_total"))
+    top.send("/", "mvcc_put_total", ENTER).wait("/mvcc_put_total", like(rf"etcd_mvcc_put_total +{before}\b"))
+    server.client.put(b"k", b"1")
+    top.wait(like(rf"etcd_mvcc_put_total +{before + 1}\b"))
+    top.send(ESCAPE).wait("etcd_cluster_version")
+
+
+def test_users_and_roles_are_shown_and_deleted(etcdtop, member):
+    users.User(member).add_role("reader", (users.READ, b"a", b"b"), (users.READWRITE, b"b", b"d"), (users.WRITE, b"x", b""))
+    member.ctl(input="user add bob --no-password\nuser add ann --no-password\nuser grant-role ann reader\n")
+    own = etcdtop(on=member.address)  # only now: it asks for the users seldom
+    own.wait("HEALTHY")
+    text = own.send("u").wait("authentication is disabled", like("ann +reader"), "no role", like('read +prefix "a"'),
+                              'read, write "b" up to "d"', like('write +"x"'))
+    assert text.index("ann") < text.index("bob")
+    own.send("/", "bob", ENTER).wait("/bob", absent="ann")
+    own.send("x").wait("Delete user bob? [y/N]")
+    own.send("y").wait("User bob deleted")
+    own.send("q", ESCAPE).wait("ann", absent="bob")
+    own.send("E").wait("enable authentication?")
+    own.send("n").wait("authentication is disabled", "not done")
+
+
+def test_read_only_turns_off_every_key_that_changes_something(etcdtop, server):
+    lease = server.client.grant(1000).ID
+    top = etcdtop("--read-only")
+    top.wait("HEALTHY")
+    for view, keys in ("l", "xR"), ("m", "aLxp"), ("d", "Dcx"), ("u", "xE"):
+        for key in keys:
+            top.send(view).wait(TITLES[view], absent="is off")
+            top.send(key).wait("is off: --read-only")
+    assert server.client.leases() == [lease]
