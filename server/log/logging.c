@@ -25,7 +25,10 @@
 
 enum { OUTPUTS_MAX = 16, SAMPLES = 512, SAMPLE_FIRST = 100, SAMPLE_THEREAFTER = 100 };
 
-enum { READER_WAIT_MS = 250 }; /* well below an election timeout */
+enum {
+    READER_WAIT_MS = 250, /* well below an election timeout */
+    FATAL_WAIT_MS = 5000, /* for the line that says why the process ends */
+};
 
 struct output {
     int file;
@@ -169,25 +172,36 @@ static bool is_sampled_out(const struct log_record *record, int64_t wall)
     return count > SAMPLE_FIRST && (count - SAMPLE_FIRST) % SAMPLE_THEREAFTER != 0;
 }
 
-/* The descriptor is shared with other processes, so it cannot be made non-blocking. */
-static bool has_room(struct output *output)
+/* In milliseconds. */
+static int patience(const struct output *output, enum log_level level)
+{
+    if (level >= LOG_FATAL) return FATAL_WAIT_MS;
+    return output->is_stalled ? 0 : READER_WAIT_MS;
+}
+
+/* The descriptor may be shared with other processes, so it cannot be made non-blocking. */
+static bool has_room(const struct output *output, int wait_ms)
 {
     struct pollfd wanted = {.fd = output->file, .events = POLLOUT};
     int ready = 0;
     if (!output->has_reader) return true;
-    do ready = poll(&wanted, 1, output->is_stalled ? 0 : READER_WAIT_MS);
+    do ready = poll(&wanted, 1, wait_ms);
     while (ready < 0 && errno == EINTR);
-    output->is_stalled = ready == 0;
-    return !output->is_stalled;
+    return ready != 0;
 }
 
 /* Returns false if the reader has stalled. */
-static bool write_text(struct output *output, struct bytes text)
+static bool write_text(struct output *output, struct bytes text, int wait_ms)
 {
-    while (text.size > 0 && has_room(output)) {
+    while (text.size > 0 && has_room(output, wait_ms)) {
         size_t size = output->has_reader && text.size > PIPE_BUF ? PIPE_BUF : text.size;
         ssize_t written = write(output->file, text.data, size);
         if (written < 0 && errno == EINTR) continue;
+        if (written < 0 && errno == EAGAIN) { /* a terminal has too little room, or another writer */
+            if (wait_ms-- == 0) break;
+            poll(NULL, 0, 1);
+            continue;
+        }
         if (written <= 0) return true; /* there is no way to report this */
         text = bytes_of(text.data + written, text.size - (size_t)written);
         output->is_torn = text.size > 0;
@@ -195,9 +209,12 @@ static bool write_text(struct output *output, struct bytes text)
     return text.size == 0;
 }
 
-static bool write_line(struct output *output, struct bytes line)
+static bool write_line(struct output *output, struct bytes line, enum log_level level)
 {
-    return (!output->is_torn || write_text(output, BYTES_LITERAL("\n"))) && write_text(output, line);
+    int wait_ms = patience(output, level);
+    output->is_stalled = (output->is_torn && !write_text(output, BYTES_LITERAL("\n"), wait_ms)) ||
+                         !write_text(output, line, wait_ms);
+    return !output->is_stalled;
 }
 
 /* The journal's protocol requires a message that is too long for a datagram to be passed as a sealed file. */
@@ -261,11 +278,14 @@ static bool write_record(const struct log_record *record, int64_t wall)
     buf_clear(&state.line);
     logging_format_line(&state.line, state.format, record, wall);
     struct bytes line = buf_bytes(&state.line);
-    if (outputs->is_journal)
-        return has_room(&outputs->files[0]) &&
-               (write_journal(outputs, line, record) || write_line(&outputs->files[1], line));
+    if (outputs->is_journal) {
+        struct output *journal = &outputs->files[0];
+        journal->is_stalled = !has_room(journal, patience(journal, record->level));
+        return !journal->is_stalled &&
+               (write_journal(outputs, line, record) || write_line(&outputs->files[1], line, record->level));
+    }
     for (size_t i = 0; i < outputs->count; i++)
-        is_written = write_line(&outputs->files[i], line) && is_written;
+        is_written = write_line(&outputs->files[i], line, record->level) && is_written;
     if (outputs->rotation != NULL) log_rotation_write(outputs->rotation, line, wall);
     return is_written;
 }
@@ -298,11 +318,24 @@ static void emit(void *context, const struct log_record *record)
 
 /* ---- outputs ---- */
 
+/* A terminal that has any room counts as writable, and then blocks in the middle of a line. Opened anew, it can be
+ * non-blocking for this process alone. Takes over `file`, and returns it if it is no terminal or that fails. */
+static int reopen_terminal(int file)
+{
+    char name[PATH_MAX];
+    if (ttyname_r(file, name, sizeof(name)) != 0) return file;
+    int own = open(name, O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    if (own < 0) return file;
+    if (file > STDERR_FILENO) close(file);
+    return own;
+}
+
 static void add_output(struct outputs *outputs, int file)
 {
     struct stat status;
     bool is_regular = fstat(file, &status) == 0 && S_ISREG(status.st_mode);
-    outputs->files[outputs->count++] = (struct output){.file = file, .has_reader = !is_regular};
+    outputs->files[outputs->count++] =
+        (struct output){.file = reopen_terminal(file), .has_reader = !is_regular};
 }
 
 static struct error *open_journal(const char *path, struct outputs *outputs)

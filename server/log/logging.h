@@ -8,7 +8,8 @@
  * sampled: in each second, the first 100 of the same text and level are written, and then every 100th.
  *
  * A pipe, socket or terminal that takes nothing for a quarter of a second loses lines until it does, so that it
- * cannot stop the member. A warning then says how many. It gets long lines in pieces of PIPE_BUF.
+ * cannot stop the member. A warning then says how many. A fatal line waits five seconds. Such an
+ * output gets long lines in pieces of PIPE_BUF.
  */
 #ifndef SERVER_LOG_LOGGING_H
 #define SERVER_LOG_LOGGING_H

@@ -1,6 +1,10 @@
 """The log of a member: its lines and fields as pipelines read them, its formats, and its files."""
+import contextlib
+import fcntl
 import json
+import os
 import re
+import subprocess
 
 import pytest
 from harness.waiting import wait_for
@@ -137,3 +141,37 @@ def test_slow_requests_are_logged_without_their_values(sandbox):
     ranges = [line["response"] for line in member.records("") if line.get("prefix") == "read-only range "]
     assert any(response.startswith("range_response_count:1 size:") for response in ranges)
     assert "SECRET" not in member.log()
+
+
+def test_a_terminal_that_nobody_reads_does_not_stop_the_member(sandbox):
+    screen, terminal = os.openpty()
+    sandbox.defer(os.close, screen)
+    sandbox.defer(os.close, terminal)
+    member = sandbox.member("--warning-apply-duration=1ns").start(stderr=terminal)
+    for _ in range(100):
+        member.client.put(b"k" * 3000)
+    assert os.get_blocking(terminal), "the shell shares this flag"
+    os.set_blocking(screen, False)
+    text = bytearray()
+
+    def reports_loss():
+        with contextlib.suppress(BlockingIOError):
+            text.extend(os.read(screen, 1 << 16))
+        member.client.get(b"k")
+        return b"dropped log lines" in text
+    wait_for("the report of lost lines", reports_loss)
+
+
+def test_the_fatal_line_waits_for_a_slow_reader(sandbox):
+    member = sandbox.member()
+    member.data.touch()
+    reader, writer = os.pipe()
+    os.write(writer, b"\n" * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
+    member.spawn(stderr=writer)
+    os.close(writer)
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        member.process.wait(1.5)
+    with open(reader, "rb") as pipe:
+        text = pipe.read().decode().strip()
+    assert member.ended() != 0
+    assert '"level":"fatal"' in text
