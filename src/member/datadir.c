@@ -132,6 +132,30 @@ static bool is_leftover(const char *name)
     return names_have_prefix(name, "tmp") || names_have_prefix(name, "db.tmp");
 }
 
+static struct error *remove_leftover(struct fs *fs, const char *path, const struct logger *logger)
+{
+    log_info(logger, "found orphaned temporary file; deleting", LOG_STRING("path", path));
+    return fs_remove(fs, path);
+}
+
+/* The copies of a linked database are beside the link's target. That folder may hold files of others. */
+static struct error *remove_linked_copies(struct fs *fs, const char *database, const struct logger *logger)
+{
+    static const char *const kinds[] = {"defrag", "received"};
+    char *target = fs_follow_links(fs, database);
+    bool is_linked = strcmp(target, database) != 0;
+    struct error *error = NULL;
+    for (size_t i = 0; is_linked && i < sizeof(kinds) / sizeof(kinds[0]) && error == NULL; i++) {
+        char *path = mem_printf("%s.tmp.%s", target, kinds[i]);
+        bool exists = false;
+        error = fs_exists(fs, path, &exists);
+        if (error == NULL && exists) error = remove_leftover(fs, path, logger);
+        free(path);
+    }
+    free(target);
+    return error;
+}
+
 struct error *datadir_remove_leftovers(const struct datadir *datadir, struct fs *fs,
                                        const struct logger *logger)
 {
@@ -142,12 +166,12 @@ struct error *datadir_remove_leftovers(const struct datadir *datadir, struct fs 
     for (size_t i = 0; i < count && error == NULL; i++) {
         if (!is_leftover(names[i])) continue;
         char *path = mem_printf("%s/%s", datadir->snap, names[i]);
-        log_info(logger, "found orphaned temporary file; deleting", LOG_STRING("path", path));
-        error = fs_remove(fs, path);
+        error = remove_leftover(fs, path, logger);
         free(path);
     }
     fs_names_free(names, count);
     if (error != NULL) return error;
+    TRY(remove_linked_copies(fs, datadir->database, logger));
     char *builds[] = {mem_printf("%s.tmp", datadir->wal), mem_printf("%s/" WAL_BUILD_INSIDE, datadir->wal)};
     for (size_t i = 0; i < sizeof(builds) / sizeof(builds[0]); i++) {
         if (error == NULL) error = fs_remove_tree(fs, builds[i]);

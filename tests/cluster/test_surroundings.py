@@ -63,6 +63,15 @@ def test_linked_database_stays_on_its_volume(sandbox):
     assert not list(member.db.parent.glob("*.snap.db"))
 
 
+def test_unfinished_copies_of_a_linked_database_are_removed(sandbox, member):
+    member.stop()
+    target = move_to_other_volume(sandbox, member)
+    for name in "db.tmp.defrag", "db.tmp.received", "db.tmp.mine", "tmp1":
+        target.with_name(name).touch()
+    member.start()
+    assert sorted(file.name for file in target.parent.iterdir()) == ["db", "db.tmp.mine", "tmp1"]
+
+
 @pytest.mark.parametrize("told", ["is empty", "is missing", "is a link to"])
 def test_start_says_what_is_wrong_with_the_database(sandbox, told):
     member = sandbox.member(*FEW_ENTRIES).start()
