@@ -313,14 +313,17 @@ void node_propose(struct node *node, struct node_request *request)
     struct bytes suffix = BYTES_EMPTY;
     if (request->operation == NODE_LEASE_GRANT) suffix = choose_lease(node, request, suffix_space);
     uint64_t id = node_next_id(node);
-    uint32_t field = node_operation_row(request->operation)->field;
-    struct blob *entry = must_nest(request) ? encode_nested(request, id, &identity)
-                                            : encode(field, request->raw, suffix, id, &identity);
+    struct blob *entry =
+        encode(node_operation_row(request->operation)->field, request->raw, suffix, id, &identity);
     bool is_too_large = entry->size > node->config.limits.max_request_bytes;
     if (is_too_large) node_reply(node, request, API_ERROR_REQUEST_TOO_LARGE);
     if (is_too_large || keeps_out(node, request, &identity)) {
         blob_unref(entry);
         return;
+    }
+    if (must_nest(request)) { /* the bytes that this adds are not the client's, so the limit ignores them */
+        blob_unref(entry);
+        entry = encode_nested(request, id, &identity);
     }
     gather(node, entry);
     node_register_waiter(node, request, id, &node->proposed);

@@ -7,6 +7,7 @@ import pytest
 from harness import users
 from harness.client import grpc, put_op, range_op, refusal, rpc
 from harness.member import SMALL_QUARANTINE
+from harness.programs import ETCD35, OURS
 from harness.raw_http2 import END_STREAM, HEADERS, Raw
 from harness.waiting import LIMIT, holds_for, wait_for
 from harness.wire import message
@@ -245,3 +246,14 @@ def test_a_connection_that_reads_nothing_has_room_for_16_writes_that_return_a_ra
         holds_for("the others wait", lambda: client.revision() == first + 17, 0.1)
         raw.send(cancel(79) + cancel(1) + cancel(3))
         wait_for("two more begin", lambda: client.revision() == first + 19)
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_ranges_that_name_a_revision_count_with_the_size_that_the_client_sent(sandbox, release):
+    """Our entries nest such ranges, which takes four bytes for each."""
+    client = sandbox.member("--max-request-bytes=10000", release=release).start().client
+    reads = [range_op(b"k", revision=1)] * 127
+    room = 10000 - rpc.TxnRequest(success=reads).ByteSize()
+    answer = client.txn(success=[*reads, put_op(b"k", bytes(room - 50))])
+    assert [part.WhichOneof("response") for part in answer.responses] == ["response_range"] * 127 + ["response_put"]
+    assert "request is too large" in refusal(client.txn, success=[*reads, put_op(b"k", bytes(room))]).details()
