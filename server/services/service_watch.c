@@ -31,19 +31,26 @@
 
 enum { REQUEST_BYTES = 16 }; /* of a short request, to estimate how many wait */
 
+struct sent {
+    size_t bytes;
+    int64_t events;
+};
+
 struct session {
     struct engine *engine;
     struct loop *loop;
     struct grpc_call *call; /* loop thread; NULL once the call has ended */
-    size_t unreported;      /* loop thread; bytes sent but not reported to the node yet */
+    struct sent unreported; /* loop thread; not reported to the node yet */
     bool reporting;         /* loop thread; a report is on its way */
-    size_t report;          /* number of bytes in that report */
+    struct sent report;     /* what that report says */
     int64_t full_since;     /* loop thread; when the connection became full; 0: it is not */
     uint64_t full_events;   /* number of events in the response that filled it */
 
-    struct watch_stream *stream;         /* node thread */
-    struct mailbox messages;             /* struct watch_message, from the node to the loop */
-    struct mail *taken, **end;           /* loop thread; messages from the mailbox that were not sent yet */
+    struct watch_stream *stream; /* node thread */
+    int64_t pending;             /* node thread; events that were passed on, but not reported as sent */
+    metric_gauge *all_pending;   /* the sum for all sessions */
+    struct mailbox messages;     /* struct watch_message, from the node to the loop */
+    struct mail *taken, **end;   /* loop thread; messages from the mailbox that were not sent yet */
     struct message_budget_waiter waiter; /* loop thread; waits to send them, or to receive more requests */
     bool is_paused;                      /* loop thread; it waits to receive more requests */
     size_t reserved;                     /* loop thread; requests that it may receive without counting them */
@@ -69,6 +76,18 @@ struct request_task {
 
 /* ---- node thread ---- */
 
+static int64_t events_in(const struct watch_message *message)
+{
+    return message->kind == WATCH_EVENTS ? (int64_t)message->part_count : 0;
+}
+
+/* Only the node's thread writes the gauge, which saves a locked addition for each message. */
+static void add_pending(struct session *session, int64_t events)
+{
+    session->pending += events;
+    metric_set(session->all_pending, metric_gauge_read(session->all_pending) + events);
+}
+
 /* For the response to a create request: the token may not be known before, and may expire later. */
 static void name_user(struct session *session)
 {
@@ -83,6 +102,7 @@ static void open_stream(struct engine *engine, struct node *node, struct engine_
     struct session *session = CONTAINER(task, struct session, open);
     (void)engine;
     session->stream = node_watch_open(node, session);
+    session->all_pending = &node_metrics(node)->pending_events;
     if (session->arena != NULL) session->naming = node;
 }
 
@@ -99,7 +119,8 @@ static void report_delivered(struct engine *engine, struct node *node, struct en
 {
     struct session *session = CONTAINER(task, struct session, delivered);
     (void)engine;
-    node_watch_delivered(node, session->stream, session->report);
+    node_watch_delivered(node, session->stream, session->report.bytes);
+    add_pending(session, -session->report.events);
     loop_post(session->loop, &session->reported);
 }
 
@@ -108,6 +129,7 @@ static void close_stream(struct engine *engine, struct node *node, struct engine
     struct session *session = CONTAINER(task, struct session, close);
     (void)engine;
     node_watch_close(node, session->stream);
+    add_pending(session, -session->pending);
     loop_post(session->loop, &session->closed);
 }
 
@@ -117,6 +139,7 @@ void service_watch_on_message(void *context, struct watch_message *message)
     (void)context;
     if (message->kind == WATCH_ANSWER) name_user(session);
     if (message->is_history) session->naming = NULL;
+    add_pending(session, events_in(message));
     if (mailbox_put(&session->messages, &message->mail)) loop_post(session->loop, &session->wake);
 }
 
@@ -124,10 +147,10 @@ void service_watch_on_message(void *context, struct watch_message *message)
 
 static void report_when_sent(struct session *session)
 {
-    if (session->unreported == 0 || session->reporting || session->call == NULL) return;
+    if (session->unreported.bytes == 0 || session->reporting || session->call == NULL) return;
     if (grpc_call_pending(session->call) >= GRPC_SEND_HIGH) return; /* on_writable will call this again */
     session->report = session->unreported;
-    session->unreported = 0;
+    session->unreported = (struct sent){0};
     session->reporting = true;
     engine_post_from(session->engine, session->loop, &session->delivered);
 }
@@ -181,7 +204,8 @@ static void send_message(struct session *session, struct watch_message *message)
     }
     grpc_call_send(session->call, parts, message->part_count + 1);
     free(parts);
-    session->unreported += message->size;
+    session->unreported.bytes += message->size;
+    session->unreported.events += events_in(message);
     observe(session, message->kind, began, message->part_count);
 }
 

@@ -82,6 +82,8 @@ static struct error *execute_put(struct kv *kv, const Etcdserverpb__PutRequest *
         if (request->ignore_lease) lease = key_value.lease;
     }
     if (show && found) wire_bytes_field(response, PUT_PREV_KV, previous);
+    kv->counts.puts++;
+    kv->counts.put_bytes += request->key.len + value.size;
     mvcc_txn_put(kv->store, kv_bytes(request->key), value, lease);
     return NULL;
 }
@@ -126,6 +128,7 @@ static struct error *delete_span(struct kv *kv, const struct mvcc_span *span, bo
         wire_uint_field_nonzero(response, DELETE_DELETED, count);
         if (prev_kv) TRY(append_span(kv, span, response));
     }
+    kv->counts.deletes++;
     mvcc_txn_delete(kv->store, span);
     return NULL;
 }
@@ -155,6 +158,7 @@ void kv_revoke(struct kv *kv, const struct bytes *keys, size_t count)
 {
     struct buf single_end = {0};
     begin(kv);
+    kv->counts.deletes += count;
     for (size_t i = 0; i < count; i++) {
         struct mvcc_span span = mvcc_span_of(keys[i], BYTES_EMPTY, &single_end);
         mvcc_txn_delete(kv->store, &span);

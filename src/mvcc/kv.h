@@ -23,12 +23,19 @@
 
 #include "rpc.pb-c.h"
 
+/* What writes have carried out, also inside transactions. A revoked lease counts as a delete for each key. */
+struct kv_counts {
+    uint64_t puts, deletes;
+    uint64_t put_bytes; /* of keys and values */
+};
+
 struct kv {
     struct mvcc_store *store;
     const struct mvcc_change *changes; /* changes of the last write */
     size_t change_count;
     /* What the last transaction took to find and sort keys, in units of mvcc_row_work. */
     uint64_t search_work;
+    struct kv_counts counts; /* since the caller last cleared them */
 };
 
 /* The parts of a response header that come from the node. The revision is added here. */

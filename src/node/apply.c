@@ -86,7 +86,6 @@ static struct error *apply_put(struct node *node, struct node_application *appli
 {
     const Etcdserverpb__PutRequest *request = application->message;
     struct kv_header header = node_kv_header(node);
-    metric_add(&node->metrics.puts, 1);
     TRY(kv_put(&node->kv, request, &header, application->response, &application->status));
     return notify_watches(node);
 }
@@ -94,7 +93,6 @@ static struct error *apply_put(struct node *node, struct node_application *appli
 static struct error *apply_delete_range(struct node *node, struct node_application *application)
 {
     struct kv_header header = node_kv_header(node);
-    metric_add(&node->metrics.deletes, 1);
     TRY(kv_delete_range(&node->kv, application->message, &header, application->response,
                         &application->status));
     return notify_watches(node);

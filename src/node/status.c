@@ -31,11 +31,22 @@ void node_status(const struct node *node, struct node_status *status)
     };
 }
 
+static void take_counts(struct node_metrics *metrics, struct kv_counts *counts)
+{
+    if (counts->puts > 0) {
+        metric_add(&metrics->puts, counts->puts);
+        metric_gauge_add(&metrics->put_bytes, (int64_t)counts->put_bytes);
+    }
+    if (counts->deletes > 0) metric_add(&metrics->deletes, counts->deletes);
+    *counts = (struct kv_counts){0};
+}
+
 void node_update_gauges(struct node *node)
 {
     struct node_status status;
     struct node_metrics *metrics = &node->metrics;
     node_status(node, &status);
+    take_counts(metrics, &node->kv.counts);
     metric_set(&metrics->has_leader, status.leader != 0);
     metric_set(&metrics->is_leader, node->soft.role == RAFT_LEADER);
     metric_set(&metrics->is_learner, status.is_learner);

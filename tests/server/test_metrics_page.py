@@ -5,8 +5,8 @@ import re
 from pathlib import Path
 
 import pytest
-from harness.client import rpc
-from harness.programs import ETCD34, ETCD35, installed, run
+from harness.client import put_op, refusal, rpc
+from harness.programs import ETCD34, ETCD35, ETCD36, OURS, installed, run
 from harness.waiting import wait_for
 from harness.wire import fields_of, varint
 
@@ -124,6 +124,51 @@ def test_the_text_has_the_families_of_etcd_with_their_types_and_labels(used):
 def test_a_metric_counts_what_happened(used, name, labels, least, most):
     value = used.metric(name, **labels)
     assert least <= value <= (most or value)
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD36])
+def test_writes_are_counted_wherever_they_happen(sandbox, release):
+    member = sandbox.member(release=release).start()
+    client = member.client
+    lease = client.grant(100).ID
+    delete = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"missing"))
+    inner = rpc.RequestOp(request_txn=rpc.TxnRequest(success=[put_op(b"cc", b"123", lease=lease), delete]))
+    client.put(b"a", b"12345")
+    client.put(b"a", ignore_value=True)
+    refusal(client.put, b"missing", ignore_value=True)
+    client.txn(success=[put_op(b"b", b"12", lease=lease), inner], failure=[put_op(b"other branch")])
+    client.delete(b"a")
+    client.revoke(lease)
+    assert member.metric("etcd_mvcc_put_total") == 4
+    assert member.metric("etcd_debugging_mvcc_total_put_size_in_bytes") == 6 + 6 + 3 + 5
+    assert member.metric("etcd_mvcc_delete_total") == 4
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD36])
+@pytest.mark.parametrize("reads_at_last", [True, False])
+def test_events_are_pending_while_their_watcher_does_not_read(sandbox, release, reads_at_last):
+    member = sandbox.member(release=release).start()
+    watch = member.connect().watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"k"))])
+    assert next(watch).created
+    puts = 0
+
+    def pending():
+        return member.metric("etcd_debugging_mvcc_pending_events_total")
+
+    def backs_up():
+        nonlocal puts
+        member.client.fill([(b"k", bytes(50_000))] * 20)
+        puts += 20
+        return member.metric("etcd_debugging_mvcc_slow_watcher_total") > 0
+    wait_for("the watcher is behind", backs_up)
+    assert 0 < pending() < puts
+    if reads_at_last:
+        while puts > 0:
+            puts -= len(next(watch).events)
+    else:
+        watch.cancel()
+    wait_for("nothing is pending", lambda: pending() == 0)
+    watch.cancel()
 
 
 @pytest.mark.parametrize("phase", ["rebalance", "spill", "write"])
