@@ -16,6 +16,7 @@
 #include "tui/screen/term_line.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -28,7 +29,19 @@
 
 /* ---- Keys ---- */
 
-/* Types on a pseudo-terminal of this type. Returns the number of keys that the screen has read. */
+/* Appends to `count` keys, and returns the new count. */
+static size_t read_all(uint32_t *keys, size_t count, size_t max)
+{
+    struct pollfd keyboard = {.fd = STDIN_FILENO, .events = POLLIN};
+    struct input input;
+    do
+        while (count < max && screen_read(&input)) keys[count++] = input.key;
+    while (count < max && poll(&keyboard, 1, 0) > 0);
+    return count;
+}
+
+/* Types on a pseudo-terminal of this type. At a '|' it pauses until all is read, and at a '.' until an ESC is
+ * given up. Returns the number of keys that the screen has read. */
 static size_t read_typed(const char *type, const char *typed, uint32_t *keys, size_t max)
 {
     int keyboard = posix_openpt(O_RDWR | O_NOCTTY);
@@ -43,8 +56,16 @@ static size_t read_typed(const char *type, const char *typed, uint32_t *keys, si
     struct error *error = screen_open(false);
     size_t count = 0;
     struct input input;
-    if (error == NULL && write(keyboard, typed, strlen(typed)) > 0)
-        while (count < max && screen_read(&input)) keys[count++] = input.key;
+    while (error == NULL && *typed != 0) {
+        size_t size = strcspn(typed, "|.");
+        if (write(keyboard, typed, size) > 0) count = read_all(keys, count, max);
+        if (typed[size] == '.' && screen_holds_escape() && count < max) {
+            screen_release_escape(&input);
+            keys[count] = input.key;
+            count = read_all(keys, count + 1, max);
+        }
+        typed += size + (typed[size] != 0);
+    }
     screen_close();
     dup2(in, STDIN_FILENO);
     dup2(out, STDOUT_FILENO);
@@ -64,7 +85,7 @@ static void common_keys_work_whatever_the_terminal_is_called(void **state)
                                 "\033q"                              /* Alt-q */
                                 "\033[kj"                            /* no key */
                                 "\033\033[D"                         /* Escape, Left */
-                                "\033";
+                                "\033.";
     static const uint32_t expected[] = {INPUT_UP,        INPUT_DOWN,  'x',          INPUT_HOME,
                                         INPUT_PAGE_DOWN, INPUT_F(10), INPUT_ESCAPE, 'q',
                                         INPUT_ESCAPE,    '[',         'k',          'j',
@@ -74,6 +95,23 @@ static void common_keys_work_whatever_the_terminal_is_called(void **state)
         assert_int_equal(read_typed(types[i], typed, keys, 32), sizeof(expected) / sizeof(expected[0]));
         assert_memory_equal(keys, expected, sizeof(expected));
     }
+}
+
+/* Each piece is read before the next is typed, so a screen that blocks instead of holding them fails. */
+static void keys_in_pieces_are_put_together_without_waiting(void **state)
+{
+    (void)state;
+    static const char typed[] = "\033|[|A\033|OB\033[|6|~" /* keys */
+                                "\033|\033[D"              /* Escape, Left */
+                                "\033|[|k"                 /* no key */
+                                "\033[2.";                 /* nothing follows */
+    static const uint32_t expected[] = {INPUT_UP,     INPUT_DOWN, INPUT_PAGE_DOWN,
+                                        INPUT_ESCAPE, INPUT_LEFT, INPUT_ESCAPE,
+                                        '[',          'k',        INPUT_ESCAPE,
+                                        '[',          '2'};
+    uint32_t keys[32];
+    assert_int_equal(read_typed("xterm-256color", typed, keys, 32), sizeof(expected) / sizeof(expected[0]));
+    assert_memory_equal(keys, expected, sizeof(expected));
 }
 
 /* ---- Transactions ---- */
@@ -768,6 +806,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(common_keys_work_whatever_the_terminal_is_called),
+        cmocka_unit_test(keys_in_pieces_are_put_together_without_waiting),
         cmocka_unit_test(lines_are_checked_as_they_change),
         cmocka_unit_test(a_form_filled_from_keys_can_be_sent),
         cmocka_unit_test(the_word_before_the_cursor_is_completed),

@@ -6,13 +6,13 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <term.h>
 #include <unistd.h>
 
-/* How long an ESC may be the beginning of a longer key. Pieces arrive faster than this on a slow line, and
- * the wait is too short to notice. */
-enum { ESCAPE_DELAY_MILLISECONDS = 200 };
+/* curses blocks this long after an ESC. Pieces of a key that come later are put together in `held`. */
+enum { ESCAPE_DELAY_MILLISECONDS = 25 };
 
 enum { COPY_MAX = 256 * 1024 };
 
@@ -22,6 +22,7 @@ static const struct theme *theme = &themes[0];
 static SCREEN *screen;
 static bool is_open, has_colour, has_own_colours, shows_colour;
 static struct sigaction stop_action; /* curses' own handler, while the terminal is lent */
+static char held[8];                 /* an ESC and what followed it, while that may become a key */
 
 static void use_theme(void)
 {
@@ -229,11 +230,50 @@ static void read_mouse(struct input *input)
         input->key = INPUT_CLICK;
 }
 
+bool screen_holds_escape(void)
+{
+    return held[0] != 0;
+}
+
+void screen_release_escape(struct input *input)
+{
+    for (size_t size = strlen(held); size > 1; size--) ungetch(held[size - 1]);
+    memset(held, 0, sizeof(held));
+    *input = (struct input){.key = INPUT_ESCAPE};
+}
+
+/* Like key_defined, for what is held and this character: a key's code, -1 for the beginning of keys, or 0. */
+static int hold(wint_t code)
+{
+    size_t size = strlen(held);
+    if (code == 0 || code > 0x7f || size + 1 == sizeof(held)) return 0;
+    held[size] = (char)code;
+    int key = key_defined(held);
+    if (key == 0) held[size] = 0;
+    if (key > 0) memset(held, 0, sizeof(held));
+    return key;
+}
+
 bool screen_read(struct input *input)
 {
     wint_t code;
-    int kind = get_wch(&code);
-    if (kind == ERR) return false;
+    int kind, key;
+    do {
+        kind = get_wch(&code);
+        if (kind == ERR) return false;
+        key = kind == OK && (code == INPUT_ESCAPE || screen_holds_escape()) ? hold(code) : 0;
+    } while (key < 0);
+    if (key > 0) {
+        kind = KEY_CODE_YES;
+        code = (wint_t)key;
+    } else if (screen_holds_escape()) { /* it begins no key, so all that followed it is read again */
+        if (kind == KEY_CODE_YES)
+            ungetch((int)code);
+        else
+            unget_wch((wchar_t)code);
+        screen_release_escape(input);
+        return true;
+    }
     *input = (struct input){.key = (uint32_t)code};
     if (kind == KEY_CODE_YES && code == KEY_MOUSE)
         read_mouse(input);

@@ -27,9 +27,12 @@ struct screen_look {
     bool bold, underlined, reversed;
 };
 struct screen_look screen_look(enum style style);
-/* The next key or mouse event. False: there is none. Waits only after an ESC, a fifth of a second at most for
- * each further character of a key. */
+/* The next key or mouse event. False: there is none. */
 bool screen_read(struct input *input);
+/* On a slow line a key such as Up arrives in pieces, and the first is ESC. So screen_read holds an ESC until it
+ * knows more. If nothing comes, release it as the key Escape, and then read what was held after it. */
+bool screen_holds_escape(void);
+void screen_release_escape(struct input *input);
 /* Copies the text to the terminal's clipboard (OSC 52). */
 void screen_copy(struct bytes text);
 

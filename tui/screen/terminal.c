@@ -1,10 +1,16 @@
 #include "tui/screen/terminal.h"
 
+#include "base/container.h"
+#include "base/duration.h"
 #include "tui/screen/screen.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
+
+/* How long an ESC may be the beginning of a longer key. Pieces arrive faster than this on a slow line, and
+ * the wait is too short to notice. */
+#define ESCAPE_PATIENCE (200 * MILLISECOND)
 
 static const int signal_numbers[TERMINAL_SIGNALS] = {SIGWINCH, SIGINT, SIGTERM, SIGHUP, SIGCONT};
 
@@ -34,7 +40,22 @@ static void read_keys(struct terminal *terminal)
         terminal->handler.on_input(terminal->handler.context, &input);
         any = true;
     }
+    if (screen_holds_escape())
+        loop_timer_set(terminal->loop, &terminal->escape_timer, clock_monotonic() + ESCAPE_PATIENCE);
+    else
+        loop_timer_clear(terminal->loop, &terminal->escape_timer);
     if (any && terminal->lent == TERMINAL_OURS) redraw(terminal);
+}
+
+static void on_escape_timer(struct loop *loop, struct loop_timer *timer)
+{
+    struct terminal *terminal = CONTAINER(timer, struct terminal, escape_timer);
+    struct input input;
+    (void)loop;
+    screen_release_escape(&input);
+    terminal->handler.on_input(terminal->handler.context, &input);
+    read_keys(terminal);
+    if (terminal->lent == TERMINAL_OURS) redraw(terminal);
 }
 
 static void take_back(struct terminal *terminal)
@@ -136,6 +157,7 @@ void terminal_open(struct terminal *terminal, struct loop *loop, const struct te
     uv_loop_t *uv = loop_uv(loop);
     terminal->loop = loop;
     terminal->handler = *handler;
+    terminal->escape_timer.run = on_escape_timer;
     uv_poll_init(uv, &terminal->keyboard, STDIN_FILENO);
     terminal->keyboard.data = terminal;
     listen_to_keys(terminal);
@@ -148,6 +170,7 @@ void terminal_open(struct terminal *terminal, struct loop *loop, const struct te
 
 void terminal_close(struct terminal *terminal)
 {
+    loop_timer_clear(terminal->loop, &terminal->escape_timer);
     if (terminal->job.is_running) uv_close((uv_handle_t *)&terminal->job.process, NULL);
     uv_close((uv_handle_t *)&terminal->keyboard, NULL);
     for (size_t i = 0; i < TERMINAL_SIGNALS; i++) uv_close((uv_handle_t *)&terminal->signals[i], NULL);

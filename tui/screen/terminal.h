@@ -27,6 +27,7 @@ struct terminal {
     struct terminal_handler handler;
     uv_poll_t keyboard;
     uv_signal_t signals[TERMINAL_SIGNALS];
+    struct loop_timer escape_timer;
     struct foreground_job job;
     enum terminal_lent lent;
     bool waits; /* after the job has ended, wait for Enter so that its output can be read */
