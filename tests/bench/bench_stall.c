@@ -1,5 +1,5 @@
 /* bench_stall ADDRESS KEYS SECONDS: measures how long requests wait. Sends puts and ranges for the keys that
- * bench_load wrote, with a few of each in flight and a pause after each. Prints, for defragment.py:
+ * bench_load wrote, with a few of each in flight and a pause after each. Prints, for test_defragment.py:
  *
  *     puts COUNT 99.9% MILLISECONDS longest MILLISECONDS
  *     ranges COUNT 99.9% MILLISECONDS longest MILLISECONDS

@@ -1,4 +1,4 @@
-/* Reads and rewrites the logs of real etcd members, for etcd_wal.py.
+/* Reads and rewrites the logs of real etcd members, for test_etcd_log.py.
  *
  *     wal_tool dump WAL SNAP      prints what a start would find, as lines of "word key=value ..."
  *     wal_tool encode WAL         decodes and encodes every record; the bytes must not change
