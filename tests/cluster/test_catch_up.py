@@ -66,19 +66,19 @@ def test_sender_and_receiver_do_not_hold_a_snapshot_in_memory(sandbox):
     mib = scale(24, in_soak=1024)
     cluster = sandbox.cluster([OPTIMIZED] * 3, *FLAGS).start()
     leader, away = leave_behind(cluster, mib)
-    revision = leader.client.revision()
     away.spawn()
     sizes = {leader: [], away: []}
 
-    def has_caught_up():
+    def has_installed_it():
+        """A call to the receiver would wait, and nothing would be measured meanwhile."""
         for member, seen in sizes.items():
             seen.append(member.memory("RssAnon"))
-        return away.client.get(b"\0", serializable=True).header.revision >= revision
+        return "installed a received database" in away.log()
 
-    wait_for(f"{away} has caught up", has_caught_up, LIMIT + mib, pause=0.01)
+    wait_for(f"{away} has installed the snapshot", has_installed_it, LIMIT + mib, pause=0.005)
     for member, seen in sizes.items():
         assert max(seen) - seen[0] < scale(16, in_soak=256) << 20, member
-    cluster.catch_up()
+    cluster.catch_up(LIMIT + mib)
 
 
 def test_a_watch_sees_each_event_once_although_a_snapshot_skips_them(cluster):

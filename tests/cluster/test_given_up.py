@@ -15,7 +15,7 @@ KEYS = b"put", b"delete", b"txn", b"json"
 
 def ask_and_give_up(member, learner_id, new_peer_url):
     client = member.connect(timeout=PATIENCE)
-    client.status_()  # it is connected
+    wait_for("it is connected", client.status_)
     calls = {
         "put": lambda: client.put(b"put", b"old"),
         "delete": lambda: client.delete(b"delete"),
@@ -36,8 +36,11 @@ def ask_and_give_up(member, learner_id, new_peer_url):
 
 
 def test_only_the_request_whose_client_still_waits_is_carried_out_when_a_leader_is_back(sandbox):
-    cluster = sandbox.cluster(3, "--max-learners=2", "--election-timeout=2000", network=sandbox.network()).start()
+    # The connections must outlast the cut: a proposal that is forwarded on one that the leader has given up is lost, as in etcd.
+    flags = "--max-learners=2", "--raft-read-timeout=1h", "--raft-write-timeout=1h"
+    cluster = sandbox.cluster(3, *flags, network=sandbox.network()).start()
     learner = cluster.join(learner=True)
+    learner_id, new_peer_url = learner.id(), sandbox.member(place=cluster.network.place()).peer_url
     leader = cluster.leader()
     alone, client = cluster.others(leader)[0], leader.client
     for lease in 7, 8:
@@ -47,7 +50,7 @@ def test_only_the_request_whose_client_still_waits_is_carried_out_when_a_leader_
     wait_for("the leader is missed", lambda: alone.status().leader == 0, pause=0.1)
     client.fill((key, b"new") for key in KEYS)
     patient = alone.client.later("put_", key=b"patient", value=b"new")
-    ask_and_give_up(alone, learner.id(), sandbox.member(place=cluster.network.place()).peer_url)
+    ask_and_give_up(alone, learner_id, new_peer_url)
     assert alone.status().leader == 0  # it has run since the clients left
     cluster.heal()
     patient.result()

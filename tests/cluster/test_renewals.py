@@ -13,7 +13,7 @@ from harness.member import Proxy
 from harness.programs import ETCD35, LAST_RELEASE, OURS
 from harness.raw_http2 import DATA, END_HEADERS, HEADERS, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
 from harness.relay import Relay
-from harness.waiting import wait_for
+from harness.waiting import holds_for, wait_for
 from harness.wire import message
 
 PATH = "/etcdserverpb.Lease/LeaseKeepAlive"
@@ -181,6 +181,7 @@ def test_a_slow_round_is_waited_for(cluster):
     with concurrent.futures.ThreadPoolExecutor() as pool, frozen(*others):
         ours = pool.submit(leader.http, "/leases/renewals", struct.pack(">q", 1), port=leader.peer_port)
         assert leader.http("/leases", message({1: 1}), port=leader.peer_port).status == 408
+        holds_for("ours still waits, although it may have come a little later", lambda: not ours.done(), 0.3)
     assert ours.result().text == struct.pack(">q", TTL).decode()
 
 

@@ -50,6 +50,7 @@ def test_every_member_renews_and_describes_leases_and_knows_of_their_end(cluster
     for key, lease in [*leases.items(), ("neglected", neglected)]:
         cluster[1].client.put(f"leased/{key}".encode(), lease=lease)
     assert all(member.client.get(b"leased/neglected").kvs for member in cluster)
+    assert cluster[1].client.keep_alive(neglected).TTL == TTL  # for the last time
 
     def renew_and_look():
         for member, lease in leases.items():
@@ -60,7 +61,7 @@ def test_every_member_renews_and_describes_leases_and_knows_of_their_end(cluster
             assert answer.header.member_id == ids[member]
         return not any(member.client.get(b"leased/neglected").kvs for member in cluster)
 
-    wait_for("the lease that nobody renews ends", renew_and_look, pause=0.3)
+    wait_for("the lease that is no longer renewed ends", renew_and_look, pause=0.3)
     assert renew_and_look()
     for member, lease in leases.items():
         assert member.client.keep_alive(neglected).TTL == 0
@@ -74,7 +75,9 @@ def test_members_find_their_data_equal_through_a_compaction_and_kills(cluster):
     leader.client.compact(leader.client.revision() - 5)
     leader.wait_for_log("successfully checked hash on whole cluster")
     leader.wait_for_log("finished peer corruption check")
-    for victim in cluster[-1], leader:
+    # A follower; the leader; and a leader without which the first member and the other kind need each other's votes.
+    for leading, victim in (leader, cluster[-1]), (leader, leader), (cluster[-1], cluster[-1]):
+        cluster.move_leader(leading)
         victim.kill()
         cluster.leader()
         check_reads(cluster.running())

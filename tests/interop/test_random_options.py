@@ -362,3 +362,5 @@ def test_random_options_have_the_same_effect_as_in(reference, sandbox):
                     failed.append(seed)
     print(dict(collections.Counter(comparison.outcomes)))
     assert not failed
+    # A single seed may well be refused. If many all are, nothing was compared.
+    assert len(comparison.outcomes) < len(USUAL_SEEDS) or f"starts here, starts in {comparison.name}" in comparison.outcomes

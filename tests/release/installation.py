@@ -1,6 +1,7 @@
 """What the tests of `make install` and of a release share."""
 import re
 
+import pytest
 from harness.programs import BUILD, SOURCE, Release, installed, need_root, run
 
 PROGRAMS = ("etcd", "etcdctl", "etcdutl", "etcdtop")
@@ -50,6 +51,8 @@ def take_first_steps(sandbox, folder):
 def put_trusting_the_system(sandbox, certificates, folder):
     """In a mount namespace, the test's authority is the system's only one, and OpenSSL's own folder is empty."""
     need_root("mount")
+    if (tried := run("unshare", "--mount", "true", status=None)).returncode != 0:
+        pytest.skip(f"no mount namespaces here: {tried.stderr.strip()}")
     release = Release("installed", lambda: folder, ours=True)
     member = sandbox.member(release=release, security=certificates.security()).start()
     compiled_in = run(installed("openssl"), "version", "-d").stdout.split('"')[1]

@@ -76,3 +76,5 @@ def test_tarball_builds_and_installs(sandbox):
     run("./configure", "--quiet", "CFLAGS=-O0", f"--prefix={sandbox.path('installed')}", cwd=source, timeout=600)
     make(f"-j{os.cpu_count()}", "install", folder=source)
     take_first_steps(sandbox, sandbox.path("installed/bin"))
+    assert {page.stem for page in sandbox.folder.glob("installed/share/man/man1/*.1")} >= set(PROGRAMS)
+    assert {unit.stem for unit in sandbox.folder.glob("installed/lib/systemd/system/*.service")} >= {"etcd", "etcd-grpc-proxy"}

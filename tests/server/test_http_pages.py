@@ -62,7 +62,7 @@ def test_an_unclean_path_is_redirected(server, port, path, clean):
 
 
 def test_the_metrics_port_has_no_other_pages_and_allows_no_origins(server, metrics_port):
-    status, text, headers = server.http("/version", port=metrics_port)
+    status, text, headers = server.http("/version", headers={"Origin": LISTED}, port=metrics_port)
     assert (status, text) == (404, "404 page not found\n")
     assert "Access-Control-Allow-Origin" not in headers
 
@@ -132,7 +132,10 @@ def test_corruption_fails_readiness_but_not_liveness(member):
 
 def test_with_a_port_for_http_the_client_port_speaks_only_grpc(sandbox):
     port = sandbox.port()
-    member = sandbox.member(f"--listen-client-http-urls=http://127.0.0.1:{port}").start()
+    member = sandbox.member(f"--listen-client-http-urls=http://127.0.0.1:{port}", "--enable-pprof").start()
     assert member.http("/health", port=port).status == 200
+    assert "etcd_server_has_leader 1\n" in member.http("/metrics", port=port).text
+    assert "--enable-pprof" in member.http("/debug/pprof/cmdline", port=port).text
+    assert member.http("/v2/keys", port=port)[:2] == (404, "404 page not found\n")
     with pytest.raises((http.client.HTTPException, ConnectionError)):
         member.http("/health")

@@ -156,7 +156,8 @@ def test_no_alert_fires_on_a_healthy_cluster(prometheus):
         return prometheus.ask("rules")["groups"][0]["rules"]
     for _, left, _ in ALERTS:
         prometheus.values_in_use(left)
-    wait_for("all are evaluated", lambda: all(rule["health"] != "unknown" for rule in rules()), pause=0.2)
+    earlier = {rule["lastEvaluation"] for rule in rules()}
+    wait_for("all are evaluated with these data", lambda: earlier.isdisjoint(rule["lastEvaluation"] for rule in rules()), pause=0.2)
     assert [rule.get("lastError") for rule in rules()] == [None] * len(ALERTS)
     assert prometheus.firing() == []
 

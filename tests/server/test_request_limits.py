@@ -233,6 +233,7 @@ def test_new_events_reach_a_client_in_debt(sandbox):
     next(events)
     root.must("KV/Put", {1: b"k", 2: VALUE * 10})
     assert len(next(events)) > 10000
+    assert RATE in root.get(b"k").status[1]
 
 
 @pytest.mark.parametrize("through", ["member", "proxy"])
