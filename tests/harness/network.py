@@ -27,6 +27,8 @@ from .programs import built, installed
 _numbers = itertools.count()
 _NOBODY = "02:00:00:00:00:ff"
 _CLONE_NEWNET = 0x40000000
+# Ends the names of namespaces. Tests in a container may see them too, and there a process id means something else.
+_PIDS = f"in{os.stat('/proc/self/ns/pid').st_ino}"
 UNDER_WAY = 4096  # frames in transit, in each direction of a slow link
 
 
@@ -62,7 +64,7 @@ def isolated():
 def _sweep():
     """Removes what is left of tests that were killed."""
     for line in _ip("netns", "list", check=False).stdout.splitlines():
-        found = re.match(r"(ce(\d+)n\d+)-\d+\b", line)
+        found = re.match(rf"(ce(\d+)n\d+)-\d+{_PIDS}\b", line)
         if found and not os.path.exists(f"/proc/{found[2]}"):
             _ip("netns", "del", line.split()[0], check=False)
             for bridge in found[1], f"{found[1]}s":
@@ -132,7 +134,7 @@ class Place:
         self.network = network
         self.address = self.peer_address = f"{network.prefix}.{number + 1}"
         self.device = "e0"
-        self.namespace = f"{network.name}-{number}"
+        self.namespace = f"{network.name}-{number}{_PIDS}"
         self.command = ("ip", "netns", "exec", self.namespace)
         _ip("netns", "add", self.namespace)
         network.namespaces.append(self.namespace)
@@ -207,9 +209,9 @@ class Network:
         self.peer_bridge = f"{self.name}s"
         _ip("link", "add", self.peer_bridge, "type", "bridge")
         _ip("link", "set", self.peer_bridge, "up")
-        _ip("netns", "add", f"{self.name}-0")
-        self.slow = _Netem if _has_netem(f"{self.name}-0") else _SlowLink
-        _ip("netns", "del", f"{self.name}-0")
+        _ip("netns", "add", f"{self.name}-0{_PIDS}")
+        self.slow = _Netem if _has_netem(f"{self.name}-0{_PIDS}") else _SlowLink
+        _ip("netns", "del", f"{self.name}-0{_PIDS}")
 
     def place(self):
         new = Place(self, len(self.places) + 1)
