@@ -92,10 +92,20 @@ struct packing {
     int64_t now;      /* seconds since 1970 */
 };
 
-/* Handles both --password=TEXT and --password TEXT. */
+static void hide_login_of_url(json_t *words, size_t index)
+{
+    const char *word = json_string_value(json_array_get(words, index));
+    const char *scheme_end = word == NULL ? NULL : strstr(word, "://");
+    const char *login_end = scheme_end == NULL ? NULL : strrchr(scheme_end, '@');
+    if (login_end == NULL) return;
+    json_array_set_new(words, index, json_sprintf("%.*s://***%s", (int)(scheme_end - word), word, login_end));
+}
+
+/* Handles --password=TEXT, --password TEXT and http://USER:TEXT@HOST. */
 static void hide_in_words(json_t *words)
 {
     for (size_t i = 0; i < json_array_size(words); i++) {
+        hide_login_of_url(words, i);
         const char *word = json_string_value(json_array_get(words, i));
         if (word == NULL || word[0] != '-') continue;
         size_t name = strcspn(word, "=");

@@ -162,9 +162,11 @@ def test_a_snapshot_goes_to_the_standard_output_alone(server):
 
 
 def test_a_bundle_has_no_passwords(sandbox):
-    member = sandbox.member("--discovery-password=hunter", "-discovery-password", "hunter").start()
+    member = sandbox.member("--discovery-proxy=http://me:hunter@proxy.invalid", "--discovery-password=hunter",
+                            "-discovery-password", "hunter").start()
     member.ctl("bundle", sandbox.path("bundle"))
     with tarfile.open(sandbox.path("bundle")) as archive:
         pages = {Path(page.name).name: archive.extractfile(page).read() for page in archive}
     assert [name for name, page in pages.items() if b"hunter" in page] == []
-    assert json.loads(pages["vars.json"])["cmdline"][-3:] == ["--discovery-password=***", "-discovery-password", "***"]
+    assert json.loads(pages["vars.json"])["cmdline"][-4:] == [
+        "--discovery-proxy=http://***@proxy.invalid", "--discovery-password=***", "-discovery-password", "***"]
