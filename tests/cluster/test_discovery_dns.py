@@ -1,0 +1,112 @@
+"""Members, proxies and etcdctl ask the DNS: for SRV records, for all addresses of a name, and for all names of an address."""
+import contextlib
+import socket
+import socketserver
+import struct
+import threading
+
+import pytest
+from discovering import assert_gives_up, assert_one_cluster, seeker
+from harness.member import Server
+from harness.programs import ETCD35, OURS, installed, need_root, run
+from harness.waiting import wait_for
+
+DOMAIN = "cluster.example"
+SRV, ADDRESS, POINTER = 33, 1, 12
+
+
+def encoded(name):
+    return b"".join(bytes([len(part)]) + part.encode() for part in name.split(".")) + b"\0"
+
+
+class Dns(socketserver.UDPServer):
+    """Answers from `table`, which maps (name, kind) to the data of records. The programs that `wrapper` runs ask this server."""
+
+    def __init__(self, sandbox):
+        port = sandbox.port()  # no other test has the same, so it makes an address of our own
+        host, settings = f"127.53.{port // 256}.{port % 256}", sandbox.path("resolv.conf")
+        super().__init__((host, 53), None)
+        self.table = {}
+        settings.write_text(f"nameserver {host}\nsearch example\noptions timeout:5 attempts:2\n")
+        self.wrapper = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"', settings]
+
+    def finish_request(self, request, source):
+        query, at, parts = request[0], 12, []
+        while query[at]:
+            parts.append(query[at + 1:at + 1 + query[at]].decode())
+            at += query[at] + 1
+        name, kind = ".".join(parts).lower(), int.from_bytes(query[at + 1:at + 3], "big")
+        found, known = self.table.get((name, kind), []), any(name == other for other, _ in list(self.table))
+        head = query[:2] + struct.pack(">HHHHH", 0x8580 if known else 0x8583, 1, len(found), 0, 0)
+        rows = [b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 60, len(data)) + data for data in found]
+        self.socket.sendto(head + query[12:at + 5] + b"".join(rows), source)
+
+    def announce(self, service, ports):
+        hosts = {f"m{port}.{DOMAIN}": port for port in ports}
+        self.table[f"_{service}._tcp.{DOMAIN}", SRV] = [struct.pack(">HHH", 0, 1, port) + encoded(host) for host, port in hosts.items()]
+        self.table.update({(host, ADDRESS): [socket.inet_aton("127.0.0.1")] for host in hosts})
+
+
+@pytest.fixture
+def dns(sandbox):
+    need_root("serve the DNS")
+    with Dns(sandbox) as server:
+        if (done := run(*server.wrapper, "true", status=None)).returncode != 0:
+            pytest.skip(f"no mount namespaces here: {done.stderr.strip()}")
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+def test_three_members_find_each_other_by_srv_records(sandbox, dns):
+    """One gives only the first part of the domain; the resolver's search list completes it."""
+    members = [seeker(sandbox, f"--discovery-srv={domain}", "--discovery-srv-name=x", wrapper=dns.wrapper)
+               for domain in ("cluster", DOMAIN, DOMAIN)]
+    dns.announce("etcd-server-x", [member.peer_port for member in members])
+    assert_one_cluster([member.spawn() for member in members])
+    for member in members:
+        member.stop()
+
+
+@pytest.mark.parametrize(("domain", "reason"), [(DOMAIN, "cannot find local etcd member"), ("no.such.example", "no such host")])
+def test_a_member_that_is_in_no_record_gives_up(sandbox, dns, domain, reason):
+    dns.announce("etcd-server", [sandbox.port()])
+    member = seeker(sandbox, f"--discovery-srv={domain}", wrapper=dns.wrapper).spawn()
+    assert_gives_up(member, reason)
+    assert "error setting up initial cluster: " in member.log()
+
+
+def test_the_proxy_finds_members_by_srv_records_but_uses_them_without_tls_only_if_a_flag_says_so(sandbox, dns, member):
+    dns.announce("etcd-client", [member.port])
+    proxy = Server(sandbox, "proxy")
+    command = *dns.wrapper, OURS.etcd, "grpc-proxy", "start", f"--discovery-srv={DOMAIN}", f"--listen-addr={proxy.address}"
+    assert "--insecure-discovery" in run(*command, status=1).stderr
+    proxy.launch(*command, "--insecure-discovery")
+    wait_for("the proxy serves", lambda: proxy.listens() and proxy.client.put(b"through"))
+    assert member.client.get(b"through").count == 1
+
+
+def test_etcdctl_tries_the_second_address_if_the_first_neither_accepts_nor_refuses(sandbox, dns):
+    silent, member = "127.0.0.9", sandbox.member()
+    member.host = "127.0.0.128"
+    member.start()
+    dns.table[f"two.{DOMAIN}", ADDRESS] = [socket.inet_aton(silent), socket.inet_aton(member.host)]
+    with contextlib.ExitStack() as sockets:
+        sockets.enter_context(socket.create_server((silent, member.port), backlog=0))
+        for filler in (sockets.enter_context(socket.socket()) for _ in range(3)):
+            filler.setblocking(False)
+            filler.connect_ex((silent, member.port))
+        assert run(*dns.wrapper, OURS.etcdctl, f"--endpoints=http://two.{DOMAIN}:{member.port}", "put", "a", "b").stdout == "OK\n"
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_a_peers_certificate_is_compared_with_all_names_of_its_address(sandbox, dns, certificates, release):
+    dns.table["9.1.0.127.in-addr.arpa", POINTER] = [encoded(f"first.{DOMAIN}"), encoded(f"second.{DOMAIN}")]
+    # etcd's releases use Go's resolver; that of the C library returns only one name.
+    member = sandbox.member(release=release, security=certificates.security(clients=False, peers=True), wrapper=dns.wrapper,
+                            env={"GODEBUG": "netdns=go"}).start()
+    for name, fits in ("second", True), ("third", False):
+        pair = certificates.authority.issue(name, names=f"DNS:{name}.{DOMAIN}")
+        done = run(installed("curl"), "-sS", "-m", "30", "--http1.1", "--interface", "127.0.1.9", "--cert", pair.certificate, "--key",
+                   pair.key, "--cacert", certificates.authority.certificate, f"{member.peer_url}/version", status=None)
+        assert ("etcdserver" in done.stdout) == fits
