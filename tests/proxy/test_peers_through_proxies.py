@@ -1,11 +1,4 @@
-#!/usr/bin/python3
-"""Members that can reach each other only through a proxy: HTTP_PROXY for plain connections, HTTPS_PROXY for TLS,
-as with etcd. The proxy speaks HTTP, HTTP within TLS, or SOCKS5. Everything they send to each other directly is
-lost."""
-import sys
-
-sys.dont_write_bytecode = True
-
+"""Members that reach each other only through the proxy in HTTP_PROXY or, with TLS, in HTTPS_PROXY."""
 import base64
 import re
 import select
@@ -14,11 +7,9 @@ import ssl
 import struct
 import threading
 
-import clusters
-import etcd
-import network
-from certificates import Authority, Security
-from etcd import expect
+import pytest
+from harness.certificates import Security
+from harness.options import scale
 
 USER, PASSWORD = b"etcd", b"a:b@c"
 LOGIN = b"Basic " + base64.b64encode(USER + b":" + PASSWORD)
@@ -34,7 +25,7 @@ def exactly(client, size):
     return data
 
 
-class Proxy:
+class ForwardProxy:
     """Connects clients that present the password to members. pair: its certificate, for https."""
 
     def __init__(self, address, kind, pair=None):
@@ -128,44 +119,23 @@ def pass_on(client, server, first):
                 return
 
 
-def certificates_for(scratch, net):
-    """Certificates for the members' addresses and for the proxy's, which is where their connections come
-    from."""
-    authority = Authority(scratch.path(f"authority-{net.prefix}"), "peers")
-    pair = authority.issue("member", names=",".join(f"IP:{net.prefix}.{number}" for number in range(1, 6)))
-    return Security(authority, pair, pair, clients=False, peers=True)
-
-
-def by_proxy_alone(scratch, net, kind, is_secure):
-    security = certificates_for(scratch, net)
-    proxy = Proxy(f"{net.prefix}.1", kind, security.server)
-    cluster = clusters.Cluster(scratch, {f"{kind}-{is_secure}-{number}": etcd.OURS for number in range(3)}, network=net,
-                               security=security if is_secure else None)
-    for server in cluster.servers:
-        server.environment.update({"HTTPS_PROXY" if is_secure else "http_proxy": proxy.url,
-                                   "SSL_CERT_FILE": security.authority.certificate})
-        for other in cluster.servers:
-            if other is not server:
-                server.place.lose(other.place)
-    cluster.start()
-    with etcd.Client(cluster.servers[0]) as client:
-        client.put(b"by", b"proxy" * 100000)  # in many pieces
-    for server in cluster.servers:
-        with etcd.Client(server) as client:
-            expect(client.get(b"by").kvs[0].value == b"proxy" * 100000, f"{server.name} has not heard of it")
-    way = b"SOCKS" if kind == "socks5" else b"CONNECT" if is_secure else b"URL"
-    expect(proxy.seen == {(way, server.peer_host.encode()) for server in cluster.servers}, f"the proxy has seen {proxy.seen}")
+@pytest.mark.parametrize(("kind", "peers"), [("http", "plain"), ("https", "tls"), ("socks5", "plain"), *(
+    pytest.param(*way, marks=pytest.mark.soak) for way in (("http", "tls"), ("https", "plain"), ("socks5", "tls")))])
+def test_members_replicate_through_a_proxy_alone(sandbox, certificates, kind, peers):
+    network, authority = sandbox.network(), certificates.authority
+    # The first address is the proxy's, which is where the members' connections come from.
+    pair = authority.issue("member", names=",".join(f"IP:{network.prefix}.{number}" for number in range(1, 6)))
+    proxy = ForwardProxy(f"{network.prefix}.1", kind, pair)
+    sandbox.defer(proxy.close)
+    cluster = sandbox.cluster(scale(2, in_soak=3), network=network,
+                              security=Security(authority, pair, clients=False, peers=peers == "tls"),
+                              env={"HTTPS_PROXY" if peers == "tls" else "http_proxy": proxy.url, "SSL_CERT_FILE": authority.certificate})
+    for member in cluster:
+        cluster.cut(member)
+    value = b"proxy" * 100000  # in many pieces
+    cluster.start().change(lambda client: client.put(b"by", value))
+    for member in cluster:
+        assert cluster.change(lambda client: client.get(b"by"), on=member).kvs[0].value == value
+    way = b"SOCKS" if kind == "socks5" else b"CONNECT" if peers == "tls" else b"URL"
+    assert proxy.seen == {(way, member.peer_host.encode()) for member in cluster}
     cluster.stop()
-    proxy.close()
-
-
-def run(scratch):
-    missing = network.available()
-    if missing:
-        etcd.skip(missing)
-    ways = [(network.Network(scratch), kind, is_secure) for kind in ("http", "https", "socks5") for is_secure in (False, True)]
-    etcd.side_by_side([(f"{'TLS' if way[2] else 'plain'} by {way[1]}", lambda way=way: by_proxy_alone(scratch, *way))
-                       for way in ways], at_once=2)
-
-
-etcd.main(run)
