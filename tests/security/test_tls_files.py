@@ -14,7 +14,6 @@ from harness.waiting import wait_for
 from tls_clients import HEALTHY, curl, logged, rejection, s_client
 
 
-@pytest.mark.quick
 def test_one_port_serves_tls_and_plain_text(sandbox, pki):
     member = sandbox.member(security=pki.security())
     member.start(f"--listen-client-urls={member.endpoint},http://{member.address}")
@@ -36,7 +35,6 @@ def date_of(certificate, which):
     return ssl.cert_time_to_seconds(openssl("x509", "-in", certificate, "-noout", which).strip().split("=")[1])
 
 
-@pytest.mark.quick
 def test_self_signed_certificates_are_like_etcds_private_and_made_once(sandbox, pki):
     made = Pair(str(sandbox.path("auto/fixtures/client/cert")))
     member = sandbox.member(name="auto", security=Security(made, pki.server, peers=True))

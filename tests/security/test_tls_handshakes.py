@@ -54,7 +54,6 @@ def test_plain_text_to_a_tls_port_gets_no_answer(secure):
     assert (done.returncode, done.stdout) in ((52, ""), (56, ""))
 
 
-@pytest.mark.quick
 def test_tls_to_a_plain_port_is_closed(member):
     assert curl(f"https://{member.address}/health", None, None, "-k").returncode == 35
     member.client.put(b"after", b"TLS")
@@ -132,13 +131,11 @@ def test_the_metrics_port_compares_the_certificate_with_the_address_and_the_clie
     assert HEALTHY in curl(f"{metrics}/health", pki.authority, pki.authority.issue("local", names="DNS:localhost")).stdout
 
 
-@pytest.mark.quick
 def test_a_flag_raises_the_oldest_version(sandbox, pki):
     member = sandbox.member("--tls-min-version=TLS1.3", security=pki.security()).start()
     rejection(member, pki.alice, OLD_VERSIONS + "[303 302 301]", "-tls1_2")
 
 
-@pytest.mark.quick
 def test_flags_limit_version_and_cipher_suites(sandbox, pki):
     member = sandbox.member("--tls-max-version=TLS1.2", "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
                             security=pki.security()).start()

@@ -38,7 +38,6 @@ def test_the_peer_port_refuses_a_bad_certificate(peers, pki, name):
         assert_no_answer(curl(f"{peers[0].peer_url}/version", pki.authority, getattr(pki, name, None)))
 
 
-@pytest.mark.quick
 def test_a_member_with_a_good_certificate_joins(peers, pki):
     assert "etcdserver" in curl(f"{peers[0].peer_url}/version", pki.authority, pki.server).stdout
     peers[0].client.put(b"before")

@@ -30,7 +30,6 @@ def test_every_etcdctl_is_served(secure, tool):
     secure.ctl("endpoint", "health", release=tool)
 
 
-@pytest.mark.quick
 def test_etcdtop_reads_the_metrics_over_tls(sandbox, pki):
     member = sandbox.member("--unsafe-no-fsync", security=pki.security()).start()  # so that no slow disk is found
     done = run(OURS.etcdtop, f"--endpoints={member.endpoint}", *member.security.tool_flags(), "--once", "-o", "json")

@@ -9,7 +9,7 @@ from harness.waiting import wait_for
 FLAGS = ("--bcrypt-cost=4", "--election-timeout=3000")  # no election interrupts a call
 
 
-@pytest.fixture(scope="module", params=[pytest.param([OURS] * 3, marks=pytest.mark.quick), [OURS, ETCD35, ETCD35]])
+@pytest.fixture(scope="module", params=[[OURS] * 3, [OURS, ETCD35, ETCD35]])
 def members(request, module_sandbox):
     cluster = module_sandbox.cluster(request.param, *FLAGS).start()
     enable(cluster[1])
@@ -167,7 +167,8 @@ def test_a_snapshot_brings_the_users(sandbox):
     assert_same_keys_and_rows(cluster.members)
 
 
-@pytest.mark.parametrize("releases", [[OURS, ETCD35, OURS, ETCD35], [ETCD34, OURS, ETCD35, OURS]])
+@pytest.mark.parametrize("releases", [pytest.param([OURS, ETCD35, OURS, ETCD35], marks=pytest.mark.soak),
+                                      [ETCD34, OURS, ETCD35, OURS]])
 def test_a_directory_that_changes_programs_keeps_users_and_permissions(sandbox, releases):
     def listed():
         return [root.must(*call).fields[2] for call in (["Auth/UserList"], ["Auth/RoleList"], ["Auth/RoleGet", {1: "r"}],
@@ -212,7 +213,7 @@ def jwt(module_sandbox):
     return f"--auth-token=jwt,sign-method=RS256,priv-key={private},pub-key={public}"
 
 
-@pytest.mark.parametrize("releases", [[OURS] * 3, [OURS, ETCD35, OURS]])
+@pytest.mark.parametrize("releases", [pytest.param([OURS] * 3, marks=pytest.mark.soak), [OURS, ETCD35, OURS]])
 def test_a_signed_token_opens_keys_everywhere_until_users_or_roles_change(sandbox, jwt, releases):
     members = sandbox.cluster(releases, *FLAGS, f"{jwt},ttl=10m").start().members
     root = enable(members[0])
