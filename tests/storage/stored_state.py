@@ -6,8 +6,9 @@ import random
 import signal
 
 from harness.client import put_op, range_op, rpc
+from harness.load import Writer
 from harness.programs import built, run
-from harness.waiting import wait_for
+from harness.waiting import LIMIT, wait_for
 
 LONG_TTL = 50000
 KEYS = [b"key/%02d" % number for number in range(30)] + [b"bin/\0\xff\x80", b"\xff"]
@@ -36,6 +37,14 @@ def write_some(client, generator=None, label=b"value", steps=60, compact=True):
         client.compact(max(1, client.revision() - generator.randrange(5)))
     for number, key in enumerate(KEYS[:10]):  # our log notes sectors of zeros in a field that etcd must skip
         client.put(key, b"after " + label + bytes(200 * number))
+
+
+class PatientWriter(Writer):
+    """Waits for each answer, so that `unknown` counts only the puts that the member has failed."""
+
+    def act(self, client):
+        client.timeout = LIMIT
+        super().act(client)
 
 
 def _lease(client, lease):

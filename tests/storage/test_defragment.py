@@ -7,11 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.client import Client, grpc
-from harness.load import Writer
 from harness.options import first_seed, scale
 from harness.programs import OURS, built, run
 from harness.waiting import wait_for
-from stored_state import contents, snapshot_status
+from stored_state import PatientWriter, contents, snapshot_status
 
 PATH = "/etcdserverpb.Maintenance/Defragment"
 
@@ -46,13 +45,14 @@ def test_the_file_shrinks_and_the_metric_and_the_log_tell(member):
 @pytest.mark.quick
 def test_writes_during_defragmentations_are_kept(sandbox):
     member, = cluster = sandbox.cluster(1).start()
-    writer = Writer(cluster)
+    writer = PatientWriter(cluster)
     writer.goes_on(10)
     revision = member.client.revision()
     hash_before = member.client.hash_kv(revision).hash
     wanted = len(writer.acknowledged) + scale(200, in_soak=2000)
     wait_for("many writes", lambda: defragment(member.client) or len(writer.acknowledged) > wanted, 200, pause=0)
     writer.finish()
+    assert writer.unknown == 0
     check_writes(writer, member)
     assert member.client.hash_kv(revision).hash == hash_before
     before = contents(member.client)
@@ -71,7 +71,7 @@ def test_a_kill_during_a_defragmentation_loses_nothing_and_leaves_no_copy(sandbo
     member, = cluster = sandbox.cluster(1).start()
     generator = random.Random(first_seed(7))
     for number in range(scale(6, in_soak=60)):
-        writer = Writer(cluster, prefix=b"%d/" % number)
+        writer = PatientWriter(cluster, prefix=b"%d/" % number)
         with ThreadPoolExecutor(1) as pool:
             work = pool.submit(keep_defragmenting, member)
             try:

@@ -120,7 +120,7 @@ def test_the_v2_entries_of_etcd_3_5_are_left_behind_when_the_version_rises(sandb
     assert snap_files(member) == []
     replace(cluster, OURS, f"--max-cluster-version={target}")
     all_say(cluster, f"{target}.0")
-    wait_for("a snapshot", lambda: snap_files(member))
+    assert snap_files(member)  # the version of the storage rises only after it
     assert "applied snapshot" in cluster.join().log()
 
 

@@ -224,6 +224,7 @@ IN_CHECK = [
     (ETCD35, "promoted", "snap", "stopped", "one"),
     (ETCD35, "moved", "snap", "killed", "one"),
     (ETCD35, "v2-keys", "no-snap", "stopped", "one"),
+    (ETCD35, "compacting", "snap", "killed", "one"),
 ]
 CELLS = [pytest.param(*cell, marks=() if cell in IN_CHECK else pytest.mark.soak)
          for cell in itertools.product(SOURCES, SITUATIONS, ["snap", "no-snap"], ["stopped", "killed"],

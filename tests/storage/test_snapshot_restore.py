@@ -17,6 +17,7 @@ def saved(module_sandbox):
     def source(release):
         member = module_sandbox.member(release=release).start()
         write_some(member.client, steps=100)
+        write_some(member.client, label=b"history", compact=False)
         if release is OURS:
             wait_for_storage_version(member, "3.6.0")
         return member, contents(member.client)

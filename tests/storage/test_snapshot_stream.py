@@ -4,12 +4,11 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.client import Client, grpc, refusal, rpc
-from harness.load import Writer
 from harness.options import scale
 from harness.programs import OURS
 from harness.sandbox import Sandbox
 from harness.waiting import are_at_rest, wait_for
-from stored_state import restore, snapshot_status
+from stored_state import PatientWriter, restore, snapshot_status
 
 PATH = "/etcdserverpb.Maintenance/Snapshot"
 MIB = 1 << 20
@@ -28,10 +27,14 @@ def download(client):
     return image + last.blob
 
 
-def begin_download(member):
-    """On a connection whose window does not grow, so that gRPC takes little more than the test reads."""
+def narrow_channel(member):
+    """A connection whose window does not grow, so that gRPC takes little more than the test reads."""
     channel = grpc.insecure_channel(member.address, [("grpc.use_local_subchannel_pool", 1), ("grpc.http2.bdp_probe", 0)])
     member.sandbox.defer(channel.close)
+    return channel
+
+
+def begin_download(channel):
     stream = channel.unary_stream(PATH)(b"", timeout=120)
     next(stream)
     return stream
@@ -53,12 +56,12 @@ def wait_for_readers(member, count):
 def test_a_snapshot_during_writes_has_all_that_was_acknowledged_and_no_gap(sandbox):
     cluster = sandbox.cluster(1).start()
     cluster[0].client.fill((b"fill/%d" % number, os.urandom(6000)) for number in range(500))
-    writer, taken = Writer(cluster), []
+    writer, taken = PatientWriter(cluster), []
     for _ in range(scale(2, in_soak=20)):
         writer.goes_on(20)
         taken.append((dict(writer.acknowledged), download(cluster[0].client)))
     writer.finish()
-    assert writer.errors == []
+    assert (writer.errors, writer.unknown) == ([], 0)
     for acknowledged, content in taken:
         with Sandbox() as other:
             other.path("saved").write_bytes(content)
@@ -72,7 +75,7 @@ def test_a_snapshot_during_writes_has_all_that_was_acknowledged_and_no_gap(sandb
 def test_clients_that_do_not_read_cost_little_and_leave_nothing_behind(member):
     fill(member, 24)
     idle, before = readers(member), member.memory()
-    streams = [begin_download(member) for _ in range(10)]
+    streams = [begin_download(narrow_channel(member)) for _ in range(10)]
     wait_for("the member has sent what it can", lambda: are_at_rest([member.pid], 0.02))
     member.client.put(b"still", b"served")
     assert member.memory() - before < 40 * MIB
@@ -84,7 +87,7 @@ def test_clients_that_do_not_read_cost_little_and_leave_nothing_behind(member):
 
 def test_a_member_stops_while_nobody_reads_its_snapshot(member):
     fill(member, 8)
-    stream = begin_download(member)
+    stream = begin_download(narrow_channel(member))
     member.stop()
     refusal(list, stream)
 
@@ -104,11 +107,13 @@ def test_many_downloads_at_once_are_whole_or_refused(member):
 
 
 def test_clients_that_read_nothing_are_ended_and_a_slow_one_is_not(sandbox):
-    """The slow one is the first, so its time would be over first. One of the others uses the gateway."""
+    """The slow one is the first, so its time would be over first. One of the others shares its connection, and one uses
+    the gateway."""
     member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10").start()
     fill(member, 24)
     idle = readers(member)
-    slow, stalled = begin_download(member), begin_download(member)
+    channel = narrow_channel(member)
+    slow, stalled = begin_download(channel), begin_download(channel)
     with member.http_stream("/v3/maintenance/snapshot", {}):
         wait_for("both are ended", lambda: next(slow, True) and member.log().count("does not read") == 2)
         list(slow)

@@ -34,11 +34,14 @@ def times(member, *messages):
             for record in member.records("") if record.get("msg") in messages]
 
 
-def wait_until_small(members):
+def are_small(members):
     """Pages that a backup was still reading become free only at a later commit."""
-    wait_for("they have defragmented",
-             lambda: members[0].client.put(b"after") and all(member.status().dbSize < SMALL for member in members),
-             LIMIT, pause=0.2)
+    members[0].client.put(b"after")
+    return all(member.status().dbSize < SMALL for member in members)
+
+
+def wait_until_small(members):
+    wait_for("they have defragmented", lambda: are_small(members), LIMIT, pause=0.2)
 
 
 def check_one_at_a_time(cluster):
@@ -57,8 +60,8 @@ def backup_folder(member):
 
 
 def with_backups(*members):
+    """A member creates its folder if there is none."""
     for member in members:
-        backup_folder(member).mkdir()
         member.flags.append(f"--backup-dir={backup_folder(member)}")
     return members
 
@@ -134,8 +137,8 @@ def test_ours_defragment_beside_an_etcd_that_cannot_be_asked(sandbox):
         member.flags += DEFRAGMENT
     cluster.start()
     litter(cluster)
-    cluster.move_leader(ours[0])
-    wait_until_small(ours)
+    # On a busy machine the etcd may become the leader again, and it asks nobody to defragment.
+    wait_for("ours have defragmented", lambda: cluster.move_leader(ours[0]) or are_small(ours), LIMIT, pause=0.2)
     assert real.status().dbSize > SMALL
 
 
@@ -155,6 +158,7 @@ def test_a_full_member_takes_writes_again_after_a_compaction_also_outside_its_wi
 @pytest.mark.quick
 def test_a_backup_from_the_future_costs_no_new_one(sandbox):
     member, = with_backups(sandbox.member(*ALONE, "--backup-interval=1s", "--backup-keep=1"))
+    backup_folder(member).mkdir()
     future = backup_folder(member) / "etcd-20991231T000000Z.db"
     future.touch()
     member.start().wait_for_log('"made a backup"', times=2)
@@ -181,6 +185,7 @@ def test_another_member_takes_over_when_the_backup_directory_hangs(sandbox):
 
 def test_a_member_starts_while_its_backup_directory_hangs(sandbox):
     member, = with_backups(sandbox.member(*ALONE))
+    backup_folder(member).mkdir()
     with lease_on(backup_folder(member) / "etcd-20200101T000000Z.db", fcntl.F_WRLCK):
         assert "failed to make a backup" in member.start().log()
     member.wait_for_log('"made a backup"')
