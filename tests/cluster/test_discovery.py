@@ -71,7 +71,7 @@ def test_certificate_and_password_let_a_member_in_and_no_password_is_logged(sand
 def test_a_service_that_is_not_trusted_is_only_used_if_a_flag_says_so(sandbox, secure):
     doubt = f"--discovery-cacert={Authority(sandbox.folder, 'other').certificate}"
     careful = secure_seeker(sandbox, secure, "careless", doubt, "--discovery-dial-timeout=3s", "--discovery-request-timeout=5s")
-    assert_gives_up(careful.spawn(), "certificate")
+    assert_gives_up(careful.spawn(), "certificate signed by unknown authority")
     secure_seeker(sandbox, secure, "careless", doubt, "--discovery-insecure-skip-tls-verify").start()
 
 

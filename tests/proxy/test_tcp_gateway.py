@@ -1,14 +1,15 @@
 """`etcd gateway` forwards connections to the members that answer, and only to those."""
 import concurrent.futures
+import contextlib
 import signal
 import socket
 
 import pytest
 from harness.client import Client
-from harness.member import Server
+from harness.member import SMALL_QUARANTINE, Server
 from harness.options import scale
 from harness.programs import OURS, run
-from harness.waiting import LIMIT, wait_for
+from harness.waiting import LIMIT, are_at_rest, wait_for
 
 quick = pytest.mark.quick
 
@@ -34,7 +35,7 @@ def test_the_help_names_command_and_flags():
 
 
 def start_gateway(sandbox, *endpoints):
-    gateway = Server(sandbox, "gateway")
+    gateway = Server(sandbox, "gateway", env=SMALL_QUARANTINE)
     gateway.launch(OURS.etcd, "gateway", f"--endpoints={','.join(endpoints)}", "start", "--listen-addr", gateway.address,
                    "--retry-delay=500ms")
     gateway.wait_for_log("ready to proxy client requests")
@@ -75,10 +76,11 @@ def test_large_answers_arrive_unchanged_and_those_that_nobody_reads_take_no_memo
         for answer in pool.map(lambda client: client.everything(), [gateway.connect() for _ in range(4)]):
             assert [kv.value for kv in answer.kvs] == values
     before = gateway.memory()
-    for _ in range(4):
-        idle = socket.create_connection((gateway.host, gateway.port))
-        sandbox.defer(idle.close)
-        idle.sendall(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n" * 100)
-    assert gateway.connect().get(b"big0").count == 1
-    assert gateway.memory() - before < 40 << 20
+    with contextlib.ExitStack() as unread:
+        for _ in range(4):  # more than 50 MB in all
+            answer = unread.enter_context(gateway.http_stream("/v3/kv/range", {"key": "AA==", "range_end": "AA=="}))
+            assert answer.status == 200
+        wait_for("the gateway has taken what it can", lambda: are_at_rest([gateway.pid, member.pid], 0.02))
+        assert gateway.connect().get(b"big0").count == 1
+        assert gateway.memory() - before < 10 << 20
     gateway.stop()

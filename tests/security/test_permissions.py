@@ -8,7 +8,7 @@ import pytest
 from harness.client import refusal, rpc
 from harness.programs import ETCD35, OURS
 from harness.users import BAD_TOKEN, DENIED, OK, READ, READWRITE, USER_EMPTY, WRITE, User, as_user, everything
-from permission_table import CALLS, DIFFERENT_IN_35, SECRET, SECRET_LEASE, populate, put_op
+from permission_table import CALLS, DIFFERENT_IN_35, OBSERVE, SECRET, SECRET_LEASE, populate, put_op
 
 quick = pytest.mark.quick
 BAD_TOKENS = {"wrong": ("token", "nonsense"), "unknown": ("token", "abcdefghijklmnop.3"), "empty": ("token", ""),
@@ -57,6 +57,7 @@ def test_each_caller_gets_its_answer_and_a_refusal_changes_and_reveals_nothing(c
     assert everything(callers["root"]) == before
     answers |= {who: call.by(callers[who]) for who in expected if who not in refused}
     assert {who: answer.status for who, answer in answers.items()} == expected
+    assert call.path != OBSERVE or answers["root"].data  # its refusal has the same status
 
 
 @pytest.mark.parametrize("call", [call for call in CALLS if call.name not in DIFFERENT_IN_35], ids=by_name)

@@ -16,7 +16,7 @@ REFUSALS = {
     "no-certificate": (None, "-tls1_3", "tls: client didn't provide a certificate", "certificate required"),
     "no-certificate-tls1.2": (None, "-tls1_2", "tls: client didn't provide a certificate", "alert"),
     "wrong-authority": ("mallory", "", NOT_VERIFIED + "certificate signed by unknown authority", "unknown ca"),
-    "expired": ("expired", "", NOT_VERIFIED + "certificate has expired or is not yet valid: current time", "expired"),
+    "expired": ("expired", "", NOT_VERIFIED + "certificate has expired or is not yet valid: current time", "certificate expired"),
     "not-yet-valid": ("early", "", NOT_VERIFIED + "certificate has expired or is not yet valid", "alert"),
     "tls1.1": ("alice", "-tls1_1 -cipher ALL:@SECLEVEL=0", OLD_VERSIONS + "[302 301]", "protocol version"),
     "tls1.0": ("alice", "-tls1 -cipher ALL:@SECLEVEL=0", OLD_VERSIONS + "[301]", "protocol version"),

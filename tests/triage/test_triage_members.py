@@ -59,8 +59,8 @@ def test_two_clusters(cluster, sandbox, release):
     goes("two-clusters", cluster)
 
 
-def test_added_and_never_started(sandbox, release):
-    cluster = sandbox.cluster([release] * 3, "--strict-reconfig-check=false").start()  # the check refuses for five seconds
+def test_added_and_never_started(cluster, sandbox):
+    """The suggested removal must pass --strict-reconfig-check, which is on by default."""
     cluster.add(f"http://127.0.0.1:{sandbox.port()}")
     run_next(first_is("member-unstarted", cluster, health="DEGRADED", says="counts as a voter"), cluster[0])
     goes("member-unstarted", cluster)

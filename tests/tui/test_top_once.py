@@ -42,9 +42,13 @@ def test_a_dead_endpoint_is_reported_with_status_1(server, dead):
     assert down["db_size"] is None
 
 
-@pytest.mark.parametrize("arguments", ["--nonsense", "-d 1ms", "-o json", "--once -o xml", "word", ""])
-def test_wrong_usage_ends_with_status_2(dead, arguments):
-    run(OURS.etcdtop, *arguments.split(), status=2, env={"ETCDCTL_ENDPOINTS": dead})
+MISTAKES = {"--nonsense": "unknown flag: --nonsense", "-d 1ms": "--interval must be between", "-o json": "--output needs --once",
+            "--once -o xml": "--output must be text or json", "word": "there are only options", "": "this is no terminal"}
+
+
+@pytest.mark.parametrize("arguments", MISTAKES)
+def test_wrong_usage_ends_with_status_2_and_its_reason(dead, arguments):
+    assert MISTAKES[arguments] in run(OURS.etcdtop, *arguments.split(), status=2, env={"ETCDCTL_ENDPOINTS": dead}).stderr
 
 
 def test_it_tells_its_version_and_its_options():
