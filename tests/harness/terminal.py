@@ -146,7 +146,7 @@ class Terminal:
         return self.until(lambda: f"the screen shows {wanted} without {absent}:\n{self.text()}", look, limit)
 
     def expect(self, pattern, limit=LIMIT):
-        """Waits for the pattern in the output after the last match. Returns the text before it, and leaves the match in `match`."""
+        """Waits for the pattern in the output after the last match. Returns the text before it; `match` is the match."""
         def rest():
             return self.raw[self._expected:].decode(errors="surrogateescape")
         self.match = self.until(lambda: f"{pattern!r} comes in {rest()[-3000:]!r}", lambda: re.search(pattern, rest()), limit)

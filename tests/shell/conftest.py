@@ -64,9 +64,9 @@ def start_shell(request, sandbox):
     """By default on `server`; on="" leaves --endpoints out. Further keywords are variables of the environment."""
     def start(*arguments, on=None, prompts=True, **variables):
         endpoints = request.getfixturevalue("server").address if on is None else on
-        variables = {"TERM": "xterm", "INPUTRC": "/dev/null", "PAGER": "cat", "NO_COLOR": 1, "TMPDIR": sandbox.folder, **variables}
+        usual = {"TERM": "xterm", "INPUTRC": "/dev/null", "PAGER": "cat", "NO_COLOR": 1, "TMPDIR": sandbox.folder}
         started = Shell(sandbox, OURS.etcdctl, *([f"--endpoints={endpoints}"] if endpoints else []), f"--dial-timeout={LIMIT}s",
-                        f"--command-timeout={LIMIT}s", *arguments, width=150, height=40, **variables)
+                        f"--command-timeout={LIMIT}s", *arguments, width=150, height=40, **(usual | variables))
         if prompts:
             started.prompt()
         return started

@@ -50,7 +50,8 @@ def command(endpoints, *words):
 @pytest.mark.quick
 def test_a_put_whose_answer_is_lost_is_not_sent_again_but_a_read_is(member, relay):
     puts = scale(300, in_soak=10_000)
-    done = run(*command(relay.url, "--keep-going"), input="".join(f"put counter {i + 1}\n" for i in range(puts)), status=1, timeout=600)
+    lines = "".join(f"put counter {i + 1}\n" for i in range(puts))
+    done = run(*command(relay.url, "--keep-going"), input=lines, status=1, timeout=600)
     assert (member.client.get(b"counter").kvs[0].version, relay.dropped) == (puts, puts // 10)
     assert done.stdout.count("OK\n") == puts - puts // 10
     assert run(*command(relay.url), input="get counter --print-value-only\n" * 20).stdout == f"{puts}\n" * 20
@@ -58,7 +59,8 @@ def test_a_put_whose_answer_is_lost_is_not_sent_again_but_a_read_is(member, rela
 
 def test_an_import_whose_answers_are_lost_puts_each_key_once(member, relay):
     lines = "".join(f'{{"key":"/once/{i}","value":"{i}"}}\n' for i in range(1000))
-    assert run(*command(relay.url, "import", "--max-txn-ops=20", "-"), input=lines).stdout == "1000 created, 0 changed, 0 the same\n"
+    done = run(*command(relay.url, "import", "--max-txn-ops=20", "-"), input=lines)
+    assert done.stdout == "1000 created, 0 changed, 0 the same\n"
     assert relay.dropped > 5
     assert [kv.version for kv in member.client.everything().kvs] == [1] * 1000
 
@@ -83,7 +85,8 @@ def test_watches_and_leases_live_through_the_death_of_members(sandbox, cluster):
     writer.finish()
     last = b"seen/end", cluster[0].client.put(b"seen/end").header.revision
     wait_for("the watch sees the last put", lambda: last in seen())
-    assert seen() == [(event.kv.key, event.kv.mod_revision) for event in cluster[0].client.events(3, cluster[0].client.revision())]
+    happened = cluster[0].client.events(3, cluster[0].client.revision())  # all after the put of "alive"
+    assert seen() == [(event.kv.key, event.kv.mod_revision) for event in happened]
     renewals = keeper.log().count("keepalived")
     keeper.wait_for_log("keepalived", times=renewals + 1)
     assert cluster[0].client.get(b"alive").count == 1

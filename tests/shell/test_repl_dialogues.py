@@ -43,7 +43,8 @@ def test_a_transaction_is_checked_shown_and_sent(shell):
     shell.enter('value("flag") = "old"', "").expect("success requests")
     shell.enter("putt flag new").expect("✖ invalid txn request: putt flag new")
     shell.enter("put flag new", "").expect("failure requests")
-    shell.enter("get flag", "").expect(r'1  if    value\("flag"\) = "old"\r\n  2  then  put flag \(3 bytes\)\r\n  3  else  get flag\r\n')
+    shell.enter("get flag", "")
+    shell.expect(r'1  if    value\("flag"\) = "old"\r\n  2  then  put flag \(3 bytes\)\r\n  3  else  get flag\r\n')
     shell.expect(r"send\? \[Y/n/e")
     assert "SUCCESS" in shell.run("y")
     assert shell.run("get flag") == "flag\nnew\n"

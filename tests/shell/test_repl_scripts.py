@@ -40,7 +40,8 @@ def test_the_lines_of_a_transaction_stay_together(server):
     server.ctl(input=f"txn\n\nput big {'x' * 70000}\n\nput else 1\n\ntxn --help\nput after 1\n")
     assert server.client.get(b"big").kvs[0].value == b"x" * 70000
     starts = 'txn\nvalu("a") = "1"', "txn --nope", "nope && txn", "txn > /dev/null/x", "txn >", "get x || TXN"
-    server.ctl("--keep-going", input="".join(f"{start}\n\nput then 1\n\nput else 1\n\n" for start in starts) + "put last 1", status=3)
+    failing = "".join(f"{start}\n\nput then 1\n\nput else 1\n\n" for start in starts)
+    server.ctl("--keep-going", input=f"{failing}put last 1", status=3)
     assert keys(server) == [b"after", b"big", b"last"]
 
 

@@ -40,7 +40,8 @@ def test_a_completed_line_runs(shell, server):
 
 def test_tab_completes_one_segment_at_a_time_from_all_that_is_there(shell, server):
     """The first folder has more keys than a page."""
-    put_all(server, [*(b"/registry/configmaps/%04d" % i for i in range(600)), b"/registry/events/e", b"/registry/pods/default/web"])
+    put_all(server, [b"/registry/configmaps/%04d" % i for i in range(600)])
+    put_all(server, [b"/registry/events/e", b"/registry/pods/default/web"])
     shell.complete("get /reg\t", "get /registry/$")
     shell.complete("get /registry/\t", "/registry/configmaps/ +/registry/events/ +/registry/pods/")
     shell.complete("get /registry/p\t\t", "pods/default/$")

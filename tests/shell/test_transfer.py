@@ -58,7 +58,8 @@ def test_keys_of_every_kind_come_back_equal(sandbox):
 
 
 def test_long_keys_and_unicode_line_breaks_come_back(server):
-    server.ctl("import", "-", input="\n".join(json.dumps({"key": f"/long/{i:08000}", "value": "a \u2028 b \u2029 c"}) for i in range(128)))
+    lines = (json.dumps({"key": f"/long/{i:08000}", "value": "a \u2028 b \u2029 c"}) for i in range(128))
+    server.ctl("import", "-", input="\n".join(lines))
     server.ctl("diff", "/long/", "--from-file=-", input=server.ctl("export", "/long/", "--format=yaml").stdout)
 
 

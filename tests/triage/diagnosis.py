@@ -1,5 +1,5 @@
 """Asks etcdtop what is wrong. Each test causes a fault of doc/triage.md: within two refreshes etcdtop must name it first and
-suggest a next step, and the finding must go once the fault is repaired. If the suggested command repairs it, the test runs that."""
+suggest a next step, and the finding must go once the fault is repaired. If that step repairs it, the test takes it."""
 import json
 import shlex
 

@@ -51,7 +51,8 @@ def test_certificate_expired(sandbox, release):
 
 
 def test_certificate_expires(sandbox, release):
-    member, trust, renew = serve_with_certificate(sandbox, release, time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + 5.5 * 86400)))
+    soon = time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + 5.5 * 86400))
+    member, trust, renew = serve_with_certificate(sandbox, release, soon)
     first_is("certificate-expires", [member], trust, health="DEGRADED", says="in 5 days")
     renew()
     goes("certificate-expires", [member], trust)

@@ -84,7 +84,8 @@ def test_disk_full(sandbox):
 
 def test_backups_fail(sandbox, monkeypatch):
     folder = sandbox.path("backups")
-    member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder}", "--backup-interval=1s").start()
+    member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder}", "--backup-interval=1s")
+    member.start()
     wait_for("a backup", lambda: list(folder.glob("*.db")))
     folder.rename(sandbox.path("gone"))  # in one step, since the member keeps adding files
     folder.touch()  # permissions do not stop root, so a file takes its place

@@ -36,8 +36,8 @@ def fires_only_during(rule, cluster, act, says, clients):
 
 @pytest.mark.timed
 def test_hot_key(single):
-    value = os.urandom(100_000)
-    fires_only_during("hot-key", single, lambda client: client.fill([(b"/config/state", value), (b"/other", b"x")]), "/config/state", 4)
+    puts = (b"/config/state", os.urandom(100_000)), (b"/other", b"x")
+    fires_only_during("hot-key", single, lambda client: client.fill(puts), "/config/state", 4)
 
 
 @pytest.mark.timed
@@ -82,7 +82,8 @@ def test_member_far_behind(sandbox, release):
         for call in [client.later("put_", key=b"many", value=b"x") for _ in range(1000)]:
             call.result()
     nuisances = [Nuisance(cluster, put) for _ in range(3)]
-    wait_for("it falls behind", lambda: any(one["id"] == "behind" and victim.name in one["text"] for one in faults(look(cluster))))
+    wait_for("it falls behind",
+             lambda: any(one["id"] == "behind" and victim.name in one["text"] for one in faults(look(cluster))))
     for nuisance in nuisances:
         nuisance.finish()
     victim.place.delay(0)

@@ -6,8 +6,8 @@ from harness import users
 from harness.client import rpc
 from harness.terminal import CLEAR, ENTER, ESCAPE, like
 
-TITLES = {"r": " raft  term", "w": " watches  ", "l": " leases  ", "m": " members   ", "d": " database   ", "v": " metrics  of m1",
-          "u": " users  authentication is disabled"}
+TITLES = {"r": " raft  term", "w": " watches  ", "l": " leases  ", "m": " members   ", "d": " database   ",
+          "v": " metrics  of m1", "u": " users  authentication is disabled"}
 
 
 @pytest.fixture
