@@ -16,11 +16,15 @@ def assert_gives_up(member, reason):
     assert reason in member.log()
 
 
+def names_at(member):
+    return sorted(listed.name for listed in member.client.member_list_().members)
+
+
 def assert_one_cluster(members):
     names = sorted(member.name for member in members)
     for member in members:
         member.wait_until_ready()
-    wait_for("all know all", lambda: all(sorted(one.name for one in member.client.member_list_().members) == names for member in members))
+    wait_for("all know all", lambda: all(names_at(member) == names for member in members))
     wait_for("a write", lambda: members[0].client.put(b"found", b"each other"))
     for member in members:
         assert wait_for("a read", lambda member=member: member.client.get(b"found")).count == 1

@@ -23,7 +23,8 @@ def set_size(service, token, size):
     ("--discovery-endpoints={url} --discovery-token=t --initial-cluster=m1={peer}", TWO_WAYS),
     ("--discovery={url}/t --initial-cluster=m1={peer}", TWO_WAYS),
     ("--discovery={url}/t --discovery-endpoints={url} --discovery-token=t", TWO_WAYS),
-    ("--discovery-srv=cluster.invalid --initial-cluster=m1={peer}", TWO_WAYS)], ids=["token", "v3+list", "v2+list", "v2+v3", "srv+list"])
+    ("--discovery-srv=cluster.invalid --initial-cluster=m1={peer}", TWO_WAYS)],
+                         ids=["token", "v3+list", "v2+list", "v2+v3", "srv+list"])
 def test_flags_that_do_not_fit_prevent_the_start(sandbox, flags, reason):
     member = seeker(sandbox)
     assert_gives_up(member.spawn(*flags.format(url=f"http://127.0.0.1:{sandbox.port()}", peer=member.peer_url).split()), reason)
@@ -55,8 +56,9 @@ def secure(module_sandbox, certificates):
 
 def secure_seeker(sandbox, service, token, *flags, password="top-secret"):
     files = [flag.replace("--", "--discovery-", 1) for flag in service.security.tool_flags()]
-    return seeker(sandbox, f"--discovery-endpoints={service.endpoint}", f"--discovery-token={token}", *files, "--discovery-user=root",
-                  f"--discovery-password={password}", "--discovery-dial-timeout=20s", "--discovery-request-timeout=20s", *flags)
+    return seeker(sandbox, f"--discovery-endpoints={service.endpoint}", f"--discovery-token={token}", *files,
+                  "--discovery-user=root", f"--discovery-password={password}", "--discovery-dial-timeout=20s",
+                  "--discovery-request-timeout=20s", *flags)
 
 
 def test_certificate_and_password_let_a_member_in_and_no_password_is_logged(sandbox, secure):
@@ -76,8 +78,9 @@ def test_a_service_that_is_not_trusted_is_only_used_if_a_flag_says_so(sandbox, s
 
 
 def test_a_flag_demands_tls_for_an_endpoint_without_a_scheme(sandbox, secure):
-    member = seeker(sandbox, f"--discovery-endpoints={secure.address}", "--discovery-token=safe", "--discovery-insecure-transport=false",
-                    "--discovery-dial-timeout=3s", "--discovery-request-timeout=3s").spawn()
+    member = seeker(sandbox, f"--discovery-endpoints={secure.address}", "--discovery-token=safe",
+                    "--discovery-insecure-transport=false", "--discovery-dial-timeout=3s",
+                    "--discovery-request-timeout=3s").spawn()
     member.wait_for_log("certificate signed by unknown authority")
     member.kill()
 

@@ -43,7 +43,8 @@ class Dns(socketserver.UDPServer):
 
     def announce(self, service, ports):
         hosts = {f"m{port}.{DOMAIN}": port for port in ports}
-        self.table[f"_{service}._tcp.{DOMAIN}", SRV] = [struct.pack(">HHH", 0, 1, port) + encoded(host) for host, port in hosts.items()]
+        self.table[f"_{service}._tcp.{DOMAIN}", SRV] = [struct.pack(">HHH", 0, 1, port) + encoded(host)
+                                                        for host, port in hosts.items()]
         self.table.update({(host, ADDRESS): [socket.inet_aton("127.0.0.1")] for host in hosts})
 
 
@@ -107,6 +108,6 @@ def test_a_peers_certificate_is_compared_with_all_names_of_its_address(sandbox, 
                             env={"GODEBUG": "netdns=go"}).start()
     for name, fits in ("second", True), ("third", False):
         pair = certificates.authority.issue(name, names=f"DNS:{name}.{DOMAIN}")
-        done = run(installed("curl"), "-sS", "-m", "30", "--http1.1", "--interface", "127.0.1.9", "--cert", pair.certificate, "--key",
-                   pair.key, "--cacert", certificates.authority.certificate, f"{member.peer_url}/version", status=None)
+        done = run(installed("curl"), "-sS", "-m", "30", "--http1.1", "--interface", "127.0.1.9", "--cert", pair.certificate,
+                   "--key", pair.key, "--cacert", certificates.authority.certificate, f"{member.peer_url}/version", status=None)
         assert ("etcdserver" in done.stdout) == fits

@@ -139,7 +139,8 @@ def test_a_member_follows_redirections_and_is_not_its_own_duplicate_when_it_regi
 
 def test_all_requests_go_through_the_proxy(sandbox, service):
     proxy, unreachable = Front(sandbox, service), f"127.0.0.1:{sandbox.port()}"
-    seeker(sandbox, f"--discovery=http://{unreachable}{new_token(service, 'proxied', 1)}", f"--discovery-proxy={proxy.address}").start()
+    seeker(sandbox, f"--discovery=http://{unreachable}{new_token(service, 'proxied', 1)}",
+           f"--discovery-proxy={proxy.address}").start()
     assert proxy.seen == {("GET", unreachable), ("PUT", unreachable)}
 
 

@@ -4,7 +4,8 @@ from harness.programs import ETCD35, OURS
 from proxy_clients import WatchStream
 
 
-@pytest.fixture(scope="module", params=[pytest.param(OURS, marks=pytest.mark.quick), pytest.param(ETCD35, marks=pytest.mark.soak)])
+@pytest.fixture(scope="module",
+                params=[pytest.param(OURS, marks=pytest.mark.quick), pytest.param(ETCD35, marks=pytest.mark.soak)])
 def behind(request, module_sandbox):
     """The member behind `proxy`."""
     return module_sandbox.member(release=request.param).start()

@@ -129,7 +129,8 @@ def test_members_replicate_through_a_proxy_alone(sandbox, certificates, kind, pe
     sandbox.defer(proxy.close)
     cluster = sandbox.cluster(scale(2, in_soak=3), network=network,
                               security=Security(authority, pair, clients=False, peers=peers == "tls"),
-                              env={"HTTPS_PROXY" if peers == "tls" else "http_proxy": proxy.url, "SSL_CERT_FILE": authority.certificate})
+                              env={"HTTPS_PROXY" if peers == "tls" else "http_proxy": proxy.url,
+                                   "SSL_CERT_FILE": authority.certificate})
     for member in cluster:
         cluster.cut(member)
     value = b"proxy" * 100000  # in many pieces

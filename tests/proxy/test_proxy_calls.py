@@ -6,9 +6,10 @@ import queue
 import struct
 
 import pytest
+from harness import raw_http2 as h2
 from harness.client import put_op, range_op, rpc
 from harness.programs import ETCD35, OURS
-from harness.raw_http2 import DATA, END_HEADERS, END_STREAM, HEADERS, RST_STREAM, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
+from harness.raw_http2 import Raw, frame, grpc_message, request_headers
 from harness.waiting import wait_for
 from harness.wire import fields_of, message
 from proxy_clients import NO_WINDOW, delete_op, has_version, outcome, own_metric, raw_read
@@ -188,15 +189,15 @@ def test_answers_that_nobody_reads_take_bounded_memory_and_the_rest_wait_for_roo
             raw.send(raw_read(stream, key=b"large", range_end=b"largf"))
             wait_for("the member answers the read", lambda earlier=earlier: answered() > earlier, pause=0.05)
         for stream, path, request in (101, b"Watch/Watch", create), (103, b"Lease/LeaseKeepAlive", renew):
-            raw.send(frame(HEADERS, END_HEADERS, stream, request_headers(b"/etcdserverpb." + path)) +
-                     frame(DATA, 0, stream, request * (15000 // len(request))))
+            raw.send(frame(h2.HEADERS, h2.END_HEADERS, stream, request_headers(b"/etcdserverpb." + path)) +
+                     frame(h2.DATA, 0, stream, request * (15000 // len(request))))
         proxy.connect(timeout=60).get(b"large", range_end=b"largf")  # as large as the others, so it reaches the proxy after them
         wait_for("375 MB of answers take less than 310 MiB", lambda: proxy.memory() - before < 310 << 20)
         waiting = set(reads[-2:])
-        raw.send(b"".join(frame(RST_STREAM, 0, stream, struct.pack(">I", 8)) for stream in reads[:-2]) +
-                 b"".join(frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", 1 << 29)) for stream in (0, *waiting)))
+        raw.send(b"".join(frame(h2.RST_STREAM, 0, stream, struct.pack(">I", 8)) for stream in reads[:-2]) +
+                 b"".join(frame(h2.WINDOW_UPDATE, 0, stream, struct.pack(">I", 1 << 29)) for stream in (0, *waiting)))
         for kind, flags, stream, _ in raw.frames(60):
-            if kind == HEADERS and flags & END_STREAM:
+            if kind == h2.HEADERS and flags & h2.END_STREAM:
                 waiting.discard(stream)
             if not waiting:
                 break

@@ -109,6 +109,7 @@ def test_an_owner_is_asked_before_a_range_with_its_claim_but_without_its_key_is_
         assert (first.key, first.value) == (PREFIX + key, b"REVOKE")
 
 
+@pytest.mark.soak
 def test_the_limit_of_64_mib_holds_for_values_that_grow_later(owner):
     keys = [b"%d" % number for number in range((64 << 20) // len(LARGE) + 1)]
     acquire(owner, *keys)
@@ -147,7 +148,7 @@ class Reads:
         self.learn(found)
 
     def stale(self, events):
-        """A value is one at the revision in its header. That may be older than the floor, if the value has not changed between."""
+        """A value is one at the revision in its header. That may be below the floor if the value is the same there."""
         changes = {key: [(0, 0)] for key in KEYS}
         for event in events:
             if event.kv.key in changes:

@@ -44,7 +44,8 @@ def test_all_flags_of_etcds_proxy_are_there():
 def test_proxies_list_each_other_while_they_run(sandbox, member):
     def listed():
         return {url for found in one.client.member_list_().members for url in found.clientURLs}
-    one, other = (sandbox.proxy([member.endpoint], "--resolver-prefix=proxies", f"--resolver-ttl={ttl}").start() for ttl in (600, 2))
+    one, other = (sandbox.proxy([member.endpoint], "--resolver-prefix=proxies", f"--resolver-ttl={ttl}").start()
+                  for ttl in (600, 2))
     wait_for("both are listed", lambda: listed() == {one.address, other.address})
     record = json.loads(member.client.get(f"proxies/{one.address}".encode()).kvs[0].value)
     assert record == {"Op": 0, "Addr": one.address, "Metadata": f'{{"name":"{socket.gethostname()}"}}'}

@@ -1,4 +1,4 @@
-"""Members see who calls through `etcd grpc-proxy`, so nobody reads through a shared watch, the cache or the proxy's certificate."""
+"""Members see who calls through `etcd grpc-proxy`, so shared watches, the cache and its certificate open nothing."""
 import pytest
 from harness.certificates import Pair, openssl
 from harness.client import grpc
@@ -95,9 +95,10 @@ def test_tls_on_both_sides(sandbox, secure, nameless):
 
 def test_the_proxy_makes_its_own_certificate(sandbox, secure, nameless):
     secure.client.put(b"k", b"v")
-    proxy = sandbox.proxy([secure.endpoint], "--insecure-skip-tls-verify", f"--cert={nameless.certificate}", f"--key={nameless.key}",
-                          "--auto-tls").start()
-    done = run(OURS.etcdctl, f"--endpoints=https://{proxy.address}", "--insecure-skip-tls-verify", "--command-timeout=30s", "get", "k")
+    proxy = sandbox.proxy([secure.endpoint], "--insecure-skip-tls-verify", f"--cert={nameless.certificate}",
+                          f"--key={nameless.key}", "--auto-tls").start()
+    done = run(OURS.etcdctl, f"--endpoints=https://{proxy.address}", "--insecure-skip-tls-verify", "--command-timeout=30s",
+               "get", "k")
     assert done.stdout == "k\nv\n"
     assert (proxy.data / "fixtures/proxy/cert.pem").exists()
 

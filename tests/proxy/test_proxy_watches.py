@@ -19,8 +19,9 @@ def streams(watch_stream, proxy):
 
 def assert_events(stream, wanted):
     """wanted: the revision, the type and the previous value of each event, by the ID of the watch."""
-    found = stream.events(sum(map(len, wanted.values())))
-    assert {watch: [(one.kv.mod_revision, one.type, one.prev_kv.value) for one in events] for watch, events in found.items()} == wanted
+    found = {watch: [(event.kv.mod_revision, event.type, event.prev_kv.value) for event in events]
+             for watch, events in stream.events(sum(map(len, wanted.values()))).items()}
+    assert found == wanted
 
 
 def test_watches_of_a_key_are_one_at_the_member_and_each_has_its_own_start_filters_and_values(behind, streams):

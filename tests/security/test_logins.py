@@ -142,8 +142,9 @@ def test_a_token_from_the_future_is_refused_soon(root, token):
 def test_strangers_cannot_take_the_slots_for_snapshots_and_defragmentation(root):
     """Their tokens are waited for."""
     snapshot, defragment = ("Maintenance/Snapshot", None, True), ("Maintenance/Defragment",)
-    with concurrent.futures.ThreadPoolExecutor(24) as pool:
-        calls = [pool.submit(User(root.member, [("token", FUTURE_TOKEN)]).call, *call) for call in [snapshot] * 20 + [defragment] * 4]
+    wanted = [snapshot] * 20 + [defragment] * 4
+    with concurrent.futures.ThreadPoolExecutor(len(wanted)) as pool:
+        calls = [pool.submit(User(root.member, [("token", FUTURE_TOKEN)]).call, *call) for call in wanted]
         while concurrent.futures.wait(calls, timeout=0.05).not_done:
             assert root.call(*snapshot).status == root.call(*defragment).status == OK
     assert {call.result().status for call in calls} == {BAD_TOKEN}

@@ -28,7 +28,8 @@ def callers_at(module_sandbox):
         root.must("KV/Put", {1: b"w", 2: SECRET})
         users = {name: as_user(member, name, f"{name}pw") for name in ("ann", "bob", "wanda", "deleted")}
         root.must("Auth/UserDelete", {1: "deleted"})
-        return {"root": root, "nobody": User(member), **users, **{name: User(member, [pair]) for name, pair in BAD_TOKENS.items()}}
+        return {"root": root, "nobody": User(member), **users,
+                **{name: User(member, [pair]) for name, pair in BAD_TOKENS.items()}}
     return make
 
 
@@ -98,7 +99,8 @@ LEASED = {1: b"a", 2: b"x", 3: SECRET_LEASE}
 
 
 @quick
-@pytest.mark.parametrize(("path", "fields"), [("KV/Put", LEASED), ("KV/Txn", {2: {2: LEASED}}), ("KV/Txn", {3: {4: {2: {2: LEASED}}}})],
+@pytest.mark.parametrize(("path", "fields"),
+                         [("KV/Put", LEASED), ("KV/Txn", {2: {2: LEASED}}), ("KV/Txn", {3: {4: {2: {2: LEASED}}}})],
                          ids=["put", "txn", "nested"])
 def test_a_lease_with_keys_of_others_takes_no_key(callers, path, fields):
     """Whoever can attach a key to a lease could also revoke it, and with it the keys of others."""
@@ -166,9 +168,10 @@ def test_after_a_permission_is_revoked_an_open_watch_goes_on_and_new_requests_ar
 
 @quick
 @pytest.mark.parametrize(("header", "value", "status", "error"), [
-    ("X-Nothing", "{token}", 400, USER_EMPTY), ("Authorization", "nonsense", 401, BAD_TOKEN), ("Authorization", "", 401, BAD_TOKEN),
-    ("Authorization", "{token}", 403, DENIED), ("Authorization", "Bearer {token}", 403, DENIED),
-    ("Grpc-Metadata-Token", "{token}", 403, DENIED)], ids=["none", "wrong", "empty", "plain", "bearer", "metadata"])
+    ("X-Nothing", "{token}", 400, USER_EMPTY), ("Authorization", "nonsense", 401, BAD_TOKEN),
+    ("Authorization", "", 401, BAD_TOKEN), ("Authorization", "{token}", 403, DENIED),
+    ("Authorization", "Bearer {token}", 403, DENIED), ("Grpc-Metadata-Token", "{token}", 403, DENIED),
+], ids=["none", "wrong", "empty", "plain", "bearer", "metadata"])
 def test_the_json_gateway_acts_with_the_callers_token(callers, header, value, status, error):
     def post(path, body, headers=None):
         answer = callers["root"].member.http(path, body, headers)

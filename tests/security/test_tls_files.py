@@ -144,15 +144,18 @@ def test_damaged_pem_blocks_and_white_space_in_a_block_are_skipped(sandbox, pki,
 HTTPS = "--listen-client-urls=https://{client} --advertise-client-urls=https://{client}"
 FILES = HTTPS + " --cert-file={certificate} --key-file={key}"
 BAD_FLAGS = {
-    "no-files": (HTTPS, "TLS key/cert (--cert-file, --key-file) must be provided for client url https://{client} with HTTPS scheme"),
+    "no-files": (HTTPS,
+                 "TLS key/cert (--cert-file, --key-file) must be provided for client url https://{client} with HTTPS scheme"),
     "no-key": (HTTPS + " --cert-file={certificate}", "KeyFile and CertFile must both be present[key: , cert: "),
     "wrong-key": (FILES + " --key-file={other_key}", "tls: private key does not match public key"),
     "no-authority": (FILES + " --trusted-ca-file=/no/such", "open /no/such: no such file or directory"),
     "no-client-key": (FILES + " --client-cert-file=/x", "ClientKeyFile and ClientCertFile must both be present or both absent"),
-    "no-validity": (HTTPS + " --auto-tls --self-signed-cert-validity=0", "selfSignedCertValidity is invalid,it should be greater than 0"),
+    "no-validity": (HTTPS + " --auto-tls --self-signed-cert-validity=0",
+                    "selfSignedCertValidity is invalid,it should be greater than 0"),
     "metrics": ("--listen-metrics-urls=https://{metrics}",
                 "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url"),
-    "no-peer-files": ("--listen-peer-urls=https://{peer}", "cannot listen on TLS for {peer}: KeyFile and CertFile are not presented"),
+    "no-peer-files": ("--listen-peer-urls=https://{peer}",
+                      "cannot listen on TLS for {peer}: KeyFile and CertFile are not presented"),
     "name-and-host": ("--listen-peer-urls=https://{peer} --peer-cert-file={certificate} --peer-key-file={key} "
                       "--peer-cert-allowed-cn=x --peer-cert-allowed-hostname=y",
                       'AllowedCNs and AllowedHostnames are mutually exclusive (cns=["x"], hostnames=["y"])'),

@@ -64,8 +64,9 @@ def test_half_a_handshake_is_logged(secure):
         client.sendall(b"\x16\x03\x01\x00\x05")
 
 
-@pytest.mark.parametrize(("flags", "shown"), [("-tls1_2", HEALTHY), ("-tls1_3", HEALTHY), ("-alpn h2,http/1.1", "ALPN protocol: h2"),
-                                              ("-alpn http/1.1", "No ALPN negotiated")], ids=["1.2", "1.3", "h2", "http1"])
+@pytest.mark.parametrize(("flags", "shown"),
+                         [("-tls1_2", HEALTHY), ("-tls1_3", HEALTHY), ("-alpn h2,http/1.1", "ALPN protocol: h2"),
+                          ("-alpn http/1.1", "No ALPN negotiated")], ids=["1.2", "1.3", "h2", "http1"])
 def test_a_good_client_gets_its_protocol(secure, pki, flags, shown):
     assert shown in s_client(secure, pki.alice, *flags.split())
 
@@ -76,7 +77,8 @@ def test_curl_is_served(secure, pki, version):
 
 
 def test_a_client_library_is_served(secure, pki):
-    with etcd3.client(secure.host, secure.port, pki.authority.certificate, pki.alice.key, pki.alice.certificate, timeout=20) as client:
+    with etcd3.client(secure.host, secure.port, pki.authority.certificate, pki.alice.key, pki.alice.certificate,
+                      timeout=20) as client:
         client.put("from", "python3-etcd3")
         assert client.get("from")[0] == b"python3-etcd3"
 
@@ -154,7 +156,8 @@ def test_without_a_file_of_authorities_those_of_the_system_count(sandbox, pki, r
 def test_an_intermediate_authority_counts_if_its_certificate_is_sent_along(sandbox, pki, release):
     between = Authority(sandbox.folder, "between", signer=pki.authority)
     client = between.issue("client")
-    member = sandbox.member(release=release, security=Security(pki.authority, between.issue("server", names="IP:127.0.0.1"), client))
+    member = sandbox.member(release=release,
+                            security=Security(pki.authority, between.issue("server", names="IP:127.0.0.1"), client))
     assert HEALTHY in s_client(member.start(), client, "-cert_chain", client.certificate)
     assert member.ctl("put", "chain", "1").stdout == "OK\n"
     alone = Pair(str(sandbox.path("alone")))

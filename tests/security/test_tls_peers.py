@@ -8,7 +8,7 @@ from harness.waiting import wait_for
 from tls_clients import HEALTHY, ON_PEER_PORT, WRONG_ADDRESS, assert_no_answer, curl, logged
 
 
-@pytest.mark.parametrize("releases", [[OURS] * 3, [ETCD35, OURS, ETCD35]])
+@pytest.mark.parametrize("releases", [pytest.param([OURS] * 3, marks=pytest.mark.soak), [ETCD35, OURS, ETCD35]])
 def test_members_replicate_elect_and_catch_up_over_tls(sandbox, pki, releases):
     cluster = sandbox.cluster(releases, security=pki.security(peers=True)).start()
     for member in cluster:
@@ -71,10 +71,11 @@ def test_the_comparison_with_the_address_can_be_skipped(sandbox, pki, way):
     block = {"cert-file": pki.server.certificate, "key-file": pki.server.key, "client-cert-auth": True,
              "trusted-ca-file": pki.authority.certificate, "skip-client-san-verification": True}
     sandbox.path("config.yml").write_text(json.dumps({
-        "name": "m", "data-dir": str(member.data), "listen-client-urls": member.endpoint, "advertise-client-urls": member.endpoint,
-        "listen-peer-urls": member.peer_url, "initial-advertise-peer-urls": member.peer_url, "listen-metrics-urls": metrics,
+        "name": "m", "data-dir": str(member.data), "listen-client-urls": member.endpoint,
+        "advertise-client-urls": member.endpoint, "listen-peer-urls": member.peer_url,
+        "initial-advertise-peer-urls": member.peer_url, "listen-metrics-urls": metrics,
         "initial-cluster": f"m={member.peer_url}", "client-transport-security": block, "peer-transport-security": block}))
-    member.start(*{"flags": [f"--listen-metrics-urls={metrics}", "--skip-client-san-verification", "--peer-skip-client-san-verification"],
-                   "file": [f"--config-file={sandbox.path('config.yml')}"]}[way])
+    flags = f"--listen-metrics-urls={metrics}", "--skip-client-san-verification", "--peer-skip-client-san-verification"
+    member.start(*(flags if way == "flags" else [f"--config-file={sandbox.path('config.yml')}"]))
     assert HEALTHY in curl(f"{metrics}/health", pki.authority, pki.elsewhere).stdout
     assert "etcdserver" in curl(f"{member.peer_url}/version", pki.authority, pki.elsewhere).stdout

@@ -42,7 +42,8 @@ def test_etcdctl_without_tls_fails_on_a_tls_port(secure):
 
 
 def test_etcdctl_says_that_the_port_has_no_tls(member):
-    assert_names_the_cause(get(f"https://{member.address}", GIVE_UP, "--insecure-skip-tls-verify"), "authentication handshake failed: ")
+    assert_names_the_cause(get(f"https://{member.address}", GIVE_UP, "--insecure-skip-tls-verify"),
+                           "authentication handshake failed: ")
 
 
 def test_etcdctl_says_that_its_certificate_is_refused(secure, pki):
@@ -134,7 +135,8 @@ def test_a_certificate_is_its_user_unless_there_is_a_token_or_a_gateway(sandbox,
     root = with_alice(sandbox, pki, (READWRITE, b"a", b"b"))  # its token comes before alice's certificate
     member = root.member
     alice = User(member)
-    unknown, admin = (User(member, credentials=member.security.credentials(pair)) for pair in (pki.carol, pki.authority.issue("root")))
+    unknown, admin = (User(member, credentials=member.security.credentials(pair))
+                      for pair in (pki.carol, pki.authority.issue("root")))
     assert [alice.put(b"a", b"x").status, alice.get(b"a").status, alice.put(b"c", b"x").status] == [OK, OK, DENIED]
     assert 6 not in alice.must("Watch/Watch", {1: {1: b"a"}}, stream=True).fields  # no reason for a cancellation
     assert [user.call("Auth/UserList").status for user in (alice, unknown, admin, root)] == [DENIED, USER_NOT_FOUND, OK, OK]

@@ -63,8 +63,8 @@ def test_all_members_allow_the_same_ranges(members, root):
     root.add_user("mia", "miapw", "mixed")
     mia = as_user(members[0], "mia", "miapw")
     for key, end, expected in ((b"a", b"", OK), (b"a", b"e", OK), (b"b", b"d", OK), (b"a", b"e\0", DENIED), (b"a", b"f", DENIED),
-                               (b"d", b"\0", DENIED), (b"e", b"", DENIED), (b"w", b"", DENIED), (b"x", b"\0", OK), (b"zz", b"", OK),
-                               (b"\0", b"\0", DENIED)):
+                               (b"d", b"\0", DENIED), (b"e", b"", DENIED), (b"w", b"", DENIED), (b"x", b"\0", OK),
+                               (b"zz", b"", OK), (b"\0", b"\0", DENIED)):
         assert_everywhere(members, mia, "KV/Range", {1: key, 2: end}, expected)
     for key, expected in (b"a", DENIED), (b"w", OK), (b"w\0", DENIED), (b"x", OK), (b"zz", OK):
         assert_everywhere(members, mia, "KV/Put", {1: key, 2: b"mia"}, expected)
@@ -260,7 +260,8 @@ def test_a_member_that_can_only_verify_tokens_issues_none_but_is_healthy_and_end
     assert '"true"' in member.http("/health").text
 
 
-@pytest.mark.parametrize(("value", "reason"), [("jwt,sign-method=RS256", "missing key data"), ("nonsense", "invalid auth options")])
+@pytest.mark.parametrize(("value", "reason"),
+                         [("jwt,sign-method=RS256", "missing key data"), ("nonsense", "invalid auth options")])
 def test_bad_options_for_tokens_prevent_the_start(sandbox, value, reason):
     member = sandbox.member(f"--auth-token={value}").spawn()
     assert member.ended() == 1
