@@ -73,7 +73,8 @@ int main(void)
     if (reference != NULL) failed += run_all(reference, &found_reference);
     if (failed > 0 || !found_own) return EXIT_FAILURE;
     if (reference == NULL) {
-        printf("RAFT_TESTDATA names no folder with the test files of etcd's Raft library: see doc/CONTRIBUTING.md\n");
+        printf("RAFT_TESTDATA names no folder with the test files of etcd's Raft library: see "
+               "doc/CONTRIBUTING.md\n");
         return EXIT_SKIPPED;
     }
     if (!found_reference) printf("RAFT_TESTDATA: %s has no test files\n", reference);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs one test for automake, and writes the result, the seconds and the reason of each case into its .trs file.
+"""Runs one test for make, and writes the result, the seconds and the reason of each case into its .trs file.
 
 A script of this folder has the cases of its pytest run. Any other program is one case, plus one for each skip of cmocka.
 A test named by --timed runs with no other beside it. The others, except for pytest, get only the processor time that is left.
@@ -36,6 +36,7 @@ def run(options):
     is_pytest = options.test_name.startswith("tests/tiers/")
     is_timed = options.test_name in options.timed.split()
     command = [*options.command, "--verbose", f"--junitxml={report}"] if is_pytest else options.command
+    log.parent.mkdir(parents=True, exist_ok=True)
     report.unlink(missing_ok=True)
     with open("tests/tiers.lock", "w") as lock, open(log, "w") as output:
         fcntl.flock(lock, fcntl.LOCK_EX if is_timed else fcntl.LOCK_SH)
