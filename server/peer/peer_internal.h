@@ -7,7 +7,7 @@
  *   peer_forward.c    requests that only the leader can answer
  *   peer_renewals.c   renews many leases for another member
  *   peer_round.c      sends the same request to all members
- *   peer_roll_call.c  who answers now, before a change of members
+ *   peer_roll_call.c  who answers and keeps up with the log, before a change of members
  *   peer_hash.c       hashes of the other members' data
  *   peer_schedule.c      which member may defragment or back up now
  *   peer_witness.c    what the other members know of this one's past

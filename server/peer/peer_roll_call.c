@@ -1,6 +1,12 @@
-/* The roll call before a change of members (struct node_roll_call): GET /raft/probing, which every etcd
- * answers, to all members. The request returns to the node as soon as enough have answered, so a silent member
- * delays only a change that needs it. */
+/* The roll call before a change of members (struct node_roll_call). A member counts if it answers two requests:
+ *
+ *     GET /raft/probing        it runs, and can be reached
+ *     GET /downgrade/enabled   its log advances. This is a linearizable read: the answer comes when the member has
+ *                              applied what was committed before. etcd 3.4 lacks the path, and gets the benefit of
+ *                              the doubt.
+ *
+ * The request returns to the node as soon as enough members count, so a silent or stuck one delays only a change
+ * that needs it. */
 #include "server/peer/peer_internal.h"
 
 #include "base/container.h"
@@ -11,14 +17,36 @@
 struct roll_call {
     struct peers *peers;
     struct rpc *rpc; /* NULL: it has been returned */
-    struct raft_ids answered;
+    struct raft_ids answered, current;
+    int rounds; /* that have not ended */
 };
+
+static bool counts(const struct roll_call *call, uint64_t id)
+{
+    return raft_ids_contain(&call->answered, id) && raft_ids_contain(&call->current, id);
+}
 
 /* The node judges the age of connections. */
 static int64_t connected_for(void *context, uint64_t id)
 {
-    const struct roll_call *call = context;
-    return raft_ids_contain(&call->answered, id) ? INT64_MAX : -1;
+    return counts(context, id) ? INT64_MAX : -1;
+}
+
+/* Names the members that the change needs in vain. */
+static void log_refusal(const struct roll_call *call, const struct node_roll_call *asked)
+{
+    const struct peers *peers = call->peers;
+    for (size_t i = 0; i < cluster_member_count(peers->cluster); i++) {
+        const struct cluster_member *member = cluster_member_at(peers->cluster, i);
+        bool is_needed = member->id == asked->member ? asked->kind == CLUSTER_PROMOTE : !member->is_learner;
+        if (!is_needed || member->id == peers->config.member_id || counts(call, member->id)) continue;
+        log_warn(peers->logger, "refused a change of members, because a member does not count for the quorum",
+                 LOG_HEX("remote-peer-id", member->id),
+                 LOG_STRING("reason", raft_ids_contain(&call->answered, member->id)
+                                          ? "it answers, but has not caught up with the log; check its disk, "
+                                            "and whether large packets reach it"
+                                          : "it does not answer at its peer URLs"));
+    }
 }
 
 static void judge(struct roll_call *call, bool is_over)
@@ -38,12 +66,13 @@ static void judge(struct roll_call *call, bool is_over)
     asked->verdict =
         cluster == NULL ? API_ERROR_UNHEALTHY : cluster_check_strict(cluster, &change, connected_for, call);
     if (asked->verdict != API_OK && !is_over) return;
+    if (asked->verdict != API_OK && cluster != NULL) log_refusal(call, asked);
     asked->state = NODE_ROLL_CALL_DONE;
     call->rpc = NULL;
     rpc_try_again(rpc);
 }
 
-static bool take(void *context, uint64_t member_id, int status, struct bytes body)
+static bool take_probe(void *context, uint64_t member_id, int status, struct bytes body)
 {
     struct roll_call *call = context;
     (void)body;
@@ -53,20 +82,36 @@ static bool take(void *context, uint64_t member_id, int status, struct bytes bod
     return true;
 }
 
+static bool take_read(void *context, uint64_t member_id, int status, struct bytes body)
+{
+    struct roll_call *call = context;
+    (void)body;
+    if (status != 200 && status != 404) return false;
+    raft_ids_insert(&call->current, member_id);
+    judge(call, false);
+    return true;
+}
+
 static void done(void *context)
 {
     struct roll_call *call = context;
+    if (--call->rounds > 0) return;
     judge(call, true);
     raft_ids_deinit(&call->answered);
+    raft_ids_deinit(&call->current);
     free(call);
 }
 
 void peer_roll_call(struct peers *peers, struct node_request *request)
 {
-    static const struct peer_round_kind kind = {"/raft/probing", take, done};
+    static const struct peer_round_kind probe = {"/raft/probing", take_probe, done};
+    static const struct peer_round_kind read = {"/downgrade/enabled", take_read, done};
     struct roll_call *call = mem_zalloc(1, sizeof(*call));
     call->peers = peers;
     call->rpc = CONTAINER(request, struct rpc, request);
+    call->rounds = 2;
     /* Several election timeouts, and yet a refusal reaches a client that waits for the usual 5 s. */
-    peer_round_begin(peers, &kind, BYTES_EMPTY, clock_monotonic() + peers->config.request_timeout / 2, call);
+    int64_t deadline = clock_monotonic() + peers->config.request_timeout / 2;
+    peer_round_begin(peers, &probe, BYTES_EMPTY, deadline, call);
+    peer_round_begin(peers, &read, BYTES_EMPTY, deadline, call);
 }

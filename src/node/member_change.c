@@ -109,13 +109,55 @@ static enum api_error parse_change(struct node *node, const struct node_request 
 
 /* ---- proposing ---- */
 
+struct connections {
+    struct node *node;
+    const struct cluster_change *change;
+};
+
+/* A member whose log is stuck may connect again and again, and must still be removable. So the age of its
+ * connection does not matter for its own removal, if a roll call shows that the others are a quorum. */
+static int64_t connected_for(void *context, uint64_t id)
+{
+    const struct connections *connections = context;
+    const struct cluster_change *change = connections->change;
+    int64_t time = node_connected_for(connections->node, id);
+    bool leaves = change->kind == CLUSTER_REMOVE && change->member.id == id;
+    return leaves && time >= 0 && connections->node->config.calls_roll ? INT64_MAX : time;
+}
+
+/* Names the voter with the worst connection, which is one of the reasons for API_ERROR_UNHEALTHY. */
+static void log_unhealthy(struct node *node, const struct cluster_change *change)
+{
+    uint64_t worst = RAFT_NONE;
+    int64_t shortest = INT64_MAX;
+    for (size_t i = 0; i < cluster_member_count(node->cluster); i++) {
+        const struct cluster_member *member = cluster_member_at(node->cluster, i);
+        if (member->is_learner || member->id == node->config.member_id || member->id == change->member.id)
+            continue;
+        int64_t time = node_connected_for(node, member->id);
+        if (time >= shortest) continue;
+        worst = member->id;
+        shortest = time;
+    }
+    if (worst == RAFT_NONE) return;
+    log_warn(node->logger, "refused a change of members, because a member does not count for the quorum",
+             LOG_HEX("remote-peer-id", worst),
+             LOG_STRING("reason", shortest < 0 ? "it is not connected" : "it has only just connected"));
+}
+
 static enum api_error check_change(struct node *node, const struct node_request *request,
                                    struct cluster_change *change)
 {
     enum api_error error = parse_change(node, request, change);
     /* Only the roll call judges an update: members answer it before their connections are up. */
     if (error == API_OK && node->config.strict_reconfig_check && change->kind != CLUSTER_UPDATE)
-        error = cluster_check_strict(node->cluster, change, node_connected_for, node);
+        error =
+            cluster_check_strict(node->cluster, change, connected_for, &(struct connections){node, change});
+    if (error == API_ERROR_UNHEALTHY) log_unhealthy(node, change);
+    if (error == API_ERROR_LEARNER_NOT_READY)
+        log_warn(node->logger, "refused to promote a learner", LOG_HEX("remote-peer-id", change->member.id),
+                 LOG_STRING("reason", node_connected_for(node, change->member.id) < 0 ? "it is not connected"
+                                                                                      : "its log is behind"));
     return error == API_OK ? cluster_check_change(node->cluster, change) : error;
 }
 

@@ -9,13 +9,14 @@ from harness.client import refusal
 from harness.load import Writer
 from harness.member import STAYS_AT_35
 from harness.ports import free_port
-from harness.programs import ETCD35, OURS
+from harness.programs import ETCD34, ETCD35, OURS, installed
 from harness.waiting import wait_for
 
 AT_ONCE = "--strict-reconfig-check=false"  # or a change waits until the connections are five seconds old
 STEADY = "--election-timeout=3000"
 PATIENT = ["--raft-read-timeout=1h", "--raft-write-timeout=1h"]
 UNHEALTHY, NOT_FOUND = "etcdserver: unhealthy cluster", "etcdserver: member not found"
+NOT_READY = "etcdserver: can only promote a learner member which is in sync with leader"
 REMOVED = "the member has been permanently removed from the cluster"
 
 
@@ -188,8 +189,7 @@ def test_a_frozen_member_does_not_count_for_a_change_although_its_connections_st
                lambda client: client.member_promote(ids[learner])]
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         errors = [pool.submit(refusal, change, member.client) for member in (leader, follower) for change in changes]
-    not_ready = "etcdserver: can only promote a learner member which is in sync with leader"
-    assert [error.result().details() for error in errors] == [UNHEALTHY, UNHEALTHY, UNHEALTHY, not_ready] * 2
+    assert [error.result().details() for error in errors] == [UNHEALTHY, UNHEALTHY, UNHEALTHY, NOT_READY] * 2
 
     # These changes leave a quorum.
     leader.client.member_update(ID=ids[follower], peerURLs=[follower.peer_url, follower.endpoint])
@@ -199,3 +199,68 @@ def test_a_frozen_member_does_not_count_for_a_change_although_its_connections_st
     frozen.kill()
     learner.thaw()
     cluster.change(lambda client: client.member_promote(ids[learner]), follower)
+
+
+@contextlib.contextmanager
+def hung_disk(member):
+    strace = member.sandbox.spawn(installed("strace"), "-f", "-p", member.pid, "-e", "trace=fdatasync,fsync",
+                                  "-e", "inject=fdatasync,fsync:delay_enter=600s")
+    strace.wait_for_log("attached")
+    try:
+        yield
+    finally:
+        strace.kill()
+
+
+def blamed(member):
+    """The member that the last refusal names, and the first words of the reason."""
+    record = wait_for("a refusal is logged", lambda: member.records("does not count for the quorum"))[-1]
+    return int(record["remote-peer-id"], 16), record["reason"].split(";")[0]
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_a_learner_whose_log_is_stuck_is_not_promoted(sandbox, release):
+    cluster = sandbox.cluster(1, env=STAYS_AT_35).start()
+    leader, learner = cluster[0], cluster.join(learner=True, release=release)
+    learner_id = learner.id()
+    for _ in range(100):  # so that the learner has nine tenths of the log, which is all that etcd asks for
+        leader.client.put(b"k")
+    wait_for("the learner has caught up", lambda: learner.client.get(b"k", serializable=True).header.revision > 100)
+    with hung_disk(learner):
+        leader.client.put(b"k")
+        assert refusal(leader.client.member_promote, learner_id).details() == NOT_READY
+        assert blamed(leader)[0] == learner_id
+    cluster.change(lambda client: client.member_promote(learner_id), leader)
+
+
+def test_an_etcd_34_counts_for_a_change_although_it_cannot_show_its_progress(sandbox):
+    cluster = sandbox.cluster([ETCD34]).start()
+    ours = cluster.join()
+    ours_id, relay = ours.id(), sandbox.relay(ours.peer_port)
+    cluster.change(lambda client: client.member_update(ID=ours_id, peerURLs=[relay.url]), ours)
+
+
+def test_a_voter_whose_log_is_stuck_does_not_count_for_a_change_and_can_be_removed(sandbox):
+    cluster = sandbox.cluster(3, STEADY, *PATIENT).start()
+    leader, (follower, stuck) = cluster.leader(), cluster.followers()
+    ids = {member: member.id() for member in cluster}
+    cluster.add(f"http://127.0.0.1:{free_port()}", learner=True)
+    for member in leader, follower:
+        wait_until_connections_count(member)
+    with hung_disk(stuck):
+        leader.client.put(b"k")
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            errors = [pool.submit(refusal, asked.client.member_remove, ID=ids[removed])
+                      for asked in (leader, follower) for removed in (leader, follower)]
+        assert [error.result().details() for error in errors] == [UNHEALTHY] * 4
+        for member in leader, follower:
+            wait_for(f"{member} names the reason",
+                     lambda member=member: blamed(member) == (ids[stuck], "it answers, but has not caught up with the log"))
+
+    # Behind a link that drops large packets, its connections are always new.
+    stuck.kill()
+    with hung_disk(stuck.start()):
+        leader.client.put(b"k")
+        leader.client.member_remove(ID=ids[stuck])
+        leader.client.put(b"k")
+    stuck.kill()
