@@ -38,7 +38,105 @@ apt_get() {
 }
 
 # unpack SUITE PACKAGE...: unpacks Debian packages into the sysroot, with their security fixes.
-un# pack FOLDER ARCHIVE
+unpack() {
+    local apt=$work/apt mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian} suite=$1 package
+    shift
+    rm -rf "$apt"
+    mkdir -p "$apt"/{sources,lists/partial,cache/archives/partial,packages} "$root"
+    cat >"$apt/sources/debian.sources" <<-SOURCES
+	Types: deb deb-src
+	URIs: $mirror
+	Suites: $suite
+	Components: main
+	Signed-By: /usr/share/keyrings/debian-archive-keyring.gpg
+
+	Types: deb deb-src
+	URIs: $mirror-security
+	Suites: $suite-security
+	Components: main
+	Signed-By: /usr/share/keyrings/debian-archive-keyring.gpg
+	SOURCES
+    apt_get update
+    (cd "$apt/packages" && apt_get download "$@")
+    for package in "$apt"/packages/*.deb; do dpkg-deb -x "$package" "$root"; done
+}
+
+# fetch_sources: the source packages of exactly the versions that were last unpacked.
+fetch_sources() {
+    local package versions
+    mkdir -p "$library_sources"
+    versions=$(for package in "$work"/apt/packages/*.deb; do
+        dpkg-deb --show --showformat="\${source:Package}=\${source:Version}\n" "$package"
+    done | sort -u)
+    (cd "$library_sources" && apt_get source --only-source --download-only $versions >/dev/null)
+}
+
+# The sysroot has static libraries only, but for glibc.
+make_sysroot() {
+    local packages
+    packages=$(noticed 4)
+    unpack trixie $packages $LICENCE_PACKAGES
+    fetch_sources || has_all_sources=false
+    find "$root" -name 'lib*.so' -delete
+    unpack bullseye $GLIBC_PACKAGES
+    rm -rf "$work/apt"
+    # Links to /lib mean the sysroot's.
+    find "$root" -lname '/lib/*' -printf '%p %l\n' | while read -r link target; do ln -sfn "$root$target" "$link"; done
+}
+
+# -B takes the startup code from the older glibc, too. With newer startup code, that glibc would run no constructors.
+# jemalloc's profiler needs an unwinder, and that of a newer gcc needs a newer glibc.
+# The linker's maps say which libraries each program contains; a test compares them with NOTICE.
+build() {
+    local unwinder=("$root"/usr/lib/gcc/*/10/libgcc_eh.a)
+    mkdir -p "$work"/{build,maps}
+    gcc --sysroot="$root" -O2 -c "$source/packaging/newer_glibc.c" -o "$work/newer_glibc.o"
+    cd "$work/build"
+    PKG_CONFIG_LIBDIR=$libraries/pkgconfig PKG_CONFIG_SYSROOT_DIR=$root "$source/configure" --quiet --with-jemalloc \
+        JEMALLOC_LIBS="-ljemalloc ${unwinder[0]} -ldl" \
+        CC="gcc --sysroot=$root -B$libraries" PKG_CONFIG="pkg-config --static" LIBS="$work/newer_glibc.o" \
+        CFLAGS="-O2 -g -fstack-protector-strong -D_FORTIFY_SOURCE=2 -ffile-prefix-map=$source/=" \
+        LDFLAGS="-Wl,-z,relro,-z,now,-Map=$work/maps"
+    make -s -j"$(nproc)" all
+    check_names
+}
+
+names_in() { nm -g --defined-only "$@" 2>/dev/null | awk 'NF == 3 {print $3}' | sort -u; }
+
+# check_names: a library would call our function in place of its own one of the same name. Only malloc_conf is meant for that.
+check_names() {
+    local common archives
+    archives=$(noticed 1 | sed -n 's/^lib.*/&.a/p')
+    common=$(comm -12 <(names_in ./*.a | grep -vx malloc_conf) \
+        <(cd "$libraries" && names_in $archives))
+    [ -z "$common" ] || { echo "release: also defined by a library, so rename it: $common" >&2 && return 1; }
+}
+
+# copy_licences FOLDER: the copyright file of each package, and the full texts to which these only refer.
+copy_licences() {
+    local package
+    mkdir "$1"
+    for package in $(noticed 4) libc6-dev libgcc-10-dev; do cp "$root/usr/share/doc/$package/copyright" "$1/$package"; done
+    cp /usr/share/common-licenses/{Apache-2.0,GPL-3,LGPL-2.1} "$1"
+    # Debian's file for libxcrypt only names the BSD licences of some files, which ask that their text is reproduced.
+    tar -xOf "$library_sources"/libxcrypt_*.orig.tar.xz --wildcards '*/lib/*.[ch]' |
+        perl -0777 -ne 'for (m{/\*.*?\*/}gs) { print "\n$_\n" if /Redistribution and use/ && !$seen{$_}++ }' >>"$1/libcrypt-dev"
+}
+
+lay_out() {
+    local folder=$work/$name installed=$work/installed/usr/local
+    make -s -C "$work/build" install DESTDIR="$work/installed" cited_docdir=Documentation >/dev/null
+    mkdir -p "$folder/Documentation/completions"
+    install "$installed"/bin/* "$folder"
+    strip --strip-debug "$folder"/etcd*
+    cp "$source"/doc/{ARCHITECTURE,CONTRIBUTING}.md "$folder/Documentation"
+    cp -r "$installed"/share/{doc/*/*,man/man1/*,*/lessons} "$installed"/lib/systemd/system/* "$folder/Documentation"
+    cp "$installed"/share/{bash-completion,zsh,fish}/*/* "$folder/Documentation/completions"
+    sed -E 's,\<doc/,Documentation/,g; s,\<(COPYING|NEWS|NOTICE)\>,Documentation/\1,g' "$source/README" >"$folder/README"
+    copy_licences "$folder/Documentation/licenses"
+}
+
+# pack FOLDER ARCHIVE
 pack() {
     tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner -caf "$2" "$1"
     sha256sum "$2" >>SHA256SUMS
