@@ -44,8 +44,8 @@ struct tls_crl_file;
 struct tls_crl_file *tls_crl_open(const char *path, const struct logger *logger)
     __attribute__((returns_nonnull, warn_unused_result));
 void tls_crl_free(struct tls_crl_file *crl);
-/* Returns an error if any of the certificates (may be NULL) is revoked, or if the file cannot be read. As in
- * etcd, the lists are trusted: neither their signatures nor their issuers are checked. */
+/* Returns an error if any of the certificates is revoked, or if the file cannot be read. As in etcd,
+ * the lists are trusted: neither their signatures nor their issuers are checked. */
 struct error *tls_crl_check(struct tls_crl_file *crl, const STACK_OF(X509) * certificates)
     __attribute__((warn_unused_result));
 /* Parses the lists in a file's content. Used by tls_crl_check and the fuzzer. */

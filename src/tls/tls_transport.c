@@ -337,9 +337,7 @@ static struct error *check_agreed(struct secure *secure, bool *waits)
             return error_new(ERROR_TLS, "credentials: cannot check peer: missing selected ALPN property");
         return NULL;
     }
-    /* If the revocation list cannot be read, refuse even clients without a certificate. */
-    if (certificate == NULL) return tls->crl == NULL ? NULL : tls_crl_check(tls->crl, NULL);
-    if (tls->check_address)
+    if (certificate != NULL && tls->check_address)
         *waits = !tls_address_check(secure->transport.loop, certificate,
                                     transport_peer_address(&secure->transport), &error, on_address_checked,
                                     secure, &secure->check);

@@ -100,6 +100,13 @@ def test_a_revoked_certificate_is_refused_on_every_listener(sandbox, pki, releas
     assert HEALTHY in curl(f"{metrics}/health", pki.authority, pki.alice).stdout
 
 
+def test_an_unreadable_revocation_list_keeps_nobody_out_if_no_certificate_is_required(sandbox, pki):
+    url, pair = f"https://127.0.0.1:{sandbox.port()}", pki.authority.issue("metrics", names="IP:127.0.0.1")
+    sandbox.member(f"--listen-metrics-urls={url}", f"--cert-file={pair.certificate}", f"--key-file={pair.key}",
+                   f"--client-crl-file={sandbox.path('missing.crl')}").start()
+    assert HEALTHY in curl(f"{url}/health", pki.authority).stdout
+
+
 @pytest.mark.quick
 def test_the_revocation_list_is_read_anew_and_lets_nobody_in_while_it_is_unreadable(sandbox, pki):
     path = shutil.copy(pki.revoked["PEM"], sandbox.path("list.crl"))
