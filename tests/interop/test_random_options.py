@@ -47,15 +47,20 @@ class Known(NamedTuple):
 
 LENIENT = r"start: starts  <> refused .*"
 EMPTY = r"""(?:=(?:'')?|:? ''|: ""|: ~?)(?:\s|$)"""
+# What a revocation list does: we admit the same visitors except bob, whom it names.
+BUT_BOB = r"admits at .*: \[('alice'|)(?:, )?(.*)\] <> \[\1(?:, )?'bob'(?:, )?\2\]"
+NOBODY = r"admits at .*: \[\] <>"
 KNOWN = [
     # We protect more.
     Known("etcd", r"admits at|start: refused .*(mutually exclusive|no such file|PEM|both be present)", r"(?i)auto.tls",
           "with a generated certificate, etcd forgets the trusted CAs and all other TLS files and checks; we keep them"),
     Known("etcd", r"plain at \S+: False|TLS at \S+: True|admits at \S+: .* <> \[\]|start: refused .*(CertFile|PEM|no such file|key|exclusive)",
           r"(?i)(peer|metrics).urls\W+([^,\n]*, ?)?unixs", "etcd serves unixs in plain text to peers and for metrics"),
-    Known("etcd 3.5", r"admits at .*: \['alice', 'mallory'\] <> .*'bob'", r"(?is)^(?=.*client.http.urls).*client.crl.file",
-          "etcd 3.5 lets in a revoked certificate on a port for gRPC alone"),
-    Known("etcd", "admits at", r"\n  crl-file:", "etcd's file has no key for a revocation list"),
+    Known("etcd 3.5", BUT_BOB + "|" + NOBODY, r"(?is)^(?=.*client.http.urls)(?=.*ca.file|.*cert.auth).*client.crl.file",
+          "etcd 3.5 does not read the revocation list on a port for gRPC alone"),
+    Known("etcd", BUT_BOB + "|" + NOBODY, r"(?s)^(?=.*ca-file|.*cert-auth).*\n  crl-file:", "etcd's file has no key for a revocation list"),
+    Known("etcd", r"start: refused .*yml:\d+: \S*(crl-file|experimental-peer-skip-client-san-verification): .* <> starts", "",
+          "etcd ignores these keys of the file, whatever their value; we do not start without a protection that was asked for"),
     Known("", "start: refused .*(has only commas|all cipher suites are of TLS 1.3)", "",
           "etcd starts and lets nobody in; the last release let everybody in"),
     Known("etcd", "start: refused .*(no such file|PEM|does not match|usable private key)", r"(?i)peer.client.cert.file|\n  client-cert-file",
@@ -82,7 +87,9 @@ KNOWN = [
     Known("etcd", LENIENT + "panic: ", "", "etcd crashes"),
     Known("etcd", LENIENT + "address already in use", "", "a URL that is listed twice is bound once"),
     Known("etcd", LENIENT + "too many learner", r"(?i)max.learners\W+-", "a negative limit means none are allowed"),
-    Known("etcd", "value of snapshot-catchup-entries", "experimental-snapshot-catchup-entries:", "etcd misspells this key of the file"),
+    Known("etcd", r"value of snapshot-catchup-entries|start: refused .*yml:\d+: experimental-snapshot-catchup-entries: .* <> starts",
+          "experimental-snapshot-catchup-entries:", "etcd misspells this key of the file; we read it, and so check its value"),
+    Known("etcd 3.6", r"start: refused .*yml:\d+: discovery-fallback: .* <> starts", "", "we check this key of the file, as etcd 3.5 does"),
     # Only the log differs.
     Known("etcd", r"value of \S+: \w+ <> (0|0s|-\w+)$", "", "etcd logs 0 or less where it uses the default"),
     Known("etcd", r"value of auto-compaction-retention: \d+ <>", "revision", "etcd logs a number of revisions as nanoseconds"),
@@ -100,6 +107,8 @@ KNOWN = [
           "it took unix://localhost:PORT for a TCP port, and changed the names of some other sockets"),
     Known("last release", r"TLS 1.2 at .*: \[\] <>", r"(?i)cipher.suites", "it enabled all suites of TLS 1.2 if the list had none"),
     Known("last release", LENIENT + "must both be present", r"(?i)client.cert.file", "it refused half a pair that nothing uses"),
+    Known("last release", r"admits at .*'anonymous'\] <> \[\]", r"missing\.der",
+          "an unreadable revocation list kept out even clients that need no certificate"),
     Known("last release", "<> 421", r"b\.test,\*|\"\*\"", "it took * in a list of hosts for a name"),
 ]
 
