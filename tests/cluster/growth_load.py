@@ -187,11 +187,13 @@ class Backups:
         names = os.listdir(self.directory) if self.directory.is_dir() else []
         for name in sorted(name for name in set(names) - self.checked if name.endswith(".db")):
             copy = self.directory.with_suffix(".checked")
-            with contextlib.suppress(FileNotFoundError):  # newer ones have replaced it
+            try:
                 os.link(self.directory / name, copy)
-                self.check(name, copy, writer, hash_at)
-                os.unlink(copy)
-                self.checked.add(name)
+            except FileNotFoundError:  # newer ones have replaced it
+                continue
+            self.check(name, copy, writer, hash_at)
+            os.unlink(copy)
+            self.checked.add(name)
 
     def check(self, name, path, writer, hash_at):
         def etcdutl(*words):
