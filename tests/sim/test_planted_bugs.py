@@ -9,10 +9,11 @@ BUGS = [pytest.param(simulator, patch, id=patch.stem)
         for patch in sorted((SOURCE / "tests/sim" / folder).glob("*.patch"))]
 
 
+@pytest.mark.timeout(1000)  # a change of the simulator can outdate the hint, and then the search takes minutes
 @pytest.mark.parametrize("simulator, patch", BUGS)
 def test_the_simulator_finds_a_known_bug(simulator, patch):
     run(SOURCE / "tests/sim/planted/run", built(f"tests/sim/{simulator}"), patch.parent, 1000, 1, 1, patch.stem,
-        env={"HINTS": str(patch.parent / "seeds")})
+        env={"HINTS": str(patch.parent / "seeds")}, timeout=None)
 
 
 def test_a_failing_seed_shrinks_to_half_of_its_choices_and_fails_in_the_same_way():

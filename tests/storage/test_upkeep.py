@@ -44,13 +44,17 @@ def wait_until_small(members):
     wait_for("they have defragmented", lambda: are_small(members), LIMIT, pause=0.2)
 
 
+def defragmentations(cluster):
+    """Begin, end and member of each that has ended."""
+    messages = "starting defragment", "finished defragment", "failed to defragment", "starting etcd server"
+    return [(begun, ended, member.name) for member in cluster
+            for (begun, one), (ended, other) in itertools.pairwise(times(member, *messages))
+            if one == "starting defragment" != other]
+
+
 def check_one_at_a_time(cluster):
-    at_work = []
-    for member in cluster:
-        lines = times(member, "starting defragment", "finished defragment", "failed to defragment", "starting etcd server")
-        at_work += [(begun, ended, member.name) for (begun, one), (ended, other) in itertools.pairwise(lines)
-                    if one == "starting defragment" != other]
-    assert len(at_work) >= len(cluster.members)
+    wait_for("the last has logged its end", lambda: len(defragmentations(cluster)) >= len(cluster.members))
+    at_work = defragmentations(cluster)
     for one, other in itertools.pairwise(sorted(at_work)):
         assert one[1] <= other[0] or one[2] == other[2]
 

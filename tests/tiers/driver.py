@@ -17,7 +17,8 @@ SKIPPED = 77
 
 def pytest_cases(report):
     for case in ElementTree.parse(report).iter("testcase"):
-        name = f"tests/{case.get('classname').replace('.', '/')}.py::{case.get('name')}"
+        module, _, group = re.fullmatch(r"(.*?)(\.(Test\w+))?", case.get("classname")).groups()
+        name = "::".join(filter(None, (f"tests/{module.replace('.', '/')}.py", group, case.get("name"))))
         outcomes = [(result, child) for result, tag in (("FAIL", "failure"), ("FAIL", "error"), ("SKIP", "skipped"))
                     for child in case.iter(tag)]
         result, child = outcomes[0] if outcomes else ("PASS", {})
