@@ -712,7 +712,7 @@ int mvcc_index_next_kept(struct mvcc_index_cursor *cursor, int64_t at, bool keep
     key_record_past(record, &past);
     uint32_t first, end = key_past_kept(&past, at, &first);
     if (first == end) return 0;
-    return keep_tombstone || !key_moment_tombstone(&past.moments[end - 1]) ? 1 : 0;
+    return keep_tombstone || !key_moment_tombstone(&past.moments[first]) ? 1 : 0;
 }
 
 void mvcc_index_cursor_tombstone(struct mvcc_index *index, struct mvcc_index_cursor *cursor,

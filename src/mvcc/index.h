@@ -91,7 +91,8 @@ struct mvcc_index_cursor mvcc_index_seek(const struct mvcc_index *index, struct 
  * if not, and -1 at the end. */
 int mvcc_index_next(struct mvcc_index_cursor *cursor, int64_t at, struct mvcc_entry *entry);
 /* Moves to the next key. Returns whether a compaction at `at` keeps any of its revisions (see
- * mvcc_index_keeps), and -1 at the end. */
+ * mvcc_index_keeps), and -1 at the end. If keep_tombstone is false, a key that was deleted at `at` does not
+ * count even if the same transaction put it again: etcd's HashKV looks no further than the tombstone. */
 int mvcc_index_next_kept(struct mvcc_index_cursor *cursor, int64_t at, bool keep_tombstone);
 /* Adds a tombstone at `revision` to the key that mvcc_index_next has just returned, which must be alive. The
  * cursor stays valid. */

@@ -117,6 +117,12 @@ def _(request, generator):
         part.get("request_delete_range", {}).get("range_end") == b"\0" for part in parts(request.fields))
 
 
+@never_sent(*ETCD)
+def _(request, generator):
+    """A compaction at a revision that has deleted a key and put it again makes etcd lose the put. It exits when the key is read."""
+    return request.method == "Compact" and request.fields["revision"] in generator.rewrites
+
+
 @withheld(*ETCD)
 def _(request, mine):
     """For a negative revision, which we may call compacted, etcd returns the hash of nothing."""
@@ -220,6 +226,12 @@ def _(request, generator):
 def _(request, mine, other):
     """It looks for the lease of a put in a transaction before it looks for the key."""
     return request.method == "Txn" and mine.status[1].endswith("key not found") and other.status[1].endswith("lease not found")
+
+
+@never_sent("last")
+def _(request, generator):
+    """Its hash is not etcd's at a revision that has deleted all keys and put some of them again."""
+    return request.method == "HashKV" and (request.fields.get("revision") or generator.revision) in generator.rewrites
 
 
 @splitting("last")

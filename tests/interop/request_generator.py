@@ -7,7 +7,7 @@ import collections
 import dataclasses
 import random
 
-from request_encodings import Encoder
+from request_encodings import Encoder, parts
 
 INT64_MAX = (1 << 63) - 1
 BOUNDARIES = [-1, -INT64_MAX - 1, INT64_MAX, 1 << 31, 1 << 32]
@@ -51,6 +51,14 @@ class Request:
         return encoder.message(self.stem + "Request", fields) + (encoder.flaw(self.stem + "Request") if self.is_malformed else b"")
 
 
+def _may_have_rewritten(txn, answer):
+    """A transaction may put a key that it deletes only if the deleted range has an open end."""
+    starts = [part["request_delete_range"].get("key", b"") for part in parts(txn)
+              if part.get("request_delete_range", {}).get("range_end") == b"\0"]
+    overlaps = any(part["request_put"].get("key", b"") >= start for part in parts(txn) if "request_put" in part for start in starts)
+    return overlaps and any(part.get("deleted") for part in parts(answer)) and any("response_put" in part for part in parts(answer))
+
+
 def _span_of(fields):
     return {"key": fields["key"], "range_end": fields.get("range_end", b"")}
 
@@ -63,10 +71,13 @@ class Generator:
         self.has_auth = False
         self.passwords = {}
         self.permissions = collections.defaultdict(list)  # by role; the ranges that it may have
+        self.rewrites = set()  # the revisions that may have deleted a key and put it again
 
     def learn(self, request, answer):
         """Notes a successful answer."""
         self.revision = max(self.revision, answer.get("header", {}).get("revision", 0))
+        if request.method == "Txn" and _may_have_rewritten(request.fields, answer):
+            self.rewrites.add(answer["header"]["revision"])
         if request.method in ("AuthEnable", "AuthDisable"):
             self.has_auth = request.method == "AuthEnable"
         if request.method in ("UserAdd", "UserChangePassword"):

@@ -330,3 +330,17 @@ def test_random_requests_have_the_same_effect_as_in(reference, kind):
             raise
         rounds += 1
     print(f"{rounds} rounds")
+
+
+@pytest.mark.parametrize("reference", [ETCD35, ETCD36])
+def test_the_hash_of_a_revision_that_deletes_all_keys_and_puts_one_again_is_that_of(reference):
+    rewrite = [{"request_delete_range": {"key": b"\0", "range_end": b"\0"}}, {"request_put": {"key": b"a"}}]
+    game = Apart(reference, seed=1)
+    with Sandbox() as sandbox:
+        game.start(sandbox)
+        for side in game.sides:
+            side.ask("KV/Put", key=b"a")
+            side.ask("KV/Compact", revision=2, physical=1)
+            side.ask("KV/Txn", success=rewrite)
+        mine, other = (side.ask("Maintenance/HashKV", revision=3)["hash"] for side in game.sides)
+        assert mine == other
