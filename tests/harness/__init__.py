@@ -17,6 +17,7 @@ A test that lacks something calls pytest.skip() with the reason. Programs, netwo
 import os
 import resource
 import signal
+import tempfile
 
 import pytest
 
@@ -26,8 +27,9 @@ pytest.register_assert_rewrite(*(f"harness.{name}" for name in ("cluster", "load
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 DESCRIPTOR_LIMIT = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 resource.setrlimit(resource.RLIMIT_NOFILE, (DESCRIPTOR_LIMIT, DESCRIPTOR_LIMIT))
-# Neither the user's proxy nor the user's own cluster may reach a test.
+# The user's proxy, cluster and settings must not reach a test.
 for _name in list(os.environ):
     if _name.lower().endswith("_proxy") or _name.startswith(("ETCD_", "ETCDCTL_", "OTEL_")) or _name == "NO_COLOR":
         del os.environ[_name]
-os.environ.update(UBSAN_OPTIONS="print_stacktrace=1", XDG_CONFIG_HOME="/nonexistent")
+_settings = tempfile.TemporaryDirectory(prefix="etcd-test-settings-")
+os.environ.update(UBSAN_OPTIONS="print_stacktrace=1", XDG_CONFIG_HOME=_settings.name)

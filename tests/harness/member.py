@@ -98,6 +98,11 @@ class Process:
         """In bytes. VmHWM is the peak, and RssAnon leaves out the pages of files."""
         return int(re.search(rf"^{row}:\s*(\d+)", Path(f"/proc/{self.pid}/status").read_text(), re.M)[1]) * 1024
 
+    def processor_time(self):
+        """The seconds that all its threads have used, in the kernel, too."""
+        fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
 
 class Server(Process):
     """A process that answers clients. Its port stays the same across restarts. security, from certificates.py, makes it https."""

@@ -2,7 +2,6 @@
 import concurrent.futures
 import json
 import os
-import time
 
 import pytest
 from harness.programs import ETCD35, OURS
@@ -67,15 +66,16 @@ def test_a_new_password_ends_the_old_one_and_its_tokens(root, login):
     assert (login("sue", "suepw"), login("sue", "other")) == (AUTH_FAILED, OK)
 
 
-def test_an_unknown_name_takes_as_long_as_a_wrong_password(sandbox):
-    def seconds(name):
-        begun = time.monotonic()
-        assert nobody.login(name, "wrong").status == AUTH_FAILED
-        return time.monotonic() - begun
-    nobody = User(enable(sandbox.member("--bcrypt-cost=8").start()).member)
-    # The names take turns, so that both meet the same load, and the least disturbed login of each counts.
-    known, unknown = map(min, zip(*[(seconds("root"), seconds("ghost")) for _ in range(25)], strict=True))
-    assert unknown > known / 3
+def test_an_unknown_name_costs_as_much_as_a_wrong_password(sandbox):
+    """Or the time of a refusal would tell which names exist."""
+    def cost(name):
+        before = member.processor_time()
+        for _ in range(5):
+            assert nobody.login(name, "wrong").status == AUTH_FAILED
+        return member.processor_time() - before
+    member = sandbox.member("--bcrypt-cost=10").start()
+    nobody = User(enable(member).member)
+    assert cost("ghost") > cost("root") / 3
 
 
 @quick
