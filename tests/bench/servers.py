@@ -149,12 +149,6 @@ class Server(Member):
         """Returns the resident memory in megabytes."""
         return self.memory() / 2**20
 
-    def processor_time(self):
-        """Returns the seconds that all threads have used, in the kernel, too."""
-        with open("/proc/%d/stat" % self.process.pid) as f:
-            fields = f.read().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
     def thread_times(self):
         """Returns the seconds that threads have run, and those that they have waited for a processor, by their names.
         Threads with a low priority are meant to wait, so that is not counted."""
