@@ -1,4 +1,7 @@
 """The fixtures and the tiers of the tests that start processes. harness/__init__.py tells what else there is."""
+import faulthandler
+import sys
+
 import pytest
 from harness import options
 from harness.certificates import Certificates
@@ -48,7 +51,7 @@ def pytest_addoption(parser):
     parser.addoption("--soak", action="store_true", help="the long sizes, new seeds, and the tests that only the soak has")
     parser.addoption("--seed", type=int, help="the seed for generators; with --soak, the first")
     parser.addoption("--seconds", type=int, default=options.seconds, help="how long each generator runs with --soak")
-    parser.addoption("--keep", action="store_true", help="keep the folders of the tests, /tmp/etcd-test-*")
+    parser.addoption("--keep", action="store_true", help="keep the folders of the tests, etcd-test-* in /tmp and /dev/shm")
     parser.addoption("--write-frames", action="store_true", help="write the key frames in tui/lab/ anew; read the diff afterwards")
 
 
@@ -88,3 +91,12 @@ def pytest_runtest_makereport():
     for made in Sandbox.open if report.failed else ():
         made.failed = True
         report.sections.append(("logs", made.logs()))
+
+
+def pytest_timeout_set_timer(settings):
+    """The timeout cannot interrupt C code, so a minute later the process ends."""
+    faulthandler.dump_traceback_later(settings.timeout + 60, exit=True, file=sys.__stderr__)
+
+
+def pytest_timeout_cancel_timer():
+    faulthandler.cancel_dump_traceback_later()

@@ -29,7 +29,9 @@ class Sandbox:
         self.failed = False
         self._clients = contextlib.ExitStack()   # closed before the processes end
         self._premises = contextlib.ExitStack()  # and after
-        if not options.keep:
+        if options.keep:
+            print(f"kept: {self.folder}")
+        else:
             self._premises.callback(shutil.rmtree, self.folder, ignore_errors=True)
         Sandbox.open.append(self)
 
