@@ -140,12 +140,18 @@ def test_the_periodic_check_names_a_damaged_follower_and_the_alarm_outlasts_rest
 @pytest.mark.parametrize("role", ["follower", "leader"])
 def test_the_hashes_of_a_compaction_name_a_damaged(three, role):
     cluster = three("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=300ms")
-    victim, other = cluster.leader(), cluster.followers()[0]
+    victim, (other, idle) = cluster.leader(), cluster.followers()
     victim.wait_for_log("successfully checked hash on whole cluster")
     assert not alarms(other)
     damage(victim)
     victim.start()
+    # Two hashes cannot tell who is wrong, so the leader checks nothing until all three have compacted.
+    idle.stop()
+    cluster.move_leader(idle.start("--compact-hash-check-time=1h"))
+    revision = other.client.revision()
+    other.client.compact(revision)
+    for member in cluster:
+        member.wait_for_log(f'"finished scheduled compaction","compact-revision":{revision},')
     cluster.move_leader(victim if role == "leader" else other)
-    other.client.compact(other.client.revision())
     assert wait_for("an alarm", lambda: alarms(other)) == [(victim.id(), rpc.CORRUPT)]
     assert attempt(REFUSED["put"], other) == REFUSAL
