@@ -62,12 +62,12 @@ def faults(document, sources):
 
 
 def main():
-    os.chdir(os.environ.get("srcdir", "."))
+    os.chdir(Path(__file__).resolve().parents[2])
     sources = {path.name for folder in FOLDERS for path in Path(folder).rglob("*")}
     documents = sorted(path for pattern in DOCUMENTS for path in Path().glob(pattern))
     wrong = [fault for document in documents for fault in faults(document, sources)]
     if not documents:
-        wrong.append(f"no documents in {os.getcwd()}: set srcdir to the top of the source tree")
+        wrong.append(f"no documents in {os.getcwd()}")
     print("\n".join(wrong) or f"{len(documents)} documents name only what exists")
     return 1 if wrong else 0
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Every C file is as clang-format leaves it.
 set -euo pipefail
-cd "${srcdir:-.}"
+cd "$(dirname "$0")/../.." || exit 1
 formatter=$(command -v clang-format-14 || command -v clang-format || true)
 if [ -z "$formatter" ]; then
     echo "format: clang-format is missing: skipped"

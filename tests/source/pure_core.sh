@@ -2,7 +2,7 @@
 # The deterministic core does no I/O: these folders include nothing of the event loop, the network, TLS or the system's I/O,
 # threads and clocks. What breaks this breaks the simulator.
 set -euo pipefail
-cd "${srcdir:-.}"
+cd "$(dirname "$0")/../.." || exit 1
 core="src/raft src/mvcc src/watch src/lease src/auth src/cluster src/node"
 forbidden='uv\.h|nghttp2|llhttp|openssl/|(net|tls|http|grpc)/|fcntl\.h|unistd\.h|pthread\.h|threads\.h|poll\.h|time\.h|netdb\.h|signal\.h|sys/(socket|mman|stat|types|uio|epoll|eventfd|time|file|select|ioctl|wait)\.h'
 status=0

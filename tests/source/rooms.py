@@ -86,7 +86,7 @@ def find(name, folder):
 
 
 def main():
-    os.chdir(os.environ.get("srcdir", "."))
+    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
     rooms, wrong, seen = read_rooms(), [], []
     for room, uses in rooms.items():
         seen.append(room)
