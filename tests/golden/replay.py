@@ -22,9 +22,6 @@ CAUSE = re.compile(r"(?<=context deadline exceeded): [^)\n]*")
 # The pauses before and after the steps only give a command time to go wrong: to end by itself, or to print too much.
 SHARE_OF_PAUSES = scale(0.2, in_soak=1)
 
-# With a handler here, the commands get the default action, even if pytest was started with SIGINT ignored.
-signal.signal(signal.SIGINT, signal.default_int_handler)
-
 
 def read_transcript(name):
     return [json.loads(line) for line in (HERE / f"transcripts/{name}.jsonl").read_bytes().splitlines()]

@@ -24,10 +24,11 @@ import pytest
 
 pytest.register_assert_rewrite(*(f"harness.{name}" for name in ("cluster", "load", "member", "raw_http2", "users")))
 
-# nohup and others ignore SIGHUP; the programs started here must not inherit that. A worker of xdist may run
-# in another thread, which cannot change it, but it inherits the change from the process that starts it.
+# nohup ignores SIGHUP, and a background job SIGINT; the programs started here must not inherit that. A worker of xdist may
+# run in another thread, which cannot change it, but it inherits the change from the process that starts it.
 if threading.current_thread() is threading.main_thread():
     signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 DESCRIPTOR_LIMIT = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 resource.setrlimit(resource.RLIMIT_NOFILE, (DESCRIPTOR_LIMIT, DESCRIPTOR_LIMIT))
 # The user's proxy, cluster and settings must not reach a test.

@@ -116,7 +116,7 @@ def bolt_tool(*words):
 @contextlib.contextmanager
 def lease_on(path, kind):
     """A lease (fcntl(2)) makes another's open() wait, like a file server that does not answer."""
-    signal.signal(signal.SIGIO, signal.SIG_IGN)  # it announces that somebody waits
     with open(path, "rb" if kind == fcntl.F_RDLCK else "wb") as held:
+        fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)  # it announces that somebody waits; SIGIO would end the test
         fcntl.fcntl(held, fcntl.F_SETLEASE, kind)
         yield held
