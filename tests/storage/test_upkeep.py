@@ -52,8 +52,8 @@ def defragmentations(cluster):
             if one == "starting defragment" != other]
 
 
-def check_one_at_a_time(cluster):
-    wait_for("the last has logged its end", lambda: len(defragmentations(cluster)) >= len(cluster.members))
+def check_one_at_a_time(cluster, exempt=0):
+    wait_for("the last has logged its end", lambda: len(defragmentations(cluster)) >= len(cluster.members) - exempt)
     at_work = defragmentations(cluster)
     for one, other in itertools.pairwise(sorted(at_work)):
         assert one[1] <= other[0] or one[2] == other[2]
@@ -123,7 +123,7 @@ def test_while_a_member_is_missing_another_makes_the_backups_and_none_defragment
         assert [at for member in cluster for at, _ in times(member, "starting defragment") if at > down + ROUND / 2] == []
         victim.start()
         wait_until_small(cluster.members)
-    check_one_at_a_time(cluster)
+    check_one_at_a_time(cluster, exempt=1)  # one that applies the writes together with their compaction never grows
     cluster.catch_up()
     cluster.stop()
     for member in cluster:
