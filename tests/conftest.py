@@ -30,6 +30,15 @@ def member(sandbox):
 
 
 @pytest.fixture
+def server(shared_member):
+    """The shared_member of a folder's conftest.py, without keys and leases. A test that changes anything else takes a `member`."""
+    for lease in shared_member.client.leases():
+        shared_member.client.revoke(lease)
+    shared_member.client.delete(b"\0", range_end=b"\0")
+    return shared_member
+
+
+@pytest.fixture
 def cluster(sandbox):
     """Three of ours, serving."""
     return sandbox.cluster().start()

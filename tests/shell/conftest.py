@@ -51,15 +51,6 @@ def shared_member(module_sandbox):
 
 
 @pytest.fixture
-def server(shared_member):
-    """m1, without keys and leases."""
-    for lease in shared_member.client.leases():
-        shared_member.client.revoke(lease)
-    shared_member.client.delete(b"\0", range_end=b"\0")
-    return shared_member
-
-
-@pytest.fixture
 def start_shell(request, sandbox):
     """By default on `server`; on="" leaves --endpoints out. Further keywords are variables of the environment."""
     def start(*arguments, on=None, prompts=True, **variables):

@@ -17,15 +17,6 @@ def shared_member():
 
 
 @pytest.fixture
-def server(shared_member):
-    """m1, without keys and leases. A test that changes anything else takes a `member` of its own."""
-    for lease in shared_member.client.leases():
-        shared_member.client.revoke(lease)
-    shared_member.client.delete(b"\0", range_end=b"\0")
-    return shared_member
-
-
-@pytest.fixture
 def etcdtop(request, sandbox):
     """Starts etcdtop, by default on `server`. Its settings last as long as the test. A message is shown for five
     refreshes, so with a short interval a test on a busy machine can miss it."""
