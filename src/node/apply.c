@@ -198,7 +198,7 @@ static struct error *apply_member_attributes(struct node *node, struct node_appl
         return error_new(ERROR_CORRUPT, "entry %llu sets member attributes but has none",
                          (unsigned long long)application->entry->index);
     const struct cluster_urls urls = {.items = attributes->client_urls, .count = attributes->n_client_urls};
-    node_set_attributes(node, request->member_id, attributes->name, &urls);
+    node_set_attributes(node, application->entry, request->member_id, attributes->name, &urls);
     return NULL;
 }
 

@@ -75,7 +75,13 @@ struct error *node_apply_conf_change(struct node *node, const struct raft_entry 
 
 /* ---- attributes ---- */
 
-void node_set_attributes(struct node *node, uint64_t id, const char *name,
+/* An earlier run may have acknowledged any entry of the log that it left, also one after its publication. */
+static bool follows_recovered_log(const struct node *node, const struct raft_entry *entry)
+{
+    return entry->term > node->recovered_term || entry->index > node->recovered_index;
+}
+
+void node_set_attributes(struct node *node, const struct raft_entry *entry, uint64_t id, const char *name,
                          const struct cluster_urls *client_urls)
 {
     enum api_error status = cluster_set_attributes(node->cluster, node->backend, id, name, client_urls);
@@ -84,7 +90,7 @@ void node_set_attributes(struct node *node, uint64_t id, const char *name,
         return;
     }
     node->membership_changed = true;
-    if (id != node->config.member_id || node->published) return;
+    if (id != node->config.member_id || node->published || !follows_recovered_log(node, entry)) return;
     node->published = true;
     struct buf attributes = {0};
     buf_printf(&attributes, "{Name:%s ClientURLs:[", name);
@@ -109,7 +115,7 @@ struct error *node_apply_v2_request(struct node *node, const struct raft_entry *
     struct error *error = cluster_v2_request_parse(data, &request);
     if (error != NULL) return error_wrap(error, "entry %llu", (unsigned long long)entry->index);
     if (request.kind == CLUSTER_V2_ATTRIBUTES)
-        node_set_attributes(node, request.member.id, request.member.name, &request.member.client_urls);
+        node_set_attributes(node, entry, request.member.id, request.member.name, &request.member.client_urls);
     else if (request.kind == CLUSTER_V2_VERSION)
         error = node_set_cluster_version(node, request.version, entry->index);
     else if (request.kind == CLUSTER_V2_KEYS && !node->config.pass_over_v2_keys)

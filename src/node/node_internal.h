@@ -242,6 +242,7 @@ struct node {
     bool publishing;                          /* this member's attributes were proposed */
     int64_t publish_retry;
     bool published;
+    uint64_t recovered_index, recovered_term; /* of the log's last entry at the start */
 
     /* Versions */
     int64_t version_next;  /* when the leader checks the cluster version again */
@@ -585,7 +586,7 @@ struct error *node_apply_conf_change(struct node *node, const struct raft_entry 
 /* Applies the form in which members of 3.4 and 3.5 log cluster versions and member attributes. */
 struct error *node_apply_v2_request(struct node *node, const struct raft_entry *entry)
     __attribute__((warn_unused_result));
-void node_set_attributes(struct node *node, uint64_t id, const char *name,
+void node_set_attributes(struct node *node, const struct raft_entry *entry, uint64_t id, const char *name,
                          const struct cluster_urls *client_urls);
 /* Proposes this member's name and client addresses until they are applied. */
 void node_publish(struct node *node);

@@ -235,6 +235,8 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
     node->backend = recovery->backend;
     node->log = recovery->log;
     recovery->log = NULL;
+    node->recovered_index = raft_memory_storage_last_index(node->log);
+    node->recovered_term = raft_memory_storage_last_term(node->log);
     node->arena = arena_new();
     node->tokens = auth_tokens_new(config->token_ttl);
     node->snapshot_index = recovery->snapshot_index;

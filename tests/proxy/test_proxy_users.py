@@ -3,7 +3,7 @@ import pytest
 from harness.certificates import Pair, openssl
 from harness.client import grpc
 from harness.programs import OURS, run
-from harness.users import User, as_user, enable
+from harness.users import User, enable
 from harness.waiting import wait_for
 from proxy_clients import enable_users, is_shut_out, outcome, watchers_at
 
@@ -59,8 +59,6 @@ def test_a_watch_that_cannot_be_made_again_with_its_token_ends_so_that_clients_r
     stream = watch_stream(client)
     assert not stream.watch(b"k").canceled
     root.must("Auth/UserChangePassword", {1: "root", 2: "other"})
-    # A restarted member may serve before it has applied its last entry, so the change must not be the last.
-    as_user(member, "root", "other").must("KV/Put", {1: b"later"})
     member.kill()
     member.start()
     assert stream.answers.get(timeout=60).code() == grpc.StatusCode.UNAVAILABLE

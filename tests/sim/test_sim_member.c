@@ -211,6 +211,12 @@ static void step(struct world *world)
     int64_t next = sim_member_next(world->member);
     if (next > world->now) world->now = next;
     must(world, sim_member_run(world->member, world->now));
+    /* A published member accepts clients, who may read without a round through the log. */
+    struct node_metrics *metrics = node_metrics(sim_member_node(world->member));
+    int64_t revision = metric_gauge_read(&metrics->revision);
+    if (metric_gauge_read(&metrics->published) != 0 && revision < world->highest_revision)
+        fail(world, "it serves at revision %lld, but has acknowledged %lld", (long long)revision,
+             (long long)world->highest_revision);
 }
 
 static void compare(struct world *world)
