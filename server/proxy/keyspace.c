@@ -4,6 +4,7 @@
 #include "api/message.h"
 
 #include "rpc.pb-c.h"
+#include "usage.pb-c.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"
 
@@ -15,7 +16,7 @@ struct key_field {
     size_t key;
     size_t range_end;    /* 0: a single key; no message begins with a range_end */
     bool empty_is_first; /* an empty key stands for the smallest key */
-    bool is_name;        /* of a lock or an election; members accept an empty one */
+    bool is_name;        /* of a lock or an election, or a prefix; members accept an empty one */
 };
 
 #define SINGLE(name, type, key_)                                                                             \
@@ -44,6 +45,7 @@ static const struct key_field requests[] = {
     NAME(v3electionpb__leader_request, V3electionpb__LeaderRequest),
     NAME(v3electionpb__leader_key, V3electionpb__LeaderKey),
     SINGLE(v3electionpb__leader_key, V3electionpb__LeaderKey, key),
+    {&cetcdpb__usage_request__descriptor, offsetof(Cetcdpb__UsageRequest, prefix), .is_name = true},
 };
 
 static const struct key_field responses[] = {

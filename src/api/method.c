@@ -5,6 +5,7 @@
 
 #include "health.pb-c.h"
 #include "rpc.pb-c.h"
+#include "usage.pb-c.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"
 

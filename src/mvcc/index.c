@@ -687,7 +687,7 @@ struct mvcc_index_cursor mvcc_index_seek(const struct mvcc_index *index, struct 
     return (struct mvcc_index_cursor){leaf, found && after ? slot + 1 : slot};
 }
 
-static const struct key_record *cursor_next(struct mvcc_index_cursor *cursor)
+const struct key_record *mvcc_index_next_record(struct mvcc_index_cursor *cursor)
 {
     while (cursor->leaf != NULL && cursor->slot >= cursor->leaf->node.count) {
         if (cursor->leaf->next == NULL) return NULL;
@@ -699,14 +699,14 @@ static const struct key_record *cursor_next(struct mvcc_index_cursor *cursor)
 
 int mvcc_index_next(struct mvcc_index_cursor *cursor, int64_t at, struct mvcc_entry *entry)
 {
-    const struct key_record *record = cursor_next(cursor);
+    const struct key_record *record = mvcc_index_next_record(cursor);
     if (record == NULL) return -1;
     return key_record_find(record, at, entry) ? 1 : 0;
 }
 
 int mvcc_index_next_kept(struct mvcc_index_cursor *cursor, int64_t at, bool keep_tombstone)
 {
-    const struct key_record *record = cursor_next(cursor);
+    const struct key_record *record = mvcc_index_next_record(cursor);
     if (record == NULL) return -1;
     struct key_past past;
     key_record_past(record, &past);

@@ -94,6 +94,8 @@ int mvcc_index_next(struct mvcc_index_cursor *cursor, int64_t at, struct mvcc_en
  * mvcc_index_keeps), and -1 at the end. If keep_tombstone is false, a key that was deleted at `at` does not
  * count even if the same transaction put it again: etcd's HashKV looks no further than the tombstone. */
 int mvcc_index_next_kept(struct mvcc_index_cursor *cursor, int64_t at, bool keep_tombstone);
+/* Moves to the next key and returns all its revisions (key_record.h); NULL at the end. */
+const struct key_record *mvcc_index_next_record(struct mvcc_index_cursor *cursor);
 /* Adds a tombstone at `revision` to the key that mvcc_index_next has just returned, which must be alive. The
  * cursor stays valid. */
 void mvcc_index_cursor_tombstone(struct mvcc_index *index, struct mvcc_index_cursor *cursor,

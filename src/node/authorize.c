@@ -106,7 +106,8 @@ enum api_error node_authorize(struct node *node, const struct node_request *requ
 /* A range or transaction must be answered with the same revision of users and roles that allowed it. */
 static bool is_stale(const struct node *node, const struct node_request *request)
 {
-    bool is_of_keys = request->operation == NODE_RANGE || request->operation == NODE_TXN;
+    bool is_of_keys = request->operation == NODE_RANGE || request->operation == NODE_TXN ||
+                      request->operation == NODE_USAGE;
     uint64_t revision = request->node.auth_revision;
     return is_of_keys && revision != 0 && revision != auth_revision(node->auth);
 }

@@ -3,6 +3,7 @@
 #include "node/node_internal.h"
 
 #include "base/wire.h"
+#include "mvcc/usage_job.h"
 
 /* What differs between the kinds of jobs. The job itself is request->node.job. */
 struct job_kind {
@@ -190,6 +191,38 @@ static void cancel_hash(void *job, struct blob_list *pieces)
     backend_hash_finish(job);
 }
 
+/* ---- the sizes of prefixes ---- */
+
+static struct error *begin_usage(struct node *node, struct node_request *request, enum api_error *status)
+{
+    request->node.job = usage_job_begin(node->store, request->message, status);
+    return NULL;
+}
+
+static struct error *step_usage(void *job, size_t max_rows, bool *done)
+{
+    return usage_job_step(job, max_rows, done);
+}
+
+static struct kv_progress usage_progress(const void *job)
+{
+    return (struct kv_progress){.work = usage_job_work(job)};
+}
+
+static void finish_usage(struct node *node, struct node_request *request)
+{
+    struct kv_header header = node_kv_header(node);
+    buf_clear(&node->scratch);
+    usage_job_finish(request->node.job, &header, &node->scratch);
+    blob_list_add(&request->response_rest, blob_from(buf_bytes(&node->scratch)));
+}
+
+static void cancel_usage(void *job, struct blob_list *pieces)
+{
+    (void)pieces;
+    usage_job_finish(job, NULL, NULL);
+}
+
 /* ---- one job ---- */
 
 static const struct job_kind kinds[] = {
@@ -197,6 +230,7 @@ static const struct job_kind kinds[] = {
     [NODE_TXN] = {begin_txn, step_txn, txn_progress, finish_txn, cancel_txn, observe_txn},
     [NODE_HASH_KV] = {begin_hash_kv, step_hash_kv, NULL, finish_hash_kv, cancel_hash_kv, NULL},
     [NODE_HASH] = {begin_hash, step_hash, hash_progress, finish_hash, cancel_hash, NULL},
+    [NODE_USAGE] = {begin_usage, step_usage, usage_progress, finish_usage, cancel_usage, NULL},
 };
 
 static void count_work(struct node *node, struct node_request *request, uint64_t work)

@@ -1,9 +1,13 @@
 /* The table of operations, built from operations.def. */
 #include "node/node_internal.h"
 
+#include "api/keys.h"
+#include "api/message.h"
+
 #include <assert.h>
 
 #include "rpc.pb-c.h"
+#include "usage.pb-c.h"
 
 /* ---- permission checks when a request is served ---- */
 
@@ -21,6 +25,17 @@ static enum api_error check_range(const struct auth_check *check, const struct n
 static enum api_error check_txn(const struct auth_check *check, const struct node_request *request)
 {
     return auth_check_txn(check, request->message);
+}
+
+static enum api_error check_usage(const struct auth_check *check, const struct node_request *request)
+{
+    struct bytes prefix = message_bytes(((const Cetcdpb__UsageRequest *)request->message)->prefix);
+    struct arena *arena = arena_new();
+    enum api_error error =
+        auth_check_keys(check->store, check->identity, AUTH_READ, prefix.size == 0 ? KEY_OPEN_END : prefix,
+                        key_prefix_end(prefix, arena));
+    arena_free(arena);
+    return error;
 }
 
 static enum api_error check_lease(const struct auth_check *check, int64_t lease, enum auth_access access)

@@ -18,6 +18,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "usage.pb-c.h"
+
 #define READ_RETRY (500 * MILLISECOND)
 
 /* ---- rounds ---- */
@@ -35,6 +37,8 @@ static bool needs_round(const struct node *node, const struct node_request *requ
         return !((const Etcdserverpb__RangeRequest *)request->message)->serializable;
     case NODE_TXN:
         return !kv_txn_is_serializable(request->message);
+    case NODE_USAGE:
+        return !((const Cetcdpb__UsageRequest *)request->message)->serializable;
     case NODE_MEMBER_LIST:
         return ((const Etcdserverpb__MemberListRequest *)request->message)->linearizable;
     case NODE_AUTH_PASSWORD:
@@ -334,6 +338,7 @@ static struct error *serve(struct node *node, struct node_request *request)
     case NODE_RANGE:
     case NODE_TXN:
     case NODE_HASH_KV:
+    case NODE_USAGE:
         return node_job_begin(node, request);
     case NODE_HASH:
     case NODE_SETTLE:

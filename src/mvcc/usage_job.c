@@ -1,0 +1,148 @@
+#include "mvcc/usage_job.h"
+
+#include "api/message.h"
+#include "api/usage.h"
+#include "base/memory.h"
+#include "mvcc/key_record.h"
+
+#include <stdlib.h>
+
+struct usage_job {
+    struct mvcc_store *store;
+    struct usage_tally *tally;
+    struct buf prefix;
+    int64_t revision, since, compacted;
+    uint64_t work;
+    /* Where the next step goes on: at this key, with what its versions before `next` have added up to. */
+    struct buf key;
+    struct mvcc_revision next;
+    struct usage usage;
+};
+
+struct usage_job *usage_job_begin(struct mvcc_store *store, const Cetcdpb__UsageRequest *request,
+                                  enum api_error *status)
+{
+    int64_t revision, compacted = mvcc_compact_revision(store), since = compacted > 1 ? compacted : 1;
+    *status = kv_error_of(mvcc_check_revision(store, request->revision, &revision));
+    if (*status == API_OK && request->since > 0)
+        *status = kv_error_of(mvcc_check_revision(store, request->since, &since));
+    if (*status == API_OK && since > revision) *status = kv_error_of(MVCC_FUTURE_REVISION);
+    if (*status != API_OK) return NULL;
+    struct usage_job *job = mem_alloc(sizeof(*job));
+    *job = (struct usage_job){.store = store,
+                              .tally = usage_tally_new(request),
+                              .revision = revision,
+                              .since = since,
+                              .compacted = compacted};
+    buf_append_bytes(&job->prefix, message_bytes(request->prefix));
+    buf_append_bytes(&job->key, message_bytes(request->prefix));
+    mvcc_pin(store, compacted);
+    return job;
+}
+
+static struct error *read_value_size(struct mvcc_store *store, struct mvcc_revision revision, size_t *size)
+{
+    struct bytes row;
+    struct mvcc_key_value parsed;
+    TRY(mvcc_read(store, revision, &row));
+    if (!mvcc_key_value_parse(row, &parsed))
+        return error_new(ERROR_CORRUPT, "the row of revision %lld.%lld is malformed",
+                         (long long)revision.main, (long long)revision.sub);
+    *size = parsed.value.size;
+    return NULL;
+}
+
+/* The first version that is still to be counted. What a running compaction has yet to remove is left out, so
+ * that the sums do not depend on its progress. */
+static uint32_t first_uncounted(const struct usage_job *job, const struct key_past *past, uint32_t end)
+{
+    uint32_t first;
+    key_past_kept(past, job->compacted, &first);
+    while (first < end) {
+        uint32_t middle = first + (end - first) / 2;
+        if (mvcc_revision_compare(key_moment_revision(&past->moments[middle]), job->next) < 0)
+            first = middle + 1;
+        else
+            end = middle;
+    }
+    return first;
+}
+
+/* Counts versions of a key until job->work reaches `work_end`. Sets *done if none is left. */
+static struct error *count_versions(struct usage_job *job, const struct key_record *record, uint64_t work_end,
+                                    bool *done)
+{
+    struct key_past past;
+    key_record_past(record, &past);
+    uint32_t end = key_past_until(&past, job->revision), since = key_past_until(&past, job->since);
+    size_t key_size = key_record_key(record).size;
+    for (uint32_t i = first_uncounted(job, &past, end); i < end; i++, job->work++) {
+        bool is_put = !key_moment_tombstone(&past.moments[i]);
+        size_t value_size = 0;
+        job->next = key_moment_revision(&past.moments[i]);
+        if (job->work >= work_end) return NULL;
+        if (is_put) TRY(read_value_size(job->store, job->next, &value_size));
+        if (is_put && i + 1 == since) job->usage.bytes_before = key_size + value_size;
+        if (is_put && i + 1 == end) {
+            job->usage.keys = 1;
+            job->usage.bytes = key_size + value_size;
+            job->usage.value_bytes = value_size;
+        } else {
+            job->usage.history++;
+            job->usage.history_bytes += key_size + value_size;
+        }
+    }
+    *done = true;
+    return NULL;
+}
+
+struct error *usage_job_step(struct usage_job *job, size_t max_rows, bool *done)
+{
+    struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(job->store), buf_bytes(&job->key), false);
+    uint64_t work_end = job->work + max_rows;
+    *done = false;
+    for (;;) {
+        const struct key_record *record = mvcc_index_next_record(&cursor);
+        if (record == NULL || !bytes_starts_with(key_record_key(record), buf_bytes(&job->prefix))) break;
+        struct bytes key = key_record_key(record);
+        bool is_counted = false;
+        struct error *error =
+            job->work < work_end ? count_versions(job, record, work_end, &is_counted) : NULL;
+        if (!is_counted) {
+            buf_clear(&job->key);
+            buf_append_bytes(&job->key, key);
+            return error;
+        }
+        if (usage_size(&job->usage) > 0)
+            usage_tally_add(job->tally, key, &job->usage);
+        else
+            job->work++;
+        job->usage = (struct usage){0};
+        job->next = (struct mvcc_revision){0};
+    }
+    *done = true;
+    return NULL;
+}
+
+uint64_t usage_job_work(const struct usage_job *job)
+{
+    return job->work;
+}
+
+void usage_job_finish(struct usage_job *job, const struct kv_header *header, struct buf *response)
+{
+    if (response != NULL) {
+        struct arena *arena = arena_new();
+        Cetcdpb__UsageResponse *message = usage_tally_finish(job->tally, arena);
+        message->since = job->since;
+        kv_header_write(response, header, job->revision);
+        message_pack(response, &message->base);
+        arena_free(arena);
+    } else {
+        usage_tally_free(job->tally);
+    }
+    mvcc_unpin(job->store, job->compacted);
+    buf_deinit(&job->prefix);
+    buf_deinit(&job->key);
+    free(job);
+}
