@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "conditions.pb-c.h"
 #include "health.pb-c.h"
 #include "rpc.pb-c.h"
 #include "usage.pb-c.h"

@@ -90,6 +90,11 @@ uint64_t transport_accepted(struct transport *transport)
     return transport->operations->accepted(transport);
 }
 
+int transport_socket(struct transport *transport)
+{
+    return transport->operations->socket == NULL ? -1 : transport->operations->socket(transport);
+}
+
 int64_t transport_stalled_for(struct transport *transport, int64_t now)
 {
     uint64_t accepted = transport_accepted(transport);

@@ -48,6 +48,7 @@ struct transport_operations {
     void (*free)(struct transport *transport);
     /* The number of bytes that the kernel has accepted. NULL: it is bytes_written. */
     uint64_t (*accepted)(struct transport *transport);
+    int (*socket)(struct transport *transport); /* may be NULL */
     /* These may be NULL for a transport without TLS. */
     struct bytes (*alpn)(struct transport *transport);
     const char *(*peer_common_name)(struct transport *transport);
@@ -105,6 +106,8 @@ static inline size_t transport_pending(const struct transport *transport)
 }
 /* The number of bytes that the kernel has accepted, including parts of a write and the overhead of TLS. */
 uint64_t transport_accepted(struct transport *transport);
+/* The descriptor of the socket below all layers, only for reading its statistics; negative: there is none. */
+int transport_socket(struct transport *transport);
 /* For how long output has been waiting without the kernel accepting a byte. Call it at intervals: the time
  * counts from the first call, or from the last one that saw progress. */
 int64_t transport_stalled_for(struct transport *transport, int64_t now);

@@ -173,6 +173,12 @@ static void stream_flush(struct transport *transport)
     if (transport->state == TRANSPORT_FINISHING) finish_step(stream);
 }
 
+static int stream_socket(struct transport *transport)
+{
+    uv_os_fd_t descriptor;
+    return uv_fileno(&stream_of(transport)->handle, &descriptor) == 0 ? descriptor : -1;
+}
+
 static uint64_t stream_accepted(struct transport *transport)
 {
     const struct stream *stream = stream_of(transport);
@@ -205,6 +211,7 @@ static const struct transport_operations stream_operations = {
     .close = stream_close,
     .free = stream_free,
     .accepted = stream_accepted,
+    .socket = stream_socket,
 };
 
 static void set_option(int descriptor, int level, int option, int value)

@@ -542,6 +542,12 @@ static uint64_t secure_accepted(struct transport *transport)
     return inner == NULL ? transport->accepted : transport_accepted(inner);
 }
 
+static int secure_socket(struct transport *transport)
+{
+    struct transport *inner = secure_of(transport)->inner;
+    return inner == NULL ? -1 : transport_socket(inner);
+}
+
 static struct bytes secure_alpn(struct transport *transport)
 {
     const unsigned char *protocol = NULL;
@@ -572,6 +578,7 @@ static const struct transport_operations operations = {
     .close = secure_close,
     .free = secure_free,
     .accepted = secure_accepted,
+    .socket = secure_socket,
     .alpn = secure_alpn,
     .peer_common_name = secure_peer_common_name,
     .peer_certificate_end = secure_peer_certificate_end,
