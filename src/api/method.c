@@ -6,6 +6,7 @@
 #include "conditions.pb-c.h"
 #include "health.pb-c.h"
 #include "rpc.pb-c.h"
+#include "times.pb-c.h"
 #include "usage.pb-c.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"

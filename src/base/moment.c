@@ -1,0 +1,259 @@
+#include "base/moment.h"
+
+#include "base/buf.h"
+#include "base/duration.h"
+#include "base/text.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <time.h>
+
+enum { YEAR_MAX = 2200, TEXT_MAX = 100 };
+
+/* ---- reading: each function moves *at only if it returns true ---- */
+
+static void skip_blanks(const char **at)
+{
+    while (isspace((unsigned char)**at)) ++*at;
+}
+
+static bool take(const char **at, const char *word)
+{
+    if (strncasecmp(*at, word, strlen(word)) != 0) return false;
+    *at += strlen(word);
+    return true;
+}
+
+static bool take_number(const char **at, int least_digits, int most_digits, int most, int *number)
+{
+    int digits = 0, value = 0;
+    for (; digits < most_digits && isdigit((unsigned char)(*at)[digits]); digits++)
+        value = 10 * value + (*at)[digits] - '0';
+    if (digits < least_digits || value > most) return false;
+    *at += digits;
+    *number = value;
+    return true;
+}
+
+static int64_t take_fraction(const char **at)
+{
+    int64_t nanoseconds = 0, unit = SECOND;
+    if ((**at != '.' && **at != ',') || !isdigit((unsigned char)(*at)[1])) return 0;
+    for (++*at; isdigit((unsigned char)**at); ++*at) nanoseconds += (**at - '0') * (unit /= 10);
+    return nanoseconds;
+}
+
+/* What a clock and a calendar show. */
+struct reading {
+    struct tm parts;
+    int64_t fraction;
+    bool has_zone;
+    int offset; /* seconds east of UTC */
+};
+
+static bool take_date(const char **text, struct tm *parts)
+{
+    const char *at = *text;
+    int year, month, day;
+    if (!take_number(&at, 4, 4, YEAR_MAX, &year) || year < 1970) return false;
+    const char *separator = take(&at, "-") ? "-" : take(&at, "/") ? "/" : "";
+    int digits = *separator == '\0' ? 2 : 1;
+    if (!take_number(&at, digits, 2, 12, &month) || !take(&at, separator) ||
+        !take_number(&at, digits, 2, 31, &day))
+        return false;
+    if (*separator == '\0' && toupper((unsigned char)*at) != 'T') return false; /* it may be a revision */
+    *parts = (struct tm){.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day};
+    *text = at;
+    return true;
+}
+
+/* Colons may be left out only after a date. */
+static bool take_clock(const char **text, bool needs_colons, struct reading *reading)
+{
+    const char *at = *text;
+    int hour, minute, second = 0;
+    if (!take_number(&at, 1, 2, 23, &hour)) return false;
+    bool has_colons = take(&at, ":");
+    if ((needs_colons && !has_colons) || !take_number(&at, 2, 2, 59, &minute)) return false;
+    if (has_colons ? take(&at, ":") : isdigit((unsigned char)*at) != 0) {
+        if (!take_number(&at, 2, 2, 59, &second)) return false;
+        reading->fraction = take_fraction(&at);
+    }
+    reading->parts.tm_hour = hour;
+    reading->parts.tm_min = minute;
+    reading->parts.tm_sec = second;
+    *text = at;
+    return true;
+}
+
+/* `date` and Go print a name after the offset. A name alone is ambiguous, except for UTC. */
+static void take_zone(const char **text, struct reading *reading)
+{
+    skip_blanks(text);
+    reading->has_zone = take(text, "Z") || take(text, "UTC") || take(text, "GMT");
+    const char *at = *text;
+    int sign = take(&at, "+") ? 1 : take(&at, "-") ? -1 : 0, hours, minutes = 0;
+    if (sign == 0 || !take_number(&at, 1, 2, 14, &hours)) return;
+    if ((take(&at, ":") || isdigit((unsigned char)*at)) && !take_number(&at, 2, 2, 59, &minutes)) return;
+    reading->has_zone = true;
+    reading->offset = sign * (hours * 3600 + minutes * 60);
+    skip_blanks(&at);
+    while (isupper((unsigned char)*at)) at++;
+    *text = at;
+}
+
+/* Returns false for the 30th of February, and for an hour that the change to summer time leaves out. */
+static bool time_of(const struct reading *reading, int64_t *time)
+{
+    struct tm parts = reading->parts;
+    parts.tm_isdst = -1;
+    time_t seconds = reading->has_zone ? timegm(&parts) - reading->offset : mktime(&parts);
+    *time = seconds * SECOND + reading->fraction;
+    return parts.tm_mday == reading->parts.tm_mday && parts.tm_mon == reading->parts.tm_mon &&
+           parts.tm_hour == reading->parts.tm_hour && *time > 0;
+}
+
+static bool time_on_day(struct reading reading, int64_t now, int days_ago, int64_t *time)
+{
+    time_t seconds = now / SECOND + reading.offset;
+    struct tm day;
+    (reading.has_zone ? gmtime_r : localtime_r)(&seconds, &day);
+    day.tm_mday -= days_ago;
+    timegm(&day); /* carries into the month */
+    reading.parts.tm_year = day.tm_year;
+    reading.parts.tm_mon = day.tm_mon;
+    reading.parts.tm_mday = day.tm_mday;
+    return time_of(&reading, time);
+}
+
+static bool parse_date(const char *at, int64_t *time)
+{
+    struct reading reading = {0};
+    if (!take_date(&at, &reading.parts)) return false;
+    if (!take(&at, "T")) skip_blanks(&at);
+    take_clock(&at, false, &reading);
+    take_zone(&at, &reading);
+    return *at == '\0' && time_of(&reading, time);
+}
+
+/* A time of day that is only a little ahead is a mistake, or the clock of another machine: not yesterday. */
+static bool parse_time_of_day(const char *at, int64_t now, int64_t *time)
+{
+    struct reading reading = {0};
+    bool is_yesterday = take(&at, "yesterday"), is_today = !is_yesterday && take(&at, "today");
+    skip_blanks(&at);
+    if (!take_clock(&at, true, &reading)) return false;
+    take_zone(&at, &reading);
+    if (*at != '\0' || !time_on_day(reading, now, is_yesterday, time)) return false;
+    return is_today || *time <= now + HOUR || time_on_day(reading, now, 1, time);
+}
+
+static bool parse_seconds(const char *at, int64_t *time)
+{
+    char *end;
+    if (!take(&at, "@") || !isdigit((unsigned char)*at)) return false;
+    long long seconds = strtoll(at, &end, 10);
+    if (seconds <= 0 || seconds >= INT64_MAX / SECOND) return false;
+    at = end;
+    *time = seconds * SECOND + take_fraction(&at);
+    return *at == '\0';
+}
+
+static int64_t take_unit(const char **at)
+{
+    static const struct {
+        const char *name;
+        int64_t size;
+    } units[] = {{"ms", MILLISECOND}, {"second", SECOND}, {"sec", SECOND}, {"s", SECOND},
+                 {"minute", MINUTE},  {"min", MINUTE},    {"m", MINUTE},   {"hour", HOUR},
+                 {"hr", HOUR},        {"h", HOUR},        {"day", DAY},    {"d", DAY},
+                 {"week", 7 * DAY},   {"w", 7 * DAY}};
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+        if (!take(at, units[i].name)) continue;
+        if (strlen(units[i].name) > 1) take(at, "s");
+        return units[i].size;
+    }
+    return 0;
+}
+
+static bool parse_ago(const char *at, int64_t now, int64_t *time)
+{
+    int count;
+    *time = now;
+    if (strcasecmp(at, "now") == 0) return true;
+    take(&at, "-");
+    if (!isdigit((unsigned char)*at)) return false;
+    while (take_number(&at, 1, 9, INT32_MAX, &count)) {
+        int64_t fraction = take_fraction(&at);
+        skip_blanks(&at);
+        int64_t unit = take_unit(&at);
+        if (unit == 0 || count + 1 >= *time / unit) return false;
+        *time -= count * unit + (int64_t)((double)fraction / SECOND * (double)unit);
+        skip_blanks(&at);
+    }
+    take(&at, "ago");
+    return *at == '\0';
+}
+
+struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
+{
+    char bare[TEXT_MAX] = "";
+    skip_blanks(&text);
+    size_t size = strlen(text);
+    while (size > 0 && isspace((unsigned char)text[size - 1])) size--;
+    if (size < sizeof(bare)) memcpy(bare, text, size);
+    moment->is_relative = parse_ago(bare, now, &moment->time);
+    if (moment->is_relative || parse_date(bare, &moment->time) ||
+        parse_time_of_day(bare, now, &moment->time) || parse_seconds(bare, &moment->time))
+        return NULL;
+    struct buf quoted = {0};
+    text_go_quote(&quoted, bytes_of(text, size < TEXT_MAX ? size : TEXT_MAX));
+    bool is_number = size > 0 && strspn(bare, "0123456789") == size;
+    struct error *error =
+        error_new(ERROR_INVALID,
+                  "%s is not a time: write 10m, 14:32, \"2026-01-02 14:32:05\" or 2026-01-02T14:32:05Z%s",
+                  buf_string(&quoted), is_number ? "; for a revision there is --rev" : "");
+    buf_deinit(&quoted);
+    return error;
+}
+
+/* ---- showing ---- */
+
+static struct tm local_parts(int64_t time)
+{
+    time_t seconds = time / SECOND;
+    struct tm parts;
+    localtime_r(&seconds, &parts);
+    return parts;
+}
+
+struct moment_text moment_text(int64_t time)
+{
+    struct moment_text result;
+    struct tm parts = local_parts(time);
+    int minutes = abs((int)parts.tm_gmtoff) / 60, milliseconds = (int)(time % SECOND / MILLISECOND);
+    size_t size = strftime(result.text, sizeof(result.text), "%Y-%m-%dT%H:%M:%S", &parts);
+    if (minutes == 0)
+        snprintf(result.text + size, sizeof(result.text) - size, ".%03dZ", milliseconds);
+    else
+        snprintf(result.text + size, sizeof(result.text) - size, ".%03d%c%02d:%02d", milliseconds,
+                 parts.tm_gmtoff < 0 ? '-' : '+', minutes / 60, minutes % 60);
+    return result;
+}
+
+struct moment_text moment_brief(int64_t time, int64_t now)
+{
+    struct moment_text result;
+    struct tm parts = local_parts(time), today = local_parts(now);
+    bool is_today = parts.tm_year == today.tm_year && parts.tm_yday == today.tm_yday;
+    strftime(result.text, sizeof(result.text), is_today ? "%H:%M:%S" : "%Y-%m-%d %H:%M:%S", &parts);
+    return result;
+}
+
+bool moment_is_precise(int64_t earliest, int64_t latest, int64_t now)
+{
+    return earliest > 0 && latest > 0 &&
+           (latest - earliest <= 2 * SECOND || latest - earliest <= (now - latest) / 1000);
+}

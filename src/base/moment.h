@@ -1,0 +1,39 @@
+/* moment: a point in time as people type it after --at, and as it is shown to them.
+ *
+ *     10m   1h30m   2d   90s ago   now          before now
+ *     14:32   14:32:05.25   yesterday 14:32     the last time that the local clock showed this
+ *     2026-01-02   2026-01-02 14:32:05          local time
+ *     2026-01-02T14:32:05Z   ...+01:00   ... UTC   20260102T143205Z   @1767364325
+ *
+ * Times are nanoseconds since 1970.
+ */
+#ifndef BASE_MOMENT_H
+#define BASE_MOMENT_H
+
+#include "base/error.h"
+
+#include <stdint.h>
+
+struct moment {
+    int64_t time;
+    bool is_relative; /* it was given as a time before now, so another machine should use its own clock */
+};
+
+/* Returns ERROR_INVALID, with the forms that are understood. The moment may lie in the future. */
+struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
+    __attribute__((warn_unused_result));
+
+/* Use it within one expression: printf("%s", moment_text(time).text). */
+struct moment_text {
+    char text[48];
+};
+/* In local time, to the millisecond, in a form that moment_parse reads: "2026-01-02T14:32:05.250+01:00". */
+struct moment_text moment_text(int64_t time);
+/* For lists: "14:32:05" on the local day of `now`, otherwise "2026-01-02 14:32:05". */
+struct moment_text moment_brief(int64_t time, int64_t now);
+
+/* Whether something that happened between these two times is known well enough to say on which side of a
+ * moment it lies: to two seconds, or to a thousandth of its age. */
+bool moment_is_precise(int64_t earliest, int64_t latest, int64_t now);
+
+#endif
