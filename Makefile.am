@@ -52,6 +52,7 @@ include src/node/module.am
 include src/member/module.am
 include src/sim/module.am
 include src/client/module.am
+include src/source/module.am
 include src/triage/module.am
 include server/module.am
 include shell/module.am

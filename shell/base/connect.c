@@ -4,7 +4,9 @@
 #include "shell/base/environment.h"
 #include "shell/base/shell.h"
 
+#include "base/duration.h"
 #include "base/text.h"
+#include "source/source.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -18,6 +20,7 @@ static const char *const watch_variables[] = {"ETCDCTL_WATCH_KEY", "ETCDCTL_WATC
 /* Options that determine where and how to connect. A line that has one of them gets its own client. */
 static const char *const connection_flags[] = {
     "endpoints",
+    "from",
     "dial-timeout",
     "keepalive-time",
     "keepalive-timeout",
@@ -248,6 +251,52 @@ static int check_format(struct shell *shell, const struct flag_set *flags)
     return SHELL_OK;
 }
 
+/* ---- Stored data ---- */
+
+/* Turns --from PATH into the endpoint "file://PATH", and returns the path of such an endpoint; NULL: a cluster is
+ * meant. A command may have a --from of its own, which hides the global one. */
+static const char *stored_path(struct shell *shell, const struct flag_set *flags)
+{
+    struct flag_value *from = flag_find(flags, "from"), *endpoints = flag_find(flags, "endpoints");
+    if (from->inherited && from->string[0] != 0) {
+        endpoints->list = arena_alloc(shell->arena, sizeof(*endpoints->list));
+        endpoints->list[0] = arena_printf(shell->arena, ENDPOINT_FILE "%s", from->string);
+        endpoints->list_size = 1;
+        from->string = "";
+    }
+    return endpoints->list_size == 1 ? endpoint_file(endpoints->list[0]) : NULL;
+}
+
+struct error *shell_open_stored(struct shell *shell, const char *path, struct source **source,
+                                struct client_options *options)
+{
+    TRY(source_open(path, source));
+    const char *remark = source_take_remark(*source);
+    if (remark != NULL) shell_print_error(shell, "Warning: %s: %s\n", path, remark);
+    const char **endpoint = arena_alloc(shell->arena, sizeof(*endpoint));
+    *endpoint = arena_printf(shell->arena, ENDPOINT_FILE "%s", path);
+    *options = (struct client_options){.endpoints = endpoint,
+                                       .endpoint_count = 1,
+                                       .dial_file = source_dial,
+                                       .keep_alive_time = -1};
+    return NULL;
+}
+
+/* Certificates and logins that the environment has for the cluster play no part. A slow disk is no reason to give up. */
+static int prepare_stored(struct shell *shell, const struct flag_set *flags, const char *path)
+{
+    struct source *source = NULL;
+    int status = check_format(shell, flags);
+    if (status != SHELL_OK) return status;
+    if (!flag_changed(flags, "command-timeout")) shell->command_timeout = HOUR;
+    struct error *error = shell_open_stored(shell, path, &source, &shell->options);
+    if (error != NULL) status = shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
+    error_free(error);
+    source_close(shell->source);
+    shell->source = source;
+    return status;
+}
+
 /* ---- The client ---- */
 
 static void emit_log(void *context, const struct log_record *record)
@@ -263,6 +312,8 @@ static int prepare(struct shell *shell, const struct invocation *line)
     struct client_options *options = &shell->options;
     shell->style.hex = flag_bool(flags, "hex");
     shell->command_timeout = flag_int(flags, "command-timeout");
+    const char *stored = stored_path(shell, flags);
+    if (stored != NULL) return prepare_stored(shell, flags, stored);
     *options = options_from_flags(shell, flags);
     int status = discover(shell, flags, options);
     if (status == SHELL_OK) status = check_tls_texts(shell, flags);
@@ -311,7 +362,8 @@ bool shell_needs_own_client(const struct shell *shell, const struct flag_set *fl
 {
     if (shell->session == NULL) return true;
     for (size_t i = 0; connection_flags[i] != NULL; i++)
-        if (flag_changed(flags, connection_flags[i])) return true;
+        if (flag_changed(flags, connection_flags[i]) && flag_find(flags, connection_flags[i])->inherited)
+            return true;
     return false;
 }
 
@@ -374,11 +426,16 @@ static int open_session(struct shell *shell, const struct words *words, bool ane
     if (anew) remember_login(shell, &shell->options, status);
     if (status == SHELL_OK) keep_login(&line.flags, &shell->options);
     shell->arena = outer;
+    struct source *source = shell->source;
+    shell->source = NULL;
     if (status != SHELL_OK) {
+        source_close(source);
         arena_free(arena);
         return status;
     }
     blocking_free(shell->session);
+    source_close(shell->session_source);
+    shell->session_source = source;
     /* Earlier logins and defaults must stay valid. */
     arena_adopt(arena, shell->session_arena);
     shell->session = client;

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "shell/base/advice.h"
 #include "shell/base/help.h"
+#include "source/source.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -28,6 +29,8 @@ void shell_deinit(struct shell *shell)
     assert(shell->client == NULL && "a command's client goes with the command");
     shell->interruptible = NULL;
     blocking_free(shell->session);
+    source_close(shell->session_source);
+    source_close(shell->source);
     arena_free(shell->session_arena);
     arena_free(shell->arena);
     buf_deinit(&shell->input);
@@ -111,6 +114,8 @@ static void close_client(struct shell *shell)
         blocking_clear_interrupt(shell->client);
     shell->client = NULL;
     shell->client_is_own = false;
+    source_close(shell->source);
+    shell->source = NULL;
 }
 
 int shell_run(struct shell *shell, const struct words *words)

@@ -24,6 +24,8 @@
 
 #include <signal.h>
 
+struct source;
+
 /* The exit codes of commands. `lock NAME COMMAND` returns the exit code of its command. */
 enum shell_exit {
     SHELL_OK = 0,
@@ -96,12 +98,14 @@ struct shell {
     bool is_prepared;               /* options and style are set for the current command */
     struct client_options options;  /* memory in the arena */
     struct blocking_client *client; /* opened when the command asks for it */
+    struct source *source;          /* the stored data that it reads; NULL: a cluster */
     bool client_is_own;             /* it is not the session's client */
     struct output_style style;
     bool showed_nothing; /* the last shell_show printed nothing */
     int64_t command_timeout;
 
     struct blocking_client *session; /* or NULL */
+    struct source *session_source;
     struct arena *session_arena;
     struct flag_set session_flags;
     struct shell_login *logins; /* memory in session_arena */
@@ -144,6 +148,10 @@ int shell_prepare(struct shell *shell, const struct invocation *line) __attribut
 /* Makes another client, which the caller frees. SHELL_OK, or an exit code after the error was printed. */
 int shell_dial(struct shell *shell, const struct client_options *options, struct blocking_client **client)
     __attribute__((warn_unused_result));
+/* Opens a snapshot or a stopped member's directory, prints what the reader should know about it, and makes the options
+ * for shell_dial. Call source_close after freeing the client. */
+struct error *shell_open_stored(struct shell *shell, const char *path, struct source **source,
+                                struct client_options *options) __attribute__((warn_unused_result));
 
 enum shell_patience {
     SHELL_BOUNDED, /* limited by --command-timeout */

@@ -215,7 +215,6 @@ static struct error *check_rows(struct bolt *db, uint32_t found)
 
 struct error *bolt_verify(struct bolt *db)
 {
-    assert(!db->read_only);
     if (db->is_verified) return NULL;
     struct scan scan = {.db = db, .words = (size_t)(db->meta.high_water / 64 + 1)};
     scan.seen = mem_zalloc(scan.words, sizeof(*scan.seen));
@@ -223,7 +222,7 @@ struct error *bolt_verify(struct bolt *db)
     scan.next = mem_zalloc(scan.words, sizeof(*scan.next));
     struct error *error = scan_file(&scan);
     if (error == NULL) error = check_rows(db, scan.rows);
-    if (error == NULL) add_unseen(&scan);
+    if (error == NULL && !db->read_only) add_unseen(&scan);
     db->is_verified = error == NULL;
     free(scan.seen);
     free(scan.now);

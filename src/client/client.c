@@ -62,7 +62,7 @@ static struct connection *connection_new(struct client *client, const struct end
     connection->balanced = balanced;
     TAILQ_INIT(&connection->waiting);
     struct grpc_channel_config config = client->channel_config;
-    config.address = endpoint->address;
+    config.address = config.dial != NULL ? endpoint_file(endpoint->text) : endpoint->address;
     config.server_name = client->server_name != NULL ? client->server_name : endpoint->server_name;
     config.seed = rng_next(&client->rng);
     config.context = connection;
@@ -95,6 +95,12 @@ struct connection *client_connection_to(struct client *client, const char *text,
     LIST_FOREACH (other, &client->others, pinned) {
         others++;
         if (found == NULL && strcmp(other->endpoint.text, endpoint.text) == 0) found = other;
+    }
+    if (found == NULL && client->channel_config.dial != NULL) {
+        *error = client_error_new(GRPC_FAILED_PRECONDITION,
+                                  BYTES_LITERAL("members are not contacted while stored data are read"));
+        endpoint_deinit(&endpoint);
+        return NULL;
     }
     if (found == NULL && others < CLIENT_ENDPOINTS_MAX) {
         found = connection_new(client, &endpoint, false); /* takes over the endpoint's strings */
@@ -169,12 +175,15 @@ static void set_options(struct client *client, const struct client_options *opti
         options->max_receive_bytes == 0 ? DEFAULT_MAX_RECEIVE_BYTES : options->max_receive_bytes;
     int64_t keep_alive = or_default(options->keep_alive_time, default_keep_alive_time);
     if (keep_alive > 0 && keep_alive < keep_alive_time_minimum) keep_alive = keep_alive_time_minimum;
+    bool reads_file = options->endpoint_count == 1 && endpoint_file(options->endpoints[0]) != NULL;
     client->channel_config = (struct grpc_channel_config){
         .keepalive_time = keep_alive < 0 ? 0 : keep_alive,
         .keepalive_without_calls = options->keep_alive_when_idle,
         .keepalive_timeout = or_default(options->keep_alive_timeout, default_keep_alive_timeout),
         .logger = client->logger,
         .on_state = on_state,
+        .dial = reads_file ? options->dial_file : NULL,
+        .authority = reads_file ? "localhost" : NULL,
     };
 }
 
@@ -307,6 +316,7 @@ static struct connection *take_connection(struct client *client, const char *tex
 
 void client_set_endpoints(struct client *client, const char *const *endpoints, size_t count)
 {
+    if (client->channel_config.dial != NULL) return;
     if (count > CLIENT_ENDPOINTS_MAX) count = CLIENT_ENDPOINTS_MAX;
     struct connection **connections = (struct connection **)mem_zalloc(count + 1, sizeof(*connections));
     size_t used = 0;

@@ -53,6 +53,9 @@ struct client_options {
     const char *password;
     const char *token; /* an existing token (JWT) to use instead; never refreshed */
     struct client_tls_options tls;
+    /* Connects to the only endpoint if that is a file (source/source.h). Such a client reaches no
+     * server, so a command for all members of a backup does not go to the live ones. */
+    struct error *(*dial_file)(const char *path, int *descriptor);
     int64_t dial_timeout;    /* limits the login; 2 s */
     int64_t keep_alive_time; /* idle time before an HTTP/2 ping; 2 s, raised to 10 s as in gRPC; < 0: never */
     int64_t keep_alive_timeout;  /* closes the connection if a ping is not answered; 6 s */

@@ -68,6 +68,12 @@ static struct bytes socket_of(struct bytes rest)
     return up_to(rest, "?#");
 }
 
+const char *endpoint_file(const char *text)
+{
+    size_t size = strlen(ENDPOINT_FILE);
+    return strncasecmp(text, ENDPOINT_FILE, size) == 0 ? text + size : NULL;
+}
+
 bool endpoint_parse(const char *text, struct endpoint *endpoint)
 {
     struct bytes whole = trim(bytes_from_string(text));

@@ -5,6 +5,7 @@
  *   https://host:port            TCP with TLS
  *   unix:path  unix://path       a unix socket; unix:///path is absolute
  *   unixs:path                   a unix socket with TLS
+ *   file://path                  stored data, which this process serves to itself (client_options.dial_file)
  *
  * The scheme ignores case.
  */
@@ -25,6 +26,10 @@ struct endpoint {
     char *server_name; /* expected in the certificate: the host, or the socket's file name without a port */
     enum endpoint_tls tls;
 };
+
+#define ENDPOINT_FILE "file://"
+/* The path in an endpoint that names a file; otherwise NULL. */
+const char *endpoint_file(const char *text);
 
 /* Returns false for an empty or blank text; there is nothing to free then. Otherwise free the endpoint with
  * endpoint_deinit. As in etcd's client, any other text is accepted; connecting to a meaningless one fails. */

@@ -93,11 +93,24 @@ static void on_dialed(void *context, struct transport *transport, struct error *
     connection_new(channel, transport);
 }
 
+static void dial_at_once(struct grpc_channel *channel)
+{
+    int descriptor = -1;
+    set_state(channel, GRPC_CHANNEL_CONNECTING);
+    if (channel->freed) return;
+    struct error *error = channel->config.dial(channel->address, &descriptor);
+    on_dialed(channel, error == NULL ? transport_stream_new(channel->loop, descriptor) : NULL, error);
+}
+
 static void start_connecting(struct grpc_channel *channel)
 {
     assert(channel->dialing == NULL && channel->current == NULL);
     channel->wanted = false;
     loop_timer_set(channel->loop, &channel->timer, clock_monotonic() + channel->config.connect_timeout);
+    if (channel->config.dial != NULL) {
+        dial_at_once(channel);
+        return;
+    }
     channel->dialing = transport_connect(channel->loop, channel->address, channel->config.connect_timeout,
                                          on_dialed, channel);
     set_state(channel, GRPC_CHANNEL_CONNECTING);

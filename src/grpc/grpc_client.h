@@ -40,10 +40,12 @@ struct grpc_channel_config {
     const char *user_agent; /* NULL: "grpc-c-cetcd/VERSION"; copied */
     const struct transport_security *security; /* NULL: plain text; borrowed */
     const char *server_name; /* expected in the server's certificate; NULL: the host of the address; copied */
-    int64_t connect_timeout; /* ns, including the TLS handshake; 0: 20 s */
-    int64_t backoff_base;    /* ns; 0: 1 s. Pauses grow by a factor of 1.6, with 20 % jitter */
-    int64_t backoff_limit;   /* ns; 0: 120 s */
-    int64_t keepalive_time;  /* ns without input before a ping; 0: never */
+    /* Optional; makes a connected socket for the address at once, instead of transport_connect. */
+    struct error *(*dial)(const char *address, int *descriptor);
+    int64_t connect_timeout;   /* ns, including the TLS handshake; 0: 20 s */
+    int64_t backoff_base;      /* ns; 0: 1 s. Pauses grow by a factor of 1.6, with 20 % jitter */
+    int64_t backoff_limit;     /* ns; 0: 120 s */
+    int64_t keepalive_time;    /* ns without input before a ping; 0: never */
     int64_t keepalive_timeout; /* ns to wait for the answer to a ping; 0: 20 s */
     bool keepalive_without_calls;
     uint64_t seed;               /* for the jitter */

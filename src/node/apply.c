@@ -413,6 +413,23 @@ static struct error *carry_out(struct node *node, const struct entry_kind *kind,
     return NULL;
 }
 
+struct error *node_apply_unlogged(struct node *node, struct node_request *request)
+{
+    const struct entry_kind *kind = &kinds[node_operation_row(request->operation)->kind];
+    const struct raft_entry entry = {.index = node->applied, .term = node->applied_term};
+    struct node_application application = {
+        .entry = &entry,
+        .view = {.field = kind->field, .message = request->raw, .identity = node_root_identity(node)},
+        .waiter = request,
+        .message = request->message,
+        .response = &node->scratch,
+    };
+    arena_reset(node->arena);
+    TRY(run_entry(node, kind, &application));
+    node_reply(node, request, application.status);
+    return NULL;
+}
+
 /* The stand-in reads the cluster, so raft is not lent for these entries. They are small. */
 static bool changes_cluster(enum node_field field)
 {

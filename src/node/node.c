@@ -132,6 +132,7 @@ static struct error *serve(struct node *node)
 {
     node_release_held(node);
     TRY(node_read_serve(node));
+    if (node->config.is_offline) return serve_watchers(node);
     TRY(node_compact_some(node));
     node_answer_compactions(node);
     TRY(node_serve_settled(node));

@@ -217,6 +217,7 @@ struct node_config {
     int64_t tick; /* nanoseconds per raft tick (--heartbeat-interval) */
     unsigned election_ticks;
     bool pre_vote;
+    bool is_offline;                /* it only reads stored data: see node_submit_offline */
     bool no_check_quorum;           /* for the laboratory, to show why leaders check their quorum */
     bool asks_witnesses;            /* the caller attends to node_needs_witness; otherwise it is never true */
     uint64_t snapshot_count;        /* applied entries between two snapshots on disk */
@@ -305,6 +306,11 @@ void node_state_free(struct node_state *state);
  * late it comes, so that a paused process does not conclude that the leader was silent for many ticks. */
 void node_tick(struct node *node, int64_t now, uint64_t wall_ms);
 void node_submit(struct node *node, struct node_request *request);
+/* node_submit for an offline node, which gets no ticks or messages, and hands out neither log writes nor batches. It
+ * applies the committed entries of its log in memory, and answers reads as root. Other requests come back with
+ * API_ERROR_PERMISSION_DENIED. An error is fatal, as that of node_run, and the request does not come back. */
+struct error *node_submit_offline(struct node *node, struct node_request *request)
+    __attribute__((warn_unused_result));
 /* The client has given up. The request comes back soon with API_ERROR_CANCELED, unless it was just answered.
  * If raft does not have it yet, because there is no leader, it is not carried out. A proposal that was
  * already made may still be applied. */

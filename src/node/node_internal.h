@@ -20,6 +20,7 @@
  *   peers.c     the connections to other members, and their releases
  *   versions.c  the cluster version and the version of the database schema
  *   member_change.c  MemberAdd, MemberRemove and so on, on their way into the log
+ *   offline.c   requests to a node that only reads stored data
  *   operation.c      the table of operations
  *   orders.c    operator commands: MoveLeader, Downgrade
  *   alarms.c    alarms
@@ -388,6 +389,9 @@ uint64_t node_entry_id(struct bytes entry);
 /* Returns false if the entry is malformed. */
 bool node_view_entry(struct bytes entry, struct node_entry_view *view);
 struct error *node_apply_some(struct node *node) __attribute__((warn_unused_result));
+/* Answers a request that changes nothing as if root had logged it. */
+struct error *node_apply_unlogged(struct node *node, struct node_request *request)
+    __attribute__((warn_unused_result));
 bool node_alarm_active(const struct node *node, int type);
 /* The error with which an active alarm refuses an entry that costs this much of the quota, or API_OK. */
 enum api_error node_alarm_refusal(const struct node *node, enum node_apply_kind kind, uint64_t cost);

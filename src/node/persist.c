@@ -142,7 +142,7 @@ bool node_backend_is_behind(const struct node *node)
  * pauses when too much is uncommitted. Never seals while another batch is being committed. */
 void node_seal_when_due(struct node *node)
 {
-    if (node_is_installing(node) || backend_in_flight(node->backend)) return;
+    if (node_is_installing(node) || backend_in_flight(node->backend) || node->config.is_offline) return;
     size_t pending = backend_pending_operations(node->backend);
     bool index_moved = backend_consistent_index(node->backend) > node->backend_durable;
     bool due = pending >= node->config.backend_batch_limit ||

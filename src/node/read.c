@@ -29,6 +29,7 @@
  * leases at once with "no leader". */
 static bool needs_round(const struct node *node, const struct node_request *request)
 {
+    if (node->config.is_offline) return false;
     switch (request->operation) {
     case NODE_LEASE_KEEP_ALIVE:
     case NODE_LEASE_TIME_TO_LIVE:
@@ -192,7 +193,7 @@ static void serve_status(struct node *node, struct node_request *request)
     struct cluster_downgrade info = cluster_downgrade(node->cluster);
     char *errors[NODE_ALARMS_MAX + 1], storage_version[NODE_VERSION_SIZE], target[NODE_VERSION_SIZE] = "";
     arena_reset(node->arena);
-    if (status.leader == 0)
+    if (status.leader == 0 && !node->config.is_offline)
         errors[response.n_errors++] =
             arena_string(node->arena, bytes_from_string(api_error_text(API_ERROR_NO_LEADER)));
     for (size_t i = 0; i < node->alarm_count; i++)
@@ -239,8 +240,10 @@ static void serve_time_to_live(struct node *node, struct node_request *request)
 {
     const Etcdserverpb__LeaseTimeToLiveRequest *asked = request->message;
     struct lessor_lease lease;
-    if (is_for_leader(node, request)) return;
+    if (!node->config.is_offline && is_for_leader(node, request)) return;
     bool found = lessor_look_up(node->lessor, asked->id, node->now, &lease);
+    if (found && node->config.is_offline) /* what a restored cluster would give it */
+        lease.seconds_left = lease.remaining_ttl > 0 ? lease.remaining_ttl : lease.ttl;
     /* An overdue lease may still be renewed (node_renewed_until), and a negative TTL says that it is gone. */
     if (found && lease.seconds_left < 0) lease.seconds_left = 0;
     node_begin_response(node);

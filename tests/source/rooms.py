@@ -27,6 +27,7 @@ src/tls          base net
 src/http         base net
 src/grpc         base net http
 src/client       base api net tls grpc
+src/source       base api raft fs wal backend watch cluster node member net grpc
 src/triage       base api net http client
 server/process   base
 server/log       base net
@@ -44,7 +45,7 @@ server/proxy     base api net tls http grpc client server/process server/log ser
 server           base api fs backend cluster member net tls http grpc server/log server/options server/engine server/login server/services
                  server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process
 shell/present    base api
-shell/base       base api fs net client shell/present
+shell/base       base api fs net client source shell/present
 shell/transfer   base api fs bolt backend mvcc client shell/base
 shell/offline    base fs backend mvcc member shell/base
 shell/commands   base api fs net tls http client triage shell/present shell/base shell/transfer shell/offline

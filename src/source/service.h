@@ -1,0 +1,19 @@
+/* service: the calls of etcd's API that only read, answered from stored data. All others are refused. Internal. */
+#ifndef SOURCE_SERVICE_H
+#define SOURCE_SERVICE_H
+
+#include "grpc/grpc_server.h"
+#include "source/stored.h"
+
+/* The context of the gRPC server. It belongs to that server's loop. */
+struct source_service {
+    const char *path;
+    struct stored stored;
+    struct error *failure; /* after it, the node must not run again */
+    struct loop_deferred run;
+};
+
+/* Sets the methods and the context. */
+void source_service_configure(struct source_service *service, struct grpc_server_config *config);
+
+#endif

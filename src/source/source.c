@@ -1,0 +1,146 @@
+#include "source/source.h"
+
+#include "base/container.h"
+#include "base/list.h"
+#include "base/memory.h"
+#include "source/service.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+
+struct source {
+    LIST_ENTRY(source) link;
+    unsigned users;
+    bool has_remarked;
+    char *path;
+    struct loop *loop;
+    struct grpc_server *server;
+    struct source_service service;
+    struct loop_task close;
+};
+
+struct arrival {
+    struct loop_task task;
+    struct source *source;
+    int descriptor;
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static LIST_HEAD(, source) sources;
+
+static struct source *find(const char *path)
+{
+    struct source *source;
+    LIST_FOREACH (source, &sources, link)
+        if (strcmp(source->path, path) == 0) return source;
+    return NULL;
+}
+
+static void release(struct source *source)
+{
+    grpc_server_free(source->server);
+    loop_defer_cancel(source->loop, &source->service.run);
+    loop_free(source->loop);
+    stored_close(&source->service.stored);
+    error_free(source->service.failure);
+    free(source->path);
+    free(source);
+}
+
+static struct error *start(const char *path, struct source **result)
+{
+    struct stored stored;
+    TRY(stored_open(path, &stored));
+    struct source *source = mem_zalloc(1, sizeof(*source));
+    struct grpc_server_config config = {.receive_limit = GRPC_DEFAULT_SEND_LIMIT};
+    source->path = mem_strdup(path);
+    source->service = (struct source_service){.path = source->path, .stored = stored};
+    source_service_configure(&source->service, &config);
+    source->loop = loop_new();
+    source->server = grpc_server_new(source->loop, &config);
+    struct error *error = loop_start(source->loop, "source");
+    if (error != NULL) {
+        release(source);
+        return error;
+    }
+    LIST_INSERT_HEAD(&sources, source, link);
+    *result = source;
+    return NULL;
+}
+
+struct error *source_open(const char *path, struct source **result)
+{
+    pthread_mutex_lock(&lock);
+    struct source *source = find(path);
+    struct error *error = source == NULL ? start(path, &source) : NULL;
+    if (source != NULL) source->users++;
+    pthread_mutex_unlock(&lock);
+    *result = source;
+    return error;
+}
+
+static void on_closed(void *context)
+{
+    loop_stop(context);
+}
+
+static void close_server(struct loop *loop, struct loop_task *task)
+{
+    grpc_server_close(CONTAINER(task, struct source, close)->server, 0, on_closed, loop);
+}
+
+void source_close(struct source *source)
+{
+    if (source == NULL) return;
+    pthread_mutex_lock(&lock);
+    bool is_last = --source->users == 0;
+    if (is_last) LIST_REMOVE(source, link);
+    pthread_mutex_unlock(&lock);
+    if (!is_last) return;
+    source->close.run = close_server;
+    loop_post(source->loop, &source->close);
+    loop_join(source->loop);
+    release(source);
+}
+
+const char *source_take_remark(struct source *source)
+{
+    struct buf *remark = &source->service.stored.remark;
+    pthread_mutex_lock(&lock);
+    const char *text = source->has_remarked || remark->size == 0 ? NULL : buf_string(remark);
+    source->has_remarked = true;
+    pthread_mutex_unlock(&lock);
+    return text;
+}
+
+static void accept_arrival(struct loop *loop, struct loop_task *task)
+{
+    struct arrival *arrival = CONTAINER(task, struct arrival, task);
+    grpc_server_accept(arrival->source->server, transport_stream_new(loop, arrival->descriptor), BYTES_EMPTY,
+                       NULL);
+    free(arrival);
+}
+
+static struct error *connect_to(struct source *source, int *descriptor)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return error_system(errno, "connect to %s", source->path);
+    struct arrival *arrival = mem_alloc(sizeof(*arrival));
+    *arrival = (struct arrival){.task.run = accept_arrival, .source = source, .descriptor = ends[0]};
+    loop_post(source->loop, &arrival->task);
+    *descriptor = ends[1];
+    return NULL;
+}
+
+struct error *source_dial(const char *path, int *descriptor)
+{
+    pthread_mutex_lock(&lock);
+    struct source *source = find(path);
+    struct error *error =
+        source != NULL ? connect_to(source, descriptor) : error_new(ERROR_NOT_FOUND, "%s is not open", path);
+    pthread_mutex_unlock(&lock);
+    return error;
+}

@@ -1,0 +1,28 @@
+/* source: lets the client library read a snapshot file or a stopped member's directory as if it were a cluster.
+ *
+ *     client ── endpoint "file://PATH" ── socket pair ── gRPC server on a thread of this process ── offline node
+ *
+ * So whatever reads through a client works on files, too: ranges at any revision that is left, history by watches,
+ * leases, members, users and roles. Calls that would change something are refused. No port or socket file is opened.
+ *
+ * All who open the same path share one source, because opening it reads the whole database. Any thread may call these
+ * functions.
+ */
+#ifndef SOURCE_SOURCE_H
+#define SOURCE_SOURCE_H
+
+#include "base/error.h"
+
+struct source;
+
+struct error *source_open(const char *path, struct source **source) __attribute__((warn_unused_result));
+/* The last one to close it breaks the connections. Accepts NULL. */
+void source_close(struct source *source);
+
+/* What the reader should know about these data, as one line. Only the first call returns it; NULL: nothing. */
+const char *source_take_remark(struct source *source);
+
+/* Connects to the open source with this path, for client_options.dial_file. */
+struct error *source_dial(const char *path, int *descriptor) __attribute__((warn_unused_result));
+
+#endif
