@@ -60,7 +60,7 @@ static void ask_others(struct inquiry *inquiry)
     client_error_free(blocking_call_into(inquiry->client, CLIENT_MEMBER_LIST, &request.base, &options,
                                          inquiry->arena, &list));
     for (size_t i = 0; list != NULL && list->n_members > 1 && i < list->n_members; i++)
-        if (list->members[i]->n_client_urls > 0) ask_other(inquiry, list->members[i]->client_urls[0]);
+        if (list->members[i]->n_clienturls > 0) ask_other(inquiry, list->members[i]->clienturls[0]);
 }
 
 static struct error *explain_failure(const struct client_error *failure)
