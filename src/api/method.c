@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "clients.pb-c.h"
 #include "conditions.pb-c.h"
 #include "health.pb-c.h"
 #include "rpc.pb-c.h"
