@@ -81,7 +81,8 @@ def _(request, mine, other):
 @tolerated(*ETCD)
 def _(request, mine, other):
     """The two servers have different member ids, so a request that names one gets different damage."""
-    return isinstance(request.fields.get("ID"), str) and all("error unmarshalling" in answer.status[1] for answer in (mine, other))
+    names_one = any(isinstance(request.fields.get(field), str) for field in ("ID", "memberID", "targetID"))
+    return names_one and all("error unmarshalling" in answer.status[1] for answer in (mine, other))
 
 
 @withheld(*ALL)
