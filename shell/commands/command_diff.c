@@ -1,10 +1,12 @@
 /* diff: shows the differences between two sets of keys. */
+#include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
 #include "shell/transfer/keys.h"
+#include "source/source.h"
 
 #include <errno.h>
 
@@ -13,8 +15,9 @@ static const struct flag diff_flags[] = {
     {"to-rev", 0, FLAG_INT, "0", "the second prefix as it was at this revision (0: now)", NULL},
     {"to-endpoints", 0, FLAG_STRING, "", "look for the second prefix in the cluster with these members",
      NULL},
-    {"from-file", 0, FLAG_STRING, "", "look for the first prefix in this snapshot or export", NULL},
-    {"to-file", 0, FLAG_STRING, "", "look for the second prefix in this snapshot or export", NULL},
+    {"from-file", 0, FLAG_STRING, "", "look for the first prefix in this snapshot, directory or export",
+     NULL},
+    {"to-file", 0, FLAG_STRING, "", "look for the second prefix in this snapshot, directory or export", NULL},
     {"keys-only", 0, FLAG_BOOL, "false", "only the keys that differ, without what differs", NULL},
     {0},
 };
@@ -102,6 +105,50 @@ static int open_other(struct shell *shell, const struct invocation *line, struct
     return shell_dial(shell, &options, client);
 }
 
+/* A side that is a snapshot, a directory or an archive. */
+struct stored_side {
+    struct source *source;
+    struct blocking_client *client;
+};
+
+/* Lets `origin` read such a file through a client. */
+static struct error *open_stored(struct shell *shell, struct keys_origin *origin, struct stored_side *side)
+{
+    struct client_options options;
+    struct client_error *no_login = NULL;
+    int64_t oldest, newest, wanted = origin->revision;
+    if (origin->file == NULL || !source_is_at(origin->file)) return NULL;
+    TRY(shell_open_stored(shell, origin->file, &side->source, &options));
+    source_revisions(side->source, &oldest, &newest);
+    if (wanted != 0 && (wanted < oldest || wanted > newest))
+        return error_new(ERROR_INVALID, "%s has the revisions %lld to %lld: %lld %s", origin->file,
+                         (long long)oldest, (long long)newest, (long long)wanted,
+                         wanted < oldest ? "has been compacted" : "is a future revision");
+    TRY(blocking_new(&options, &side->client, &no_login));
+    origin->file = NULL;
+    origin->client = side->client;
+    origin->timeout = HOUR;
+    return NULL;
+}
+
+static struct error *compare_origins(struct comparison *comparison, struct keys_origin origins[2])
+{
+    struct stored_side stored[2] = {{0}, {0}};
+    struct keys *sides[2] = {NULL, NULL};
+    struct error *error = NULL;
+    for (size_t i = 0; i < 2 && error == NULL; i++) {
+        error = open_stored(comparison->shell, &origins[i], &stored[i]);
+        if (error == NULL) error = keys_open(&origins[i], &sides[i]);
+    }
+    if (error == NULL) error = compare(comparison, sides);
+    for (size_t i = 0; i < 2; i++) {
+        keys_close(sides[i]);
+        blocking_free(stored[i].client);
+        source_close(stored[i].source);
+    }
+    return error;
+}
+
 static int finish(struct comparison *comparison, struct error *error)
 {
     struct shell *shell = comparison->shell;
@@ -143,12 +190,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     origins[0].client = shell->client;
     origins[1].client = other != NULL ? other : shell->client;
     origins[0].timeout = origins[1].timeout = shell->command_timeout;
-    struct keys *sides[2] = {NULL, NULL};
-    struct error *error = keys_open(&origins[0], &sides[0]);
-    if (error == NULL) error = keys_open(&origins[1], &sides[1]);
-    if (error == NULL) error = compare(&comparison, sides);
-    keys_close(sides[0]);
-    keys_close(sides[1]);
+    struct error *error = compare_origins(&comparison, origins);
     blocking_free(other);
     return finish(&comparison, error);
 }
@@ -160,7 +202,8 @@ const struct command command_diff = {
     .summary = "Shows what two sets of keys do not have in common",
     .description = "Compares two prefixes, or one prefix at two revisions (--rev, --to-rev), in two clusters "
                    "(--to-endpoints), or\n"
-                   "with a snapshot or an export (--from-file, --to-file). Lines begin with - for keys that "
+                   "with a snapshot, a directory or an export (--from-file, --to-file). Lines begin with - "
+                   "for keys that "
                    "only the first has, +\n"
                    "for those that only the second has, ~ for other values. Exit status: 0 no difference, 1 "
                    "differences, 2 trouble.",

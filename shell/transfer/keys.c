@@ -2,18 +2,11 @@
 
 #include "api/keys.h"
 #include "api/message.h"
-#include "backend/backend.h"
 #include "base/list.h"
-#include "bolt/bolt.h"
-#include "fs/fs.h"
-#include "mvcc/revision.h"
-#include "mvcc/store.h"
 
 #include "rpc.pb-c.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 /* The granted time of each lease, requested once. */
 struct lease_time {
@@ -39,8 +32,6 @@ struct keys {
     struct arena *file_arena;
     struct record *records;
     size_t record_count;
-    struct bolt *bolt;
-    struct bolt_tx *tx;
 };
 
 uint64_t keys_count(const struct keys *keys)
@@ -168,91 +159,17 @@ static int by_key(const void *a, const void *b)
                : (left->mod_revision > right->mod_revision) - (left->mod_revision < right->mod_revision);
 }
 
-/* Rows are in the order of revisions. The last row of a key decides whether it exists and with what value. A
- * deletion is stored as a record without a version. */
-static struct error *read_rows(struct keys *keys, int64_t *newest)
-{
-    struct bolt_bucket bucket;
-    struct bolt_cursor cursor;
-    bool found;
-    TRY(bolt_bucket(keys->tx, bytes_from_string(backend_bucket_name(BUCKET_KEY)), &bucket, &found));
-    if (!found)
-        return error_new(ERROR_CORRUPT, "there are no keys in it: is this a snapshot of etcd's version 3?");
-    bolt_cursor_init(&cursor, &bucket);
-    TRY(bolt_cursor_first(&cursor));
-    for (; cursor.valid;) {
-        struct mvcc_revision revision;
-        struct mvcc_key_value row;
-        bool deleted;
-        if (!mvcc_row_key_parse(cursor.key, &revision, &deleted) || !mvcc_key_value_parse(cursor.value, &row))
-            return error_new(ERROR_CORRUPT, "a row of bucket key is no revision of a key");
-        *newest = revision.main;
-        bool wanted = keys->origin.revision == 0 || revision.main <= keys->origin.revision;
-        if (wanted && bytes_starts_with(row.key, keys->origin.prefix))
-            add_record(keys, &(struct record){.key = row.key,
-                                              .value = row.value,
-                                              .lease = row.lease,
-                                              .version = deleted ? 0 : row.version,
-                                              .create_revision = row.created,
-                                              /* A transaction changes a key only once. */
-                                              .mod_revision = revision.main});
-        TRY(bolt_cursor_next(&cursor));
-    }
-    return NULL;
-}
-
-static void keep_last_of_each(struct keys *keys, bool with_deletions)
+static void keep_last_of_each(struct keys *keys)
 {
     if (keys->record_count > 0) qsort(keys->records, keys->record_count, sizeof(*keys->records), by_key);
     size_t kept = 0;
     for (size_t i = 0; i < keys->record_count; i++) {
         bool last =
             i + 1 == keys->record_count || !bytes_equal(keys->records[i].key, keys->records[i + 1].key);
-        if (last && (!with_deletions || keys->records[i].version > 0))
-            keys->records[kept++] = keys->records[i];
+        if (last) keys->records[kept++] = keys->records[i];
     }
     keys->record_count = kept;
     keys->count = kept;
-}
-
-/* A compaction counts from when it was scheduled, because it may have removed some rows already. */
-static struct error *read_compacted(struct keys *keys, int64_t *compacted)
-{
-    struct bolt_bucket bucket;
-    struct bytes value;
-    struct mvcc_revision revision;
-    bool found;
-    TRY(bolt_bucket(keys->tx, bytes_from_string(backend_bucket_name(BUCKET_META)), &bucket, &found));
-    if (found) TRY(bolt_get(&bucket, MVCC_META_SCHEDULED, &value, &found));
-    if (!found) return NULL;
-    if (!mvcc_row_key_parse(value, &revision, NULL))
-        return error_new(ERROR_CORRUPT, "the revision of the last compaction is malformed");
-    *compacted = revision.main;
-    return NULL;
-}
-
-static struct error *check_revision(struct keys *keys, int64_t newest)
-{
-    int64_t wanted = keys->origin.revision, oldest = 1;
-    if (wanted == 0) return NULL;
-    TRY(read_compacted(keys, &oldest));
-    if (newest < oldest) newest = oldest;
-    if (wanted >= oldest && wanted <= newest) return NULL;
-    return error_new(ERROR_INVALID, "%s has the revisions %lld to %lld: %lld %s", keys->origin.file,
-                     (long long)oldest, (long long)newest, (long long)wanted,
-                     wanted < oldest ? "has been compacted" : "is a future revision");
-}
-
-static struct error *read_snapshot(struct keys *keys)
-{
-    const struct bolt_options options = {.read_only = true, .any_rows = true};
-    TRY(bolt_open(fs_real(), keys->origin.file, &options, &keys->bolt));
-    TRY(bolt_begin_read(keys->bolt, &keys->tx));
-    int64_t newest = 0;
-    TRY(read_rows(keys, &newest));
-    TRY(check_revision(keys, newest));
-    keep_last_of_each(keys, true);
-    return NULL;
 }
 
 static struct error *read_export(struct keys *keys)
@@ -272,22 +189,8 @@ static struct error *read_export(struct keys *keys)
             add_record(keys, &record);
     }
     record_reader_free(reader);
-    if (error == NULL) keep_last_of_each(keys, false);
+    if (error == NULL) keep_last_of_each(keys);
     return error;
-}
-
-/* A snapshot consists of whole pages. The first one has bolt's magic number after its header. */
-static bool is_snapshot(const char *path)
-{
-    static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed};
-    struct stat status;
-    /* What is read from a pipe here would be missing later. */
-    if (stat(path, &status) != 0 || !S_ISREG(status.st_mode)) return false;
-    uint8_t start[20] = {0};
-    FILE *file = fopen(path, "re");
-    size_t size = file == NULL ? 0 : fread(start, 1, sizeof(start), file);
-    if (file != NULL) fclose(file);
-    return size == sizeof(start) && memcmp(start + 16, magic, sizeof(magic)) == 0;
 }
 
 /* ---- Either ---- */
@@ -302,7 +205,7 @@ struct error *keys_open(const struct keys_origin *origin, struct keys **result)
     keys->file_arena = arena_new();
     buf_append_bytes(&keys->from, origin->prefix);
     struct error *error = NULL;
-    if (origin->file != NULL) error = is_snapshot(origin->file) ? read_snapshot(keys) : read_export(keys);
+    if (origin->file != NULL) error = read_export(keys);
     if (error != NULL) {
         keys_close(keys);
         return error;
@@ -319,8 +222,6 @@ void keys_close(struct keys *keys)
         HASH_DEL(keys->leases, lease);
         free(lease);
     }
-    if (keys->tx != NULL) bolt_end_read(keys->tx);
-    if (keys->bolt != NULL) error_free(bolt_close(keys->bolt));
     free(keys->records);
     buf_deinit(&keys->from);
     arena_free(keys->page_arena);

@@ -1,5 +1,4 @@
-/* keys: reads the keys below a prefix in order: from a cluster at one revision, from a snapshot, or from an
- * exported file.
+/* keys: reads the keys below a prefix in order: through a client at one revision, or from an exported file.
  *
  *     struct keys *keys;
  *     struct record record;
@@ -16,8 +15,8 @@ struct keys;
 
 struct keys_origin {
     struct bytes prefix;
-    const char *file;               /* a snapshot or an exported file; NULL: the cluster */
-    struct blocking_client *client; /* for the cluster */
+    const char *file;               /* an exported file; NULL: the client */
+    struct blocking_client *client; /* of a cluster, or of stored data */
     int64_t timeout;                /* for each call to the cluster, in nanoseconds */
     int64_t revision;               /* 0: the present one */
     bool leases;                    /* request the granted time of leases */

@@ -7,14 +7,17 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 
 struct source {
     LIST_ENTRY(source) link;
     unsigned users;
     bool has_remarked;
     char *path;
+    int64_t oldest, newest;
     struct loop *loop;
     struct grpc_server *server;
     struct source_service service;
@@ -55,6 +58,10 @@ static struct error *start(const char *path, struct source **result)
     TRY(stored_open(path, &stored));
     struct source *source = mem_zalloc(1, sizeof(*source));
     struct grpc_server_config config = {.receive_limit = GRPC_DEFAULT_SEND_LIMIT};
+    struct node_status status;
+    node_status(stored.node, &status);
+    source->oldest = status.compact_revision > 0 ? status.compact_revision : 1;
+    source->newest = status.revision;
     source->path = mem_strdup(path);
     source->service = (struct source_service){.path = source->path, .stored = stored};
     source_service_configure(&source->service, &config);
@@ -68,6 +75,20 @@ static struct error *start(const char *path, struct source **result)
     LIST_INSERT_HEAD(&sources, source, link);
     *result = source;
     return NULL;
+}
+
+/* The first page of a database has bolt's magic number after its header. */
+bool source_is_at(const char *path)
+{
+    static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed};
+    uint8_t start[20] = {0};
+    struct stat status;
+    if (stat(path, &status) != 0) return false;
+    if (!S_ISREG(status.st_mode)) return S_ISDIR(status.st_mode);
+    FILE *file = fopen(path, "re");
+    size_t size = file == NULL ? 0 : fread(start, 1, sizeof(start), file);
+    if (file != NULL) fclose(file);
+    return size == sizeof(start) && memcmp(start + sizeof(start) - sizeof(magic), magic, sizeof(magic)) == 0;
 }
 
 struct error *source_open(const char *path, struct source **result)
@@ -103,6 +124,12 @@ void source_close(struct source *source)
     loop_post(source->loop, &source->close);
     loop_join(source->loop);
     release(source);
+}
+
+void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest)
+{
+    *oldest = source->oldest;
+    *newest = source->newest;
 }
 
 const char *source_take_remark(struct source *source)

@@ -13,12 +13,20 @@
 
 #include "base/error.h"
 
+#include <stdbool.h>
+#include <stdint.h>
+
 struct source;
+
+/* Whether the path is a folder, or a file that begins as a database does. Nothing is read from a pipe. */
+bool source_is_at(const char *path);
 
 struct error *source_open(const char *path, struct source **source) __attribute__((warn_unused_result));
 /* The last one to close it breaks the connections. Accepts NULL. */
 void source_close(struct source *source);
 
+/* The first and the last revision that can be read. */
+void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest);
 /* What the reader should know about these data, as one line. Only the first call returns it; NULL: nothing. */
 const char *source_take_remark(struct source *source);
 

@@ -63,6 +63,8 @@ def test_a_snapshot_and_the_directory_of_a_killed_member_answer_as_the_member_di
     assert stored(member.db, "export", "/k/").stdout == exported
     assert stored(member.data / "member", "member", "list").stdout == members
     assert "has been compacted" in stored(snapshot, "get", "/k/1", "--rev=2", status=1).stderr
+    changed = run(OURS.etcdctl, "diff", "/k/", "--from-file", snapshot, "--to-file", member.data, "--keys-only", status=1)
+    assert changed.stdout.split()[1] == "/k/1" and len(changed.stdout.splitlines()) == 1
     assert digests(member.data) == files
 
 

@@ -46,9 +46,9 @@ server           base api fs backend cluster member net tls http grpc server/log
                  server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process
 shell/present    base api
 shell/base       base api fs net client source shell/present
-shell/transfer   base api fs bolt backend mvcc client shell/base
+shell/transfer   base api fs client shell/base
 shell/offline    base fs backend mvcc member shell/base
-shell/commands   base api fs net tls http client triage shell/present shell/base shell/transfer shell/offline
+shell/commands   base api fs net tls http client source triage shell/present shell/base shell/transfer shell/offline
 shell/repl       base api fs mvcc client shell/present shell/base shell/commands
 shell            base shell/base shell/repl
 tui/screen       base net triage
