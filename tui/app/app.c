@@ -58,6 +58,8 @@ void app_leave(struct app *app)
 
 void app_switch(struct app *app, const struct view_type *type)
 {
+    /* Nothing leads back to a command's page once it is replaced. */
+    if (app_current(app)->type == &view_pager) app_stop_command(app);
     if (app->depth > 1) app->depth--;
     app_open(app, type);
 }
@@ -78,9 +80,22 @@ void app_message(struct app *app, enum model_severity severity, const char *form
     app->message_frames = MESSAGE_FRAMES;
 }
 
-void app_copy(struct app *app, struct bytes text)
+void app_copy(struct app *app, struct bytes text, const char *format, ...)
 {
+    /* Terminals drop a longer text without a word. */
+    enum { COPY_MAX = 512 * 1024 };
+    if (text.size > COPY_MAX) {
+        app_message(app, MODEL_WARNING, "not copied: it has %s, and terminals take %s at most",
+                    units_bytes((double)text.size).text, units_bytes(COPY_MAX).text);
+        return;
+    }
+    char what[MODEL_TEXT];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(what, sizeof(what), format, arguments);
+    va_end(arguments);
     app->edges.copy(text);
+    app_message(app, MODEL_NOTE, "copied %s", what);
 }
 
 void app_change(struct app *app, const struct app_change *change)

@@ -116,7 +116,9 @@ void app_unwatch(struct app *app, struct stream *stream);
 void app_save_stream(struct app *app, struct stream *stream);
 void app_message(struct app *app, enum model_severity severity, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void app_copy(struct app *app, struct bytes text);
+/* Copies the text to the terminal's clipboard and says "copied" and what follows here, or why it did not. */
+void app_copy(struct app *app, struct bytes text, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 void app_change(struct app *app, const struct app_change *change);
 void app_stop_command(struct app *app);
 /* Stores a setting for the next run. NULL restores the default. */

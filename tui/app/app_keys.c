@@ -46,7 +46,7 @@ static void run_back(struct view *view, struct app *app)
 
 static void run_quit(struct view *view, struct app *app)
 {
-    (void)view;
+    if (view->type->back != NULL && view->type->back(view)) return;
     if (app->depth > 1)
         app_leave(app);
     else
@@ -217,7 +217,12 @@ static const struct binding common[] = {
     {{'<'}, NULL, "leap back", NULL, 0, run_leap_back},
     {{'>'}, NULL, "leap on", NULL, 0, run_leap_on},
     {{INPUT_CONTROL('L')}, "^L", "redraw", "draw the screen anew", 0, run_redraw},
-    {{'q'}, "q", "quit", "back to the view before; quit from the overview", BINDING_BOTTOM, run_quit},
+    {{'q'},
+     "q",
+     "quit",
+     "leave what is open here, else back; quit from the overview",
+     BINDING_BOTTOM,
+     run_quit},
     {{INPUT_F(10), INPUT_CONTROL('C')}, "F10 ^C", "quit", "quit", 0, run_quit_at_once},
 };
 

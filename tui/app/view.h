@@ -184,6 +184,7 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
  * more members may fail. A long title is cut for it; only on a narrow screen the verdict is shorter. The app
  * calls this. */
 void view_draw_verdict(struct canvas *canvas, const struct model *model);
+enum { VIEW_VERDICT_WIDTH = 45 }; /* in its longest form, with the blanks before it */
 /* When a finding began: the time, or "at start" if the program has seen nothing else. */
 struct unit_text view_since(const struct model *model, int64_t wall);
 /* The line below a view's header. */

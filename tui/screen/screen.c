@@ -3,6 +3,8 @@
 #include "base/text.h"
 
 #include <curses.h>
+#include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,8 +15,6 @@
 
 /* curses blocks this long after an ESC. Pieces of a key that come later are put together in `held`. */
 enum { ESCAPE_DELAY_MILLISECONDS = 25 };
-
-enum { COPY_MAX = 256 * 1024 };
 
 #define MOUSE_EVENTS (BUTTON1_PRESSED | BUTTON4_PRESSED | BUTTON5_PRESSED)
 
@@ -29,9 +29,11 @@ static void use_theme(void)
     shows_colour = has_colour && theme->has_colour;
     for (short style = 0; shows_colour && style < STYLE_COUNT; style++) {
         const struct theme_row *row = &theme->rows[style];
-        short foreground = COLORS >= 256 ? row->foreground256 : row->foreground8;
+        int foreground = COLORS >= 256 ? row->foreground256 : row->foreground8;
+        /* A terminal with direct colours takes a number as red, green and blue. */
+        if (COLORS > 256 && foreground >= 16) foreground = (int)theme_rgb(foreground);
         if (!has_own_colours && foreground < 0) foreground = COLOR_WHITE;
-        init_pair((short)(style + 1), foreground, has_own_colours ? -1 : COLOR_BLACK);
+        init_extended_pair(style + 1, foreground, has_own_colours ? -1 : COLOR_BLACK);
     }
 }
 
@@ -77,7 +79,11 @@ struct error *screen_open(bool colour)
     /* Checked first, because newterm leaks memory when it fails. */
     int wrong = 0;
     bool known = setupterm(NULL, STDOUT_FILENO, &wrong) == OK;
+    bool has_cursor = known && cursor_address != NULL;
     if (known) del_curterm(cur_term);
+    if (known && !has_cursor)
+        return error_new(ERROR_INVALID, "the terminal \"%s\" cannot move its cursor: set TERM, or use --once",
+                         getenv("TERM"));
     screen = known ? newterm(NULL, stdout, stdin) : NULL;
     if (screen == NULL)
         return error_new(ERROR_INVALID, "the terminal \"%s\" is not known: set TERM, or use --once",
@@ -98,20 +104,28 @@ struct error *screen_open(bool colour)
     return NULL;
 }
 
+/* Some terminals have no second screen, so ours stays there. The shell's prompt then needs an empty line. */
+static void leave_screen(void)
+{
+    mousemask(0, NULL);
+    move(LINES - 1, 0);
+    clrtoeol();
+    refresh();
+    curs_set(1);
+}
+
 void screen_close(void)
 {
     if (!is_open) return;
     is_open = false;
-    mousemask(0, NULL);
-    curs_set(1);
+    leave_screen();
     endwin();
     delscreen(screen);
 }
 
 void screen_lend(void)
 {
-    mousemask(0, NULL);
-    curs_set(1);
+    leave_screen();
     def_prog_mode();
     endwin();
     /* Control-Z stops the job and this program together. curses' handler would draw on the way back. */
@@ -289,11 +303,15 @@ bool screen_read(struct input *input)
 void screen_copy(struct bytes text)
 {
     struct buf out = {0};
-    if (text.size > COPY_MAX) text.size = COPY_MAX; /* terminals accept no more */
     buf_append_string(&out, "\033]52;c;");
     text_base64(&out, text);
     buf_append_byte(&out, '\a');
-    fwrite(out.data, 1, out.size, stdout);
-    fflush(stdout);
+    for (size_t at = 0; at < out.size;) {
+        ssize_t written = write(STDOUT_FILENO, out.data + at, out.size - at);
+        if (written < 0 && errno != EAGAIN && errno != EINTR) break;
+        /* Another program may have left the terminal non-blocking. */
+        if (written < 0) poll(&(struct pollfd){.fd = STDOUT_FILENO, .events = POLLOUT}, 1, -1);
+        if (written > 0) at += (size_t)written;
+    }
     buf_deinit(&out);
 }

@@ -4,15 +4,9 @@
 
 enum { CELL_WIDTH = 9, CELL_HEIGHT = 19, BASELINE = 14, MARGIN = 6, FRONT = 0xd0d0d0, BACK = 0x121212 };
 
-/* The 256 colours of a terminal: 16 of its own, which are not used here, a cube with six shades of each
- * colour, and 24 greys. */
 static unsigned rgb(int colour, unsigned otherwise)
 {
-    static const unsigned shades[] = {0x00, 0x5f, 0x87, 0xaf, 0xd7, 0xff};
-    if (colour < 16) return otherwise;
-    if (colour >= 232) return (unsigned)(8 + 10 * (colour - 232)) * 0x010101;
-    unsigned cube = (unsigned)colour - 16;
-    return shades[cube / 36] << 16 | shades[cube / 6 % 6] << 8 | shades[cube % 6];
+    return colour < 16 ? otherwise : theme_rgb(colour);
 }
 
 static void append_escaped(struct buf *out, struct bytes text)

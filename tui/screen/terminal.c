@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "tui/screen/screen.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -94,7 +95,7 @@ static void on_job_end(struct foreground_job *job, int status)
         return;
     }
     listen_to_keys(terminal);
-    if (terminal->waits) {
+    if (terminal->waits || status != 0) {
         terminal->lent = TERMINAL_SHOWS_OUTPUT;
         if (status != 0) printf("\n(exit status %d)", status);
         printf("\nEnter leads back to etcdtop. ");
@@ -158,7 +159,10 @@ void terminal_open(struct terminal *terminal, struct loop *loop, const struct te
     terminal->loop = loop;
     terminal->handler = *handler;
     terminal->escape_timer.run = on_escape_timer;
+    /* libuv makes the terminal non-blocking, also for our output and for every program that shares it. */
+    int flags = fcntl(STDIN_FILENO, F_GETFL);
     uv_poll_init(uv, &terminal->keyboard, STDIN_FILENO);
+    if (flags >= 0) (void)fcntl(STDIN_FILENO, F_SETFL, flags);
     terminal->keyboard.data = terminal;
     listen_to_keys(terminal);
     for (size_t i = 0; i < TERMINAL_SIGNALS; i++) {

@@ -1,5 +1,7 @@
 #include "tui/screen/theme.h"
 
+#include <assert.h>
+
 /* The eight colours that every terminal has. */
 enum { RED = 1, GREEN, YELLOW, BLUE, MAGENTA, CYAN };
 
@@ -99,4 +101,14 @@ const struct theme *theme_find(const char *name)
     for (const struct theme *theme = themes; theme->name != NULL; theme++)
         if (strcmp(theme->name, name) == 0) return theme;
     return NULL;
+}
+
+/* The 256 colours of a terminal: 16 of its own, a cube with six shades of each colour, and 24 greys. */
+unsigned theme_rgb(int colour)
+{
+    static const unsigned shades[] = {0x00, 0x5f, 0x87, 0xaf, 0xd7, 0xff};
+    assert(colour >= 16 && colour < 256);
+    if (colour >= 232) return (unsigned)(8 + 10 * (colour - 232)) * 0x010101;
+    unsigned cube = (unsigned)colour - 16;
+    return shades[cube / 36] << 16 | shades[cube / 6 % 6] << 8 | shades[cube % 6];
 }

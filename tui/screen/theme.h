@@ -22,5 +22,7 @@ struct theme {
 extern const struct theme themes[];
 /* NULL if there is no theme with this name. */
 const struct theme *theme_find(const char *name);
+/* One of the colours 16 to 255 as 0xRRGGBB. */
+unsigned theme_rgb(int colour);
 
 #endif

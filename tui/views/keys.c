@@ -11,7 +11,6 @@
 
 enum {
     KEYS_HEADER = 2,
-    PANE_HEADER = 4,       /* rows above the value */
     BOTH_PANES_WIDTH = 60, /* narrower terminals show one pane at a time */
     COUNT_WIDTH = 6,
     PATH_SHOWN = 120,
@@ -25,6 +24,8 @@ struct keys_view {
     struct selection rows;
     struct key_detail detail;
     struct value_lines lines;
+    struct buf facts; /* lines about the selected key */
+    int pane_header;  /* rows above the value */
     bool focus_value, with_history;
     bool has_moved;                       /* since the last page was loaded */
     int tree_width, value_x, value_width; /* a width of 0: the pane is hidden */
@@ -140,9 +141,48 @@ void view_keys_show(struct view *view, struct bytes key)
 
 /* ---- Layout ---- */
 
+/* Appends a fact to the last line, or to a new one if it would be cut there. */
+__attribute__((format(printf, 2, 3))) static void add_fact(struct keys_view *keys, const char *format, ...)
+{
+    char fact[MODEL_TEXT];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(fact, sizeof(fact), format, arguments);
+    va_end(arguments);
+    const char *all = buf_string(&keys->facts), *last = strrchr(all, '\n');
+    size_t used = strlen(last == NULL ? all : last + 1);
+    bool fits = used + 2 + strlen(fact) <= (size_t)keys->value_width;
+    buf_printf(&keys->facts, "%s%s", used == 0 ? "" : fits ? "  " : "\n", fact);
+}
+
+static void write_facts(struct keys_view *keys, const struct model *model)
+{
+    const struct key_detail *detail = &keys->detail;
+    int64_t age = detail->answered == 0 ? -1 : model->now - detail->answered;
+    buf_clear(&keys->facts);
+    if (detail->failure != NULL) {
+        add_fact(keys, "? %s%s(%s)", age < 0 ? "" : units_age(age).text, age < 0 ? "" : " ", detail->failure);
+    } else if (detail->state == KEY_DETAIL_THERE) {
+        add_fact(keys, "%s %s", value_form_name(value_form_of(buf_bytes(&detail->now.value))),
+                 units_bytes((double)detail->now.value.size).text);
+        add_fact(keys, "rev %s", units_grouped(detail->now.mod_revision).text);
+        add_fact(keys, "version %" PRId64, detail->now.version);
+    } else {
+        add_fact(keys, "%s", detail->state == KEY_DETAIL_GONE ? "this key is gone" : "?");
+    }
+    buf_append_byte(&keys->facts, '\n');
+    if (detail->state == KEY_DETAIL_THERE) {
+        if (detail->now.lease != 0) add_fact(keys, "lease %" PRIx64, (uint64_t)detail->now.lease);
+        add_fact(keys, "created rev %s", units_grouped(detail->now.create_revision).text);
+        if (keys->with_history) add_fact(keys, "history");
+    }
+    keys->pane_header = 3; /* the key, the last line of facts, and a rule */
+    for (size_t i = 0; i < keys->facts.size; i++) keys->pane_header += keys->facts.data[i] == '\n';
+    buf_append_byte(&keys->facts, '\n');
+}
+
 static void keys_layout(struct view *view, const struct model *model, int width, int height)
 {
-    (void)model;
     struct keys_view *keys = keys_of(view);
     int rows = height > KEYS_HEADER ? height - KEYS_HEADER : 1;
     bool both = width >= BOTH_PANES_WIDTH;
@@ -155,8 +195,9 @@ static void keys_layout(struct view *view, const struct model *model, int width,
     if (keyspace_set_visible(keys->keyspace, keys->rows.top, visible, keys->has_moved))
         keys->has_moved = false;
     follow_selection(keys);
+    write_facts(keys, model);
     value_lines_make(&keys->lines, &keys->detail, keys->with_history, keys->value_width,
-                     rows > PANE_HEADER ? (size_t)(rows - PANE_HEADER) : 1);
+                     rows > keys->pane_header ? (size_t)(rows - keys->pane_header) : 1);
 }
 
 /* ---- Drawing ---- */
@@ -179,7 +220,8 @@ static void draw_keys_header(const struct keys_view *keys, const struct model *m
         buf_printf(&text, "/%s (in %s keys%s)", filter,
                    units_grouped((int64_t)keyspace_searched(keys->keyspace)).text,
                    keyspace_is_searching(keys->keyspace) ? " so far" : "");
-    else if (revision > 0 && canvas->width >= 100)
+    else if (revision > 0 &&
+             x + 6 + (int)strlen(units_grouped(revision).text) + VIEW_VERDICT_WIDTH <= canvas->width)
         buf_printf(&text, "rev %s", units_grouped(revision).text);
     canvas_put(canvas, x + 2, 0, canvas->width - x - 14, filter[0] != 0 ? STYLE_WARNING : STYLE_NORMAL,
                buf_bytes(&text));
@@ -255,44 +297,26 @@ static void draw_tree(const struct keys_view *keys, struct canvas *canvas)
     }
 }
 
-static void draw_value_header(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
+static void draw_value_header(const struct keys_view *keys, struct canvas *canvas)
 {
-    const struct key_detail *detail = &keys->detail;
     int x = keys->value_x, y = KEYS_HEADER, width = keys->value_width;
-    canvas_put(canvas, x, y, width, STYLE_ACCENT, buf_bytes(&detail->key));
-    struct buf first = {0}, second = {0};
-    int64_t age = detail->answered == 0 ? -1 : model->now - detail->answered;
-    bool is_old = detail->failure != NULL;
-    if (is_old)
-        buf_printf(&first, "? %s%s(%s)", age < 0 ? "" : units_age(age).text, age < 0 ? "" : " ",
-                   detail->failure);
-    else if (detail->state == KEY_DETAIL_WAITING)
-        buf_append_string(&first, "?");
-    else if (detail->state == KEY_DETAIL_GONE)
-        buf_append_string(&first, "this key is gone");
-    else
-        buf_printf(&first, "%s %s  rev %s  version %" PRId64,
-                   value_form_name(value_form_of(buf_bytes(&detail->now.value))),
-                   units_bytes((double)detail->now.value.size).text,
-                   units_grouped(detail->now.mod_revision).text, detail->now.version);
-    if (detail->state == KEY_DETAIL_THERE && detail->now.lease != 0)
-        buf_printf(&second, "lease %" PRIx64 "  ", (uint64_t)detail->now.lease);
-    if (detail->state == KEY_DETAIL_THERE)
-        buf_printf(&second, "created rev %s%s", units_grouped(detail->now.create_revision).text,
-                   keys->with_history ? "  history" : "");
-    canvas_put(canvas, x, y + 1, width, is_old ? STYLE_BAD : STYLE_DIM, buf_bytes(&first));
-    canvas_live(canvas, x, y + 1, width);
-    canvas_put(canvas, x, y + 2, width, STYLE_DIM, buf_bytes(&second));
-    buf_deinit(&first);
-    buf_deinit(&second);
-    canvas_fill(canvas, x, y + 3, width, STYLE_BORDER, canvas->glyphs->horizontal);
+    canvas_put(canvas, x, y++, width, STYLE_ACCENT, buf_bytes(&keys->detail.key));
+    canvas_live(canvas, x, y, width);
+    enum style style = keys->detail.failure != NULL ? STYLE_BAD : STYLE_DIM;
+    for (size_t at = 0, start = 0; at < keys->facts.size; at++) {
+        if (keys->facts.data[at] != '\n') continue;
+        canvas_put(canvas, x, y++, width, style, bytes_of(keys->facts.data + start, at - start));
+        start = at + 1;
+        style = STYLE_DIM;
+    }
+    canvas_fill(canvas, x, y, width, STYLE_BORDER, canvas->glyphs->horizontal);
     if (keys->lines.count > keys->lines.height) {
         char place[64];
         snprintf(place, sizeof(place), " %zu-%zu of %zu ", keys->lines.top + 1,
                  keys->lines.top + keys->lines.height, keys->lines.count);
-        canvas_right(canvas, x, y + 3, width - 1, keys->focus_value ? STYLE_KEY : STYLE_DIM, place);
+        canvas_right(canvas, x, y, width - 1, keys->focus_value ? STYLE_KEY : STYLE_DIM, place);
     } else if (keys->focus_value) {
-        canvas_text(canvas, x, y + 3, STYLE_KEY, canvas->glyphs->cursor);
+        canvas_text(canvas, x, y, STYLE_KEY, canvas->glyphs->cursor);
     }
 }
 
@@ -311,16 +335,16 @@ static void draw_directory(const struct keys_view *keys, struct canvas *canvas)
                                                : "Enter opens, o looks at it alone"));
 }
 
-static void draw_value(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
+static void draw_value(const struct keys_view *keys, struct canvas *canvas)
 {
     if (keys->detail.state == KEY_DETAIL_NONE) {
         draw_directory(keys, canvas);
         return;
     }
-    draw_value_header(keys, model, canvas);
+    draw_value_header(keys, canvas);
     for (size_t i = 0; i < keys->lines.height && keys->lines.top + i < keys->lines.count; i++)
-        canvas_put(canvas, keys->value_x, KEYS_HEADER + PANE_HEADER + (int)i, keys->value_width, STYLE_NORMAL,
-                   value_lines_at(&keys->lines, keys->lines.top + i));
+        canvas_put(canvas, keys->value_x, KEYS_HEADER + keys->pane_header + (int)i, keys->value_width,
+                   STYLE_NORMAL, value_lines_at(&keys->lines, keys->lines.top + i));
 }
 
 static void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas)
@@ -331,7 +355,7 @@ static void keys_draw(const struct view *view, const struct model *model, struct
     if (keys->tree_width > 0 && keys->value_width > 0)
         for (int y = KEYS_HEADER; y < canvas->height - 1; y++)
             canvas_text(canvas, keys->tree_width, y, STYLE_BORDER, canvas->glyphs->vertical);
-    if (keys->value_width > 0) draw_value(keys, model, canvas);
+    if (keys->value_width > 0) draw_value(keys, canvas);
 }
 
 /* ---- Keys: moving ---- */
@@ -459,11 +483,10 @@ static void run_copy(struct view *view, struct app *app)
     struct keys_view *keys = keys_of(view);
     const struct key_node *node = selected_node(keys);
     if (keys->detail.state == KEY_DETAIL_THERE) {
-        app_copy(app, buf_bytes(&keys->detail.now.value));
-        app_message(app, MODEL_NOTE, "copied the value, %zu bytes", keys->detail.now.value.size);
+        app_copy(app, buf_bytes(&keys->detail.now.value), "the value, %zu bytes",
+                 keys->detail.now.value.size);
     } else if (node != NULL) {
-        app_copy(app, key_node_path(node));
-        app_message(app, MODEL_NOTE, "copied the prefix");
+        app_copy(app, key_node_path(node), "the prefix");
     }
 }
 
@@ -471,8 +494,7 @@ static void run_copy_key(struct view *view, struct app *app)
 {
     const struct key_node *node = selected_node(keys_of(view));
     if (node == NULL) return;
-    app_copy(app, key_node_path(node));
-    app_message(app, MODEL_NOTE, "copied the key");
+    app_copy(app, key_node_path(node), "the key");
 }
 
 /* ---- Keys: changing ---- */
@@ -818,6 +840,7 @@ static void keys_deinit(struct view *view)
     deletion_clear(&keys->deletion);
     key_detail_deinit(&keys->detail);
     value_lines_deinit(&keys->lines);
+    buf_deinit(&keys->facts);
     buf_deinit(&keys->wanted);
     buf_deinit(&keys->change_key);
     buf_deinit(&keys->change_value);

@@ -257,8 +257,7 @@ static void run_copy(struct view *view, struct app *app)
     char text[24];
     if (selected_id(leases_of(view)) == 0) return;
     snprintf(text, sizeof(text), "%" PRIx64, (uint64_t)selected_id(leases_of(view)));
-    app_copy(app, bytes_from_string(text));
-    app_message(app, MODEL_NOTE, "copied %s", text);
+    app_copy(app, bytes_from_string(text), "%s", text);
 }
 
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)

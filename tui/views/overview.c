@@ -19,7 +19,6 @@ enum {
     FINDINGS_SHOWN = 6,
     EVENTS_SHOWN = 10,
     EVENTS_PRINTED = 20,
-    VERDICT_WIDTH = 45, /* in its longest form */
     SPLIT_WIDTH = 160,
     MEMBER_LABEL = 10,
     QUOTA_TEXT = 12, /* "100% of 2.0G" */
@@ -68,7 +67,7 @@ static int draw_value(struct canvas *canvas, int x, int y, const char *label, co
 /* The verdict takes the end of the line. */
 static void draw_title(const struct model *model, struct canvas *canvas)
 {
-    int right = canvas->width - VERDICT_WIDTH, x = 10;
+    int right = canvas->width - VIEW_VERDICT_WIDTH, x = 10;
     if (x <= right) canvas_text(canvas, 1, 0, STYLE_TITLE, "etcdtop");
     if (model->revision > 0 && x + 25 <= right) {
         int start = x;
@@ -527,8 +526,7 @@ static void run_copy(struct view *view, struct app *app)
     const struct model *model = app_model(app);
     for (size_t i = 0; i < model->member_count; i++) {
         if (model->members[i]->serial != overview_of(view)->selected) continue;
-        app_copy(app, bytes_from_string(model->members[i]->endpoint));
-        app_message(app, MODEL_NOTE, "copied %s", model->members[i]->endpoint);
+        app_copy(app, bytes_from_string(model->members[i]->endpoint), "%s", model->members[i]->endpoint);
     }
 }
 

@@ -176,8 +176,7 @@ static void run_leave(struct view *view, struct app *app)
 
 static void run_copy(struct view *view, struct app *app)
 {
-    app_copy(app, buf_bytes(&pager_of(view)->text));
-    app_message(app, MODEL_NOTE, "copied %zu bytes", pager_of(view)->text.size);
+    app_copy(app, buf_bytes(&pager_of(view)->text), "%zu bytes", pager_of(view)->text.size);
 }
 
 static const struct binding bindings[] = {
@@ -195,6 +194,7 @@ static const struct binding bindings[] = {
     {{INPUT_LEFT}, "Left", "left", "show what is further to the left", 0, run_left},
     {{INPUT_RIGHT}, "Right", "right", "show what is further to the right", 0, run_right},
     {{'y'}, "y", "copy", "copy everything to the terminal's clipboard", BINDING_BOTTOM, run_copy},
+    VIEW_SIBLINGS,
     {{INPUT_CONTROL('C')}, "^C", "stop", "stop the running command", 0, run_stop},
     {{'q', INPUT_ESCAPE},
      "q Esc",

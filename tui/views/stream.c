@@ -402,8 +402,7 @@ static void run_copy(struct view *view, struct app *app)
 {
     const struct stream_event *event = selected_event(focused(view_of(view)));
     if (event == NULL) return;
-    app_copy(app, buf_bytes(&event->value));
-    app_message(app, MODEL_NOTE, "copied the value, %zu bytes", event->value.size);
+    app_copy(app, buf_bytes(&event->value), "the value, %zu bytes", event->value.size);
 }
 
 static void run_save(struct view *view, struct app *app)

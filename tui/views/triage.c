@@ -254,8 +254,7 @@ static void run_copy(struct view *view, struct app *app)
     (void)view;
     struct buf text = {0};
     report_text(app_model(app), &(struct report_program){.name = "etcdctl"}, &text);
-    app_copy(app, buf_bytes(&text));
-    app_message(app, MODEL_NOTE, "copied the whole report, for a ticket");
+    app_copy(app, buf_bytes(&text), "the whole report, for a ticket");
     buf_deinit(&text);
 }
 
