@@ -57,13 +57,30 @@ void table_layout_without(struct table_layout *layout, const struct table_column
     table_layout(layout, left, count, x, width);
 }
 
+/* A number that is too wide loses its commas first, and then its first digits: counters differ in the last. */
+static void draw_number(struct canvas *canvas, int x, int y, int width, enum style style, const char *text)
+{
+    char digits[32];
+    int count = 0;
+    for (; *text != 0 && count + 1 < (int)sizeof(digits); text++)
+        if (*text != ',') digits[count++] = *text;
+    digits[count] = 0;
+    if (count <= width)
+        canvas_right(canvas, x, y, width, style, digits);
+    else
+        canvas_printf(canvas, x, y, style, "%s%s", canvas->glyphs->ellipsis, digits + count - width + 1);
+}
+
 void table_draw_cell(struct canvas *canvas, const struct table_layout *layout,
                      const struct table_column *columns, size_t place, int y, enum style style,
                      const char *text)
 {
     assert(place < layout->count);
     int x = layout->shown[place].x, width = layout->shown[place].width;
-    if (columns[layout->shown[place].column].align == TABLE_RIGHT)
+    bool is_right = columns[layout->shown[place].column].align == TABLE_RIGHT;
+    if (is_right && (int)strlen(text) > width && text[strspn(text, "0123456789,")] == 0)
+        draw_number(canvas, x, y, width, style, text);
+    else if (is_right)
         canvas_right(canvas, x, y, width, style, text);
     else
         canvas_left(canvas, x, y, width, style, text);

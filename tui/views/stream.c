@@ -322,7 +322,14 @@ static void draw_pane(const struct stream_view *own, const struct pane *pane, st
 {
     struct table_layout table, moved;
     int y = HEADER + PANE_HEADER;
-    table_layout(&table, columns, COLUMNS, 1, pane->width - 2);
+    struct table_column fitted[COLUMNS];
+    memcpy(fitted, columns, sizeof(fitted));
+    if (pane->count > 0) {
+        int digits =
+            (int)strlen(units_grouped(stream_at(pane->stream, pane->shown[pane->count - 1])->revision).text);
+        if (digits > fitted[COLUMN_REVISION].width) fitted[COLUMN_REVISION].width = digits;
+    }
+    table_layout(&table, fitted, COLUMNS, 1, pane->width - 2);
     moved = table;
     for (size_t place = 0; place < moved.count; place++) moved.shown[place].x += pane->x;
     draw_pane_header(own, pane, canvas, has_focus);
@@ -448,6 +455,7 @@ static const struct binding bindings[] = {
     {{INPUT_TAB}, "Tab", "next", "the next stream", BINDING_BOTTOM, run_next},
     {{'x', INPUT_DELETE}, "x Del", "end", "end this stream", BINDING_BOTTOM, run_end},
     {{'y'}, "y", "copy", "copy the event's value", 0, run_copy},
+    VIEW_SIBLINGS,
     {{INPUT_LEFT}, "Left", "back", "back to the view before", 0, view_leave},
     {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "an event up", 0, view_up},
     {{INPUT_DOWN, 'j', INPUT_CONTROL('N')},
