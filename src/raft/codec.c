@@ -74,9 +74,15 @@ void raft_encode_snapshot(struct buf *out, const struct raft_snapshot *snapshot)
     wire_message_end(out, metadata);
 }
 
+static bool may_be_bound(uint64_t type)
+{
+    return type == RAFT_PROP || type == RAFT_READ_INDEX;
+}
+
 void raft_encode_message(struct buf *out, const struct raft_message *message)
 {
-    wire_uint_field(out, 1, message->type);
+    bool is_bound = may_be_bound(message->type) && message->term != 0;
+    wire_uint_field(out, 1, message->type + (is_bound ? RAFT_CODEC_BOUND : 0));
     wire_uint_field(out, 2, message->to);
     wire_uint_field(out, 3, message->from);
     wire_uint_field(out, 4, message->term);
@@ -357,6 +363,7 @@ static struct error *read_message(struct raft_message *message, struct bytes inp
     while (wire_next(&reader, &field)) {
         switch (key_of(&field)) {
         case FIELD(1, WIRE_VARINT):
+            if (may_be_bound(field.value - RAFT_CODEC_BOUND)) field.value -= RAFT_CODEC_BOUND;
             TRY(check_enum(name, field.value, RAFT_MESSAGE_TYPES));
             message->type = (enum raft_message_type)field.value;
             break;

@@ -18,6 +18,9 @@
 #include "raft/raft.h"
 
 enum { RAFT_CODEC_CHANGES_MAX = 1024 };
+/* Added to the type of a RAFT_PROP or RAFT_READ_INDEX that carries a term (shortcuts.c). etcd ignores a type that it
+ * does not know, but would panic when it forwards one of these two with a term. */
+enum { RAFT_CODEC_BOUND = 1000 };
 
 void raft_encode_entry(struct buf *out, const struct raft_entry *entry);
 size_t raft_encoded_entry_size(const struct raft_entry *entry); /* the size that raft_encode_entry writes */

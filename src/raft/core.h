@@ -6,6 +6,7 @@
  *     step_leader.c, step_candidate.c, step_follower.c   messages received in each role
  *     validate.c        checks on messages from peers
  *     history.c         whether a leader's messages fit this member's past
+ *     shortcuts.c       what a leader and one follower can decide between them
  *     rawnode.c         the application's calls: proposals, Ready, Advance
  *     status.c          inspection
  */
@@ -33,6 +34,13 @@ struct raft_history {
     uint64_t claimed;      /* the leader says that it does up to here */
 };
 
+/* In the present term. */
+struct raft_shortcuts {
+    bool are_offered;    /* follower: by its leader */
+    uint64_t leader_has; /* the highest index that the leader has announced */
+    uint64_t awaited;    /* leader: the last entry from a bound proposal */
+};
+
 struct raft {
     struct raft_config config; /* as given, with default limits filled in */
     const struct logger *logger;
@@ -50,6 +58,7 @@ struct raft {
     struct raft_members members;
     struct raft_ids votes_granted;
     struct raft_ids votes_rejected;
+    struct raft_shortcuts shortcuts;
 
     /* Leader only */
     uint64_t lead_transferee;
@@ -139,6 +148,23 @@ void raft_history_acknowledge(struct raft *raft, uint64_t index);
 enum raft_result raft_history_check(struct raft *raft, const struct raft_message *message);
 /* How much of a heartbeat's commit index may be believed. */
 uint64_t raft_history_commit(const struct raft *raft, uint64_t commit);
+
+/* ---- shortcuts.c ---- */
+
+/* Leader: whether this request for a read index needs no round of heartbeats. */
+bool raft_shortcuts_confirm(const struct raft *raft, const struct raft_message *request);
+/* Leader: no member knows of a committed entry beyond this index. */
+uint64_t raft_shortcuts_read_index(const struct raft *raft);
+/* Leader: it has appended this proposal, or received this request for a read index. */
+void raft_shortcuts_taken(struct raft *raft, const struct raft_message *message);
+/* Leader: its own disk has the log up to `stored`. */
+void raft_shortcuts_announce(struct raft *raft, uint64_t stored);
+/* Whether this proposal or request for a read index is sent with the term. */
+bool raft_shortcuts_bind(const struct raft *raft, const struct raft_message *message);
+/* Follower: returns true if the heartbeat is an announcement, which needs nothing else. */
+bool raft_shortcuts_hear(struct raft *raft, const struct raft_message *heartbeat);
+/* More of the log is on this member's disk. */
+void raft_shortcuts_commit(struct raft *raft);
 
 /* ---- validate.c ---- */
 

@@ -30,8 +30,9 @@ void raft_send(struct raft *raft, struct raft_message message)
         assert(message.term != 0 || message.reject);
     } else {
         assert(message.term == 0);
-        /* These two may be forwarded from member to member, so they carry no term. */
-        if (message.type != RAFT_PROP && message.type != RAFT_READ_INDEX) message.term = raft->term;
+        /* These two may be forwarded from member to member, so they carry no term unless they are bound. */
+        bool is_forwarded = message.type == RAFT_PROP || message.type == RAFT_READ_INDEX;
+        if (!is_forwarded || raft_shortcuts_bind(raft, &message)) message.term = raft->term;
     }
     if (is_promise(message.type)) {
         /* "Each server persists its state before responding to RPCs" (Raft paper, figure 2). This also holds
@@ -82,6 +83,7 @@ static void reset(struct raft *raft, uint64_t term)
     }
     raft->pending_conf_index = 0;
     raft->uncommitted_size = 0;
+    raft->shortcuts = (struct raft_shortcuts){0};
     raft_read_only_reset(&raft->read_only);
 }
 
@@ -270,6 +272,7 @@ static void storage_appended(struct raft *raft, const struct raft_message *messa
 {
     if (message->index != 0) raft_unstable_stable_to(&raft->log.unstable, message->index, message->log_term);
     if (message->snapshot != NULL) applied_snapshot(raft, message->snapshot);
+    raft_shortcuts_commit(raft);
 }
 
 static void storage_applied(struct raft *raft, const struct raft_message *message)

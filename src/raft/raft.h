@@ -381,6 +381,9 @@ struct raft_config {
     /* Compare what leaders say with what this member has acknowledged and committed (history.c). Without
      * this, as in etcd, a loss is noticed only if the log ends before the leader's commit index. */
     bool checks_history;
+    /* Save round trips between members that both have this, and bind proposals to a term (shortcuts.c). A read
+     * index may then never be committed: ask again when the term changes. */
+    bool shortcuts;
     uint64_t seed;
     const struct logger *logger; /* borrowed; NULL: no logging. Messages have no fields */
 };
@@ -410,6 +413,9 @@ enum raft_result raft_campaign(struct raft *raft);
 /* Proposes `count` (> 0) normal entries with this data, in order and in one batch. Takes its own
  * references. */
 enum raft_result raft_propose(struct raft *raft, struct blob *const *data, size_t count);
+/* Whether what raft_propose takes now can enter the log only with the present term. Otherwise it may be passed on
+ * to any later leader. */
+bool raft_binds_proposals(const struct raft *raft);
 enum raft_result raft_propose_conf_change(struct raft *raft, const struct raft_conf_change *change);
 enum raft_result raft_propose_conf_change_v2(struct raft *raft, const struct raft_conf_change_v2 *change);
 /* Every member must call this when it applies a conf change entry. If the application refuses the change, do

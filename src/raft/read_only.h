@@ -37,6 +37,11 @@ static inline uint64_t raft_read_only_last_position(const struct raft_read_only 
 {
     return reads->confirmed + reads->count;
 }
+/* The index of the oldest request; 0: there is none. */
+static inline uint64_t raft_read_only_first_index(const struct raft_read_only *reads)
+{
+    return reads->count == 0 ? 0 : reads->items[reads->start].index;
+}
 /* The context for heartbeats: the position of the last request, or NULL if none is waiting. The
  * caller owns the reference. */
 struct blob *raft_read_only_heartbeat_context(const struct raft_read_only *reads);

@@ -104,6 +104,7 @@ void raft_broadcast_heartbeat(struct raft *raft)
         raft_send(raft, (struct raft_message){.to = progress->id,
                                               .type = RAFT_HEARTBEAT,
                                               .commit = commit,
+                                              .log_term = raft->config.shortcuts ? raft->term : 0,
                                               .context = blob_ref(context)});
         raft_progress_sent_commit(progress, commit);
     }

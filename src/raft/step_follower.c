@@ -63,6 +63,7 @@ static enum raft_result handle_append(struct raft *raft, const struct raft_messa
 
 static enum raft_result handle_heartbeat(struct raft *raft, const struct raft_message *message)
 {
+    if (raft_shortcuts_hear(raft, message)) return RAFT_OK;
     raft_log_commit_to(&raft->log, raft_history_commit(raft, message->commit));
     raft_send(raft, (struct raft_message){.to = message->from,
                                           .type = RAFT_HEARTBEAT_RESP,

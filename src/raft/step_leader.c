@@ -104,6 +104,7 @@ static enum raft_result handle_proposal(struct raft *raft, const struct raft_mes
     } else if (!raft_append_entries(raft, &entries)) {
         result = RAFT_PROPOSAL_DROPPED;
     } else {
+        raft_shortcuts_taken(raft, message);
         raft_broadcast_append(raft);
     }
     raft_entries_deinit(&entries);
@@ -130,7 +131,12 @@ static void start_read(struct raft *raft, const struct raft_message *request)
         answer_read(raft, request->from, raft->log.committed, &request->entries);
         return;
     }
-    uint64_t position = raft_read_only_add(&raft->read_only, raft->log.committed, request);
+    uint64_t index = raft_shortcuts_read_index(raft);
+    if (raft_shortcuts_confirm(raft, request)) {
+        answer_read(raft, request->from, index, &request->entries);
+        return;
+    }
+    uint64_t position = raft_read_only_add(&raft->read_only, index, request);
     struct raft_progress *own = raft_members_find(&raft->members, raft->id);
     if (position == 0) return;
     if (own != NULL) own->read_position = position;
@@ -140,6 +146,7 @@ static void start_read(struct raft *raft, const struct raft_message *request)
 static enum raft_result handle_read_index(struct raft *raft, const struct raft_message *message)
 {
     if (message->entries.count == 0) return raft_refuse_message(raft, message, "it has no context");
+    raft_shortcuts_taken(raft, message);
     /* A new leader knows what is committed only after it has committed an entry of its own term. This is also
      * true of a single voter: after a crash its saved commit index may be older than what it has
      * acknowledged. */
@@ -166,6 +173,18 @@ static void release_pending_reads(struct raft *raft)
     raft_messages_deinit(&released);
 }
 
+/* An index that was only announced (shortcuts.c) has to be committed first. */
+static void answer_confirmed_reads(struct raft *raft)
+{
+    uint64_t confirmed = raft_members_read_confirmed(&raft->members);
+    struct raft_read_request request;
+    while (raft_read_only_first_index(&raft->read_only) <= raft->log.committed &&
+           raft_read_only_pop(&raft->read_only, confirmed, &request)) {
+        answer_read(raft, request.from, request.index, &request.entries);
+        raft_entries_deinit(&request.entries);
+    }
+}
+
 static enum raft_result confirm_reads(struct raft *raft, const struct raft_message *message,
                                       struct raft_progress *progress)
 {
@@ -177,12 +196,7 @@ static enum raft_result confirm_reads(struct raft *raft, const struct raft_messa
         return raft_refuse_message(raft, message, "it confirms a read that was never requested");
     }
     if (position > progress->read_position) progress->read_position = position;
-    uint64_t confirmed = raft_members_read_confirmed(&raft->members);
-    struct raft_read_request request;
-    while (raft_read_only_pop(&raft->read_only, confirmed, &request)) {
-        answer_read(raft, request.from, request.index, &request.entries);
-        raft_entries_deinit(&request.entries);
-    }
+    answer_confirmed_reads(raft);
     return RAFT_OK;
 }
 
@@ -252,10 +266,12 @@ static enum raft_result handle_append_response(struct raft *raft, const struct r
     bool is_peer = message->from != raft->id;
     if (raft_maybe_commit(raft)) {
         release_pending_reads(raft);
+        if (raft->config.shortcuts && raft->read_only.count > 0) answer_confirmed_reads(raft);
         raft_broadcast_append(raft);
     } else if (is_peer && raft_progress_can_bump_commit(progress, raft->log.committed)) {
         (void)raft_maybe_send_append(raft, progress, true);
     }
+    if (!is_peer) raft_shortcuts_announce(raft, progress->match);
     /* The window may now have room for several messages. */
     while (is_peer && raft_maybe_send_append(raft, progress, false)) continue;
     if (message->from == raft->lead_transferee && progress->match == last) {

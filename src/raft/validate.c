@@ -8,7 +8,7 @@
 
 enum term_rule {
     TERM_PRESENT,
-    TERM_ABSENT, /* may be forwarded, so it carries no term */
+    TERM_ABSENT, /* may be forwarded, so it carries no term unless it is bound (shortcuts.c) */
     TERM_FREE,
 };
 
@@ -36,7 +36,7 @@ static const char *origin_fault(const struct raft *raft, const struct raft_messa
     return NULL;
 }
 
-static const char *number_fault(const struct raft_message *message)
+static const char *number_fault(const struct raft *raft, const struct raft_message *message)
 {
     if (message->term > RAFT_POSITION_MAX || message->log_term > RAFT_POSITION_MAX)
         return "its term is too high";
@@ -48,7 +48,7 @@ static const char *number_fault(const struct raft_message *message)
     case TERM_PRESENT:
         return message->term == 0 ? "it has no term" : NULL;
     case TERM_ABSENT:
-        return message->term != 0 ? "it must not have a term" : NULL;
+        return message->term != 0 && !raft->config.shortcuts ? "it must not have a term" : NULL;
     case TERM_FREE:
         break;
     }
@@ -99,7 +99,7 @@ static const char *snapshot_fault(const struct raft_message *message)
 const char *raft_peer_message_fault(const struct raft *raft, const struct raft_message *message)
 {
     const char *fault = origin_fault(raft, message);
-    if (fault == NULL) fault = number_fault(message);
+    if (fault == NULL) fault = number_fault(raft, message);
     if (fault != NULL) return fault;
     switch (message->type) {
     case RAFT_APP:

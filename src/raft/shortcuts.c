@@ -1,0 +1,102 @@
+/* What members with raft_config.shortcuts do beyond the Raft paper. None of it depends on a clock.
+ *
+ * The offer. Such a leader repeats its term in the log_term of its heartbeats, which etcd ignores. Only a follower
+ * that has seen this in the present term uses what follows, and the leader only towards one that has used it.
+ *
+ * Bound messages. A follower's own proposals and requests for a read index carry its term, so only the leader of
+ * that term takes them, and nobody passes them on. They have their own type on the wire (codec.h), so this holds
+ * even if that leader has been restarted as an etcd. A bound proposal therefore enters the log with that term or not at
+ * all. Terms never decrease along the log, so its fate is known once an entry of a later term is committed.
+ *
+ * With at most three voters, the leader and one follower are a majority. Then two round trips become one:
+ *
+ * Reads. A bound request says what the answer to a heartbeat would say: at a time after the read began, the follower
+ * had not voted in a later term. Neither has the leader. So no later leader existed when the read began.
+ *
+ * Writes. The leader announces up to which index its disk has its log, in the `index` of a heartbeat that needs no
+ * answer. An entry of the leader's term that the follower's disk has, too, is on a majority, and so it is committed
+ * (Raft paper, 5.4.2). The follower may answer its client before the leader knows that. Therefore a read must wait
+ * for all that was announced, not only for the leader's commit index. An announced entry may still be lost with its
+ * leader, so only a follower that asks again after a change of term is given an index that is not committed.
+ *
+ * Changes of members take effect when they are applied. While one may be pending, the leader announces nothing, so
+ * the voters that it has counted are those that decide about every announced entry.
+ */
+#include "raft/core.h"
+
+static bool is_majority_with(const struct raft *raft, uint64_t follower)
+{
+    const struct raft_ids *voters = &raft->members.config.voters;
+    if (raft_members_is_joint(&raft->members) || raft->pending_conf_index > raft->log.applied) return false;
+    return voters->count <= 3 && raft_ids_contain(voters, raft->id) && raft_ids_contain(voters, follower);
+}
+
+/* ---- the leader ---- */
+
+bool raft_shortcuts_confirm(const struct raft *raft, const struct raft_message *request)
+{
+    /* It may have waited in pending_reads since an earlier term. */
+    return request->term == raft->term && is_majority_with(raft, request->from);
+}
+
+uint64_t raft_shortcuts_read_index(const struct raft *raft)
+{
+    uint64_t announced = raft->shortcuts.leader_has;
+    return announced > raft->log.committed ? announced : raft->log.committed;
+}
+
+void raft_shortcuts_taken(struct raft *raft, const struct raft_message *message)
+{
+    struct raft_progress *progress = raft_members_find(&raft->members, message->from);
+    if (message->term == 0 || progress == NULL) return;
+    progress->takes_shortcuts = true;
+    if (message->type == RAFT_PROP) raft->shortcuts.awaited = raft_log_last_index(&raft->log);
+}
+
+/* Only entries for which a follower waits are worth the messages, and the delay of reads. */
+void raft_shortcuts_announce(struct raft *raft, uint64_t stored)
+{
+    uint64_t index = stored < raft->shortcuts.awaited ? stored : raft->shortcuts.awaited;
+    if (index <= raft_shortcuts_read_index(raft)) return;
+    for (size_t i = 0; i < raft->members.count; i++) {
+        const struct raft_progress *progress = &raft->members.items[i];
+        if (progress->id == raft->id || !progress->takes_shortcuts || !is_majority_with(raft, progress->id))
+            continue;
+        raft->shortcuts.leader_has = index;
+        raft_send(raft, (struct raft_message){.to = progress->id,
+                                              .type = RAFT_HEARTBEAT,
+                                              .log_term = raft->term,
+                                              .index = index});
+    }
+}
+
+/* ---- a follower ---- */
+
+bool raft_shortcuts_bind(const struct raft *raft, const struct raft_message *message)
+{
+    bool is_own = message->from == raft->id && message->entries.count > 0;
+    /* Nobody would propose a change of members again. */
+    return raft->shortcuts.are_offered && is_own && message->entries.items[0].type == RAFT_ENTRY_NORMAL;
+}
+
+bool raft_shortcuts_hear(struct raft *raft, const struct raft_message *heartbeat)
+{
+    if (!raft->config.shortcuts || heartbeat->log_term != raft->term) return false;
+    raft->shortcuts.are_offered = true;
+    if (heartbeat->index == 0) return false;
+    if (heartbeat->index > raft->shortcuts.leader_has) raft->shortcuts.leader_has = heartbeat->index;
+    raft_shortcuts_commit(raft);
+    return true;
+}
+
+void raft_shortcuts_commit(struct raft *raft)
+{
+    uint64_t stored = raft->log.unstable.offset - 1, announced = raft->shortcuts.leader_has;
+    if (raft->role != RAFT_FOLLOWER || announced <= raft->log.committed) return;
+    (void)raft_log_maybe_commit(&raft->log, stored < announced ? stored : announced, raft->term);
+}
+
+bool raft_binds_proposals(const struct raft *raft)
+{
+    return raft->role == RAFT_LEADER || raft->shortcuts.are_offered;
+}
