@@ -11,6 +11,8 @@ const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind)
         [ANSWER_ACCESS] = &etcdserverpb__range_response__descriptor,
         [ANSWER_ADVERTISED] = &etcdserverpb__status_response__descriptor,
         [ANSWER_HASH] = &etcdserverpb__hash_kvresponse__descriptor,
+        [ANSWER_READ] = &etcdserverpb__range_response__descriptor,
+        [ANSWER_CONDITIONS] = &cetcdpb__conditions_response__descriptor,
     };
     assert(kind < ANSWER_KINDS);
     return descriptors[kind];
@@ -37,6 +39,11 @@ static void apply_failure(const struct answer *answer, struct model *model)
     case ANSWER_ADVERTISED:
         model_fail_advertised(model, answer->serial, answer->failure);
         break;
+    case ANSWER_CONDITIONS: {
+        struct model_member *member = model_member_by_serial(model, answer->serial);
+        if (member != NULL) model_fail(&member->conditions, answer->failure);
+        break;
+    }
     default:
         break;
     }
@@ -52,6 +59,10 @@ static void apply_page(const struct answer *answer, struct model *model)
 void answer_apply(const struct answer *answer, struct model *model)
 {
     const void *message = answer->message;
+    if (answer->kind == ANSWER_READ) {
+        model_apply_read(model, answer->serial, answer->failure, answer->round_trip, answer->now);
+        return;
+    }
     if (answer->failure.why != NULL) {
         apply_failure(answer, model);
         return;
@@ -75,6 +86,9 @@ void answer_apply(const struct answer *answer, struct model *model)
         break;
     case ANSWER_ADVERTISED:
         model_apply_advertised(model, answer->serial, message, answer->now);
+        break;
+    case ANSWER_CONDITIONS:
+        model_apply_conditions(model, answer->serial, message, answer->now);
         break;
     case ANSWER_HASH:
         model_apply_hash(model, answer->serial, message);

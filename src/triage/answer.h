@@ -14,6 +14,8 @@ enum answer_kind {
     ANSWER_ACCESS,     /* RangeResponse: shows whether keys may be read */
     ANSWER_ADVERTISED, /* StatusResponse of whoever answers at the URL that a member advertises */
     ANSWER_HASH,       /* HashKVResponse with hash_revision set */
+    ANSWER_READ,       /* RangeResponse of a linearizable read at one member */
+    ANSWER_CONDITIONS,
     ANSWER_KINDS
 };
 

@@ -25,7 +25,7 @@ enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 #define TRAFFIC_PERIOD    (15 * SECOND)
 #define TRAFFIC_BYTES_MAX (16 * 1024 * 1024)
 /* Members need a moment to write their metrics, and we to read them. That must not count as the round trip of
- * a status, so metrics are requested when every status has arrived, or after this time. */
+ * a status or a read, so metrics are requested when all of those have arrived, or after this time. */
 #define METRICS_PATIENCE (50 * MILLISECOND)
 /* A connection keeps the certificate that it began with. While that one is about to expire, new connections
  * show whether it was renewed. */
@@ -42,7 +42,7 @@ struct question {
     struct client_call *call;   /* ANSWER_STATUS */
     struct buf cancel_reason;   /* ANSWER_STATUS: why we canceled it; empty: we did not */
     enum model_trouble trouble; /* the kind of that reason */
-    bool is_over;               /* ANSWER_STATUS: it is answered */
+    bool is_over;               /* it is answered */
     struct buf connection;      /* ANSWER_METRICS: what the connection showed, as metrics lines */
     LIST_ENTRY(question) all;
 };
@@ -71,6 +71,7 @@ struct collector {
     struct client_watch *watch; /* on all keys, for a moment; NULL: none */
     struct traffic traffic;     /* seen by that watch */
     int64_t looked_at; /* the revision at the last look; while it stays, there are no writes to see */
+    bool is_logging_in, login_was_slow;
     bool closed;
 };
 
@@ -110,7 +111,8 @@ static bool waits_for_status(const struct collector *collector)
 {
     const struct question *question;
     LIST_FOREACH (question, &collector->questions, all)
-        if (question->kind == ANSWER_STATUS && !question->is_over) return true;
+        if ((question->kind == ANSWER_STATUS || question->kind == ANSWER_READ) && !question->is_over)
+            return true;
     return false;
 }
 
@@ -158,6 +160,7 @@ bool collector_is_busy(const struct collector *collector)
 /* ---- Answers ---- */
 
 static void ask_member(struct collector *collector, const struct model_member *member);
+static void ask_details(struct collector *collector, const struct model_member *member);
 static void ask_cluster(struct collector *collector);
 static void ask_all_metrics(struct collector *collector);
 
@@ -202,16 +205,23 @@ static void on_reply(void *context, struct client_reply *reply)
     struct question *question = context;
     struct collector *collector = question->collector;
     enum answer_kind kind = question->kind;
+    const struct model_member *member = model_member_by_serial(collector->model, question->serial);
+    bool was_silent = member != NULL && !member->status.good;
     if (!collector->closed && reply->error == NULL) take_reply(collector, question, reply->response);
     if (!collector->closed && reply->error != NULL) {
         struct model_failure failure = {failure_of_call(reply->error), failure_words(reply->error)};
+        if (failure.trouble == MODEL_HANGS && (collector->is_logging_in || collector->login_was_slow))
+            failure.trouble = MODEL_LOGIN_SLOW;
         if (question->cancel_reason.size > 0)
             failure = (struct model_failure){question->trouble, buf_string(&question->cancel_reason)};
         take_failure(collector, question, failure);
     }
     question->is_over = true;
-    if (!collector->closed && kind == ANSWER_STATUS && !waits_for_status(collector))
-        ask_all_metrics(collector);
+    member = model_member_by_serial(collector->model, question->serial); /* the answer may have removed it */
+    if (!collector->closed && kind == ANSWER_STATUS && was_silent && member != NULL)
+        ask_details(collector, member);
+    bool is_timed = kind == ANSWER_STATUS || kind == ANSWER_READ;
+    if (!collector->closed && is_timed && !waits_for_status(collector)) ask_all_metrics(collector);
     /* Asks about the cluster once all endpoints have said who they are or have failed. */
     if (!collector->closed && kind == ANSWER_STATUS && collector->model->member_list.answered == 0)
         ask_cluster(collector);
@@ -234,6 +244,61 @@ static void ask_status(struct collector *collector, const struct model_member *m
     struct question *question = question_new(collector, ANSWER_STATUS, member->serial);
     question->call =
         client_call(collector->client, CLIENT_STATUS, &request.base, &options, on_reply, question);
+}
+
+/* Takes the path of any client's read, but no data. A learner refuses such reads. */
+static void ask_read(struct collector *collector, const struct model_member *member)
+{
+    if (!model_member_is_ours(collector->model, member) || member->is_learner ||
+        is_asked(collector, ANSWER_READ, member->serial))
+        return;
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct client_call_options options = bounded(member->endpoint);
+    request.key = message_binary(BYTES_LITERAL("health"));
+    request.count_only = true;
+    client_call(collector->client, CLIENT_RANGE, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_READ, member->serial));
+}
+
+/* Also asks what it has heard from the members that do not answer us. */
+static void ask_conditions(struct collector *collector, const struct model_member *member)
+{
+    const struct model *model = collector->model;
+    if (!model_member_is_ours(model, member) || model_member_is_original(member) ||
+        is_asked(collector, ANSWER_CONDITIONS, member->serial))
+        return;
+    uint64_t others[MODEL_MEMBERS_MAX];
+    Cetcdpb__ConditionsRequest request = CETCDPB__CONDITIONS_REQUEST__INIT;
+    struct client_call_options options = bounded(member->endpoint);
+    request.others = others;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        if (other->listed && !(other->status.good && other->conditions.good))
+            others[request.n_others++] = other->id;
+    }
+    client_call(collector->client, CLIENT_CONDITIONS, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_CONDITIONS, member->serial));
+}
+
+static void ask_details(struct collector *collector, const struct model_member *member)
+{
+    ask_read(collector, member);
+    ask_conditions(collector, member);
+}
+
+static void on_login(void *context, struct client_reply *reply)
+{
+    struct collector *collector = context;
+    collector->is_logging_in = false;
+    collector->login_was_slow = reply->error != NULL && failure_of_call(reply->error) == MODEL_HANGS;
+}
+
+/* Calls log in by themselves. This only shows whether it is the login that they wait for. */
+static void watch_login(struct collector *collector)
+{
+    if (collector->is_logging_in) return;
+    collector->is_logging_in = true;
+    client_login(collector->client, on_login, collector);
 }
 
 /* The endpoint to ask about the whole cluster: a member of ours that knows a leader if there is one, else any
@@ -586,6 +651,7 @@ static void ask_member(struct collector *collector, const struct model_member *m
 {
     if (member->endpoint[0] == 0) return;
     ask_status(collector, member);
+    ask_details(collector, member);
     /* If a member did not answer the last time, the metrics request shows sooner why. */
     if (!member->is_foreign && !member->status.good) ask_metrics(collector, member);
 }
@@ -598,8 +664,15 @@ void collector_round(struct collector *collector)
     drop_scrapers(collector);
     finish_traffic(collector);
     client_connect_now(collector->client);
+    watch_login(collector);
     for (size_t i = 0; i < model->member_count; i++) ask_member(collector, model->members[i]);
     ask_cluster(collector);
     ask_advertised(collector);
     ask_hashes(collector);
+}
+
+void collector_read(struct collector *collector)
+{
+    for (size_t i = 0; i < collector->model->member_count; i++)
+        ask_read(collector, collector->model->members[i]);
 }

@@ -1,8 +1,9 @@
 /* collect: asks the cluster and fills the model.
  *
  * Everything is asynchronous on one loop, so a slow or dead member delays nobody. Each round asks every
- * member for its status and metrics, and one member for the member list and (less often) the leases. A
- * question still open from the previous round is not asked again.
+ * member for its status, its metrics and its conditions, and makes a linearizable read there. One member is
+ * asked for the member list and (less often) the leases. A question still open from the previous round is not
+ * asked again. Nothing is written.
  */
 #ifndef TRIAGE_COLLECT_H
 #define TRIAGE_COLLECT_H
@@ -33,6 +34,8 @@ void collector_free(struct collector *collector);
 void collector_close(struct collector *collector);
 
 void collector_round(struct collector *collector);
+/* Only makes the reads, for more samples between two rounds. */
+void collector_read(struct collector *collector);
 /* Whether any question is still open. */
 bool collector_is_busy(const struct collector *collector);
 /* Asks a member for a page of its HTTP server ("/metrics"), over the connection that the rounds use

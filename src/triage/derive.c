@@ -12,7 +12,7 @@
 enum { FRESH_SLACK_SECONDS = 2 };
 /* The first members to answer name the others, which answer one refresh later, and rates need one more. */
 enum { START_REFRESHES = 2 };
-enum { TYPICAL_LEAST = 3, LOOKS_LEAST = 4, GROWTH_LEAST_SECONDS = 60 };
+enum { TYPICAL_LEAST = 3, LOOKS_LEAST = 4, GROWTH_LEAST_SECONDS = 60, GROWTH_STEPS_LEAST = 3 };
 
 bool model_is_fresh(const struct model *model, const struct model_fetch *fetch)
 {
@@ -36,6 +36,21 @@ const struct scrape *model_scrape(const struct model_member *member, size_t age)
     return &member->scrapes[(member->scrape_next + MODEL_WINDOW - 1 - age) % MODEL_WINDOW];
 }
 
+bool model_member_is_original(const struct model_member *member)
+{
+    return member->metrics.answered != 0 && model_scrape(member, 0)->is_written_in_go;
+}
+
+double model_uptime(const struct model *model, const struct model_member *member)
+{
+    if (member->report != NULL)
+        return (double)member->report->uptime / 1e3 + (double)(model->now - member->reported) / 1e9;
+    if (!member->has_metrics) return NAN;
+    const struct scrape *scrape = model_scrape(member, 0);
+    double ahead = fabs(scrape->clock_ahead) > 1 ? scrape->clock_ahead : 0;
+    return (double)model->wall / 1e9 + ahead - scrape->started;
+}
+
 static void derive_metrics(struct model *model, struct model_member *member)
 {
     member->put_rate = member->range_rate = member->delete_rate = member->txn_rate = NAN;
@@ -50,7 +65,10 @@ static void derive_metrics(struct model *model, struct model_member *member)
                         *first = model_scrape(member, member->scrape_count - 1);
     int64_t span = now->at - last->at;
     member->put_rate = scrape_rate(last->puts, now->puts, span);
-    member->range_rate = scrape_rate(last->ranges, now->ranges, span);
+    member->range_rate =
+        scrape_rate(last->ranges, now->ranges, span) - scrape_rate(last->own_reads, now->own_reads, span);
+    if (member->range_rate < 0) member->range_rate = 0;
+    series_history_add(&member->levels, &first->all, &now->all, now->at - first->at, now->at);
     member->delete_rate = scrape_rate(last->deletes, now->deletes, span);
     member->txn_rate = scrape_rate(last->txns, now->txns, span);
     member->failure_rate = scrape_rate(last->rpc_failures, now->rpc_failures, span);
@@ -91,7 +109,25 @@ static void add_change_events(struct model *model, struct model_member *member)
     member->was_slow = is_slow;
 }
 
-/* A short burst does not predict when the quota is reached, so growth is measured over at least a minute. */
+/* The growth in the last scrapes, if it is steady: a short burst does not predict when the quota is reached. */
+static void derive_recent_growth(struct model_member *member)
+{
+    size_t steps = 0, pauses = 0, oldest = 0;
+    for (size_t age = 1; member->has_metrics && age < member->scrape_count && pauses <= steps; age++) {
+        double more = model_scrape(member, age - 1)->db_size - model_scrape(member, age)->db_size;
+        if (!(more >= 0)) break;
+        *(more > 0 ? &steps : &pauses) += 1;
+        if (more > 0) oldest = age;
+    }
+    if (steps < GROWTH_STEPS_LEAST) return;
+    const struct scrape *first = model_scrape(member, oldest), *now = model_scrape(member, 0);
+    double growth = scrape_rate(first->db_size, now->db_size, now->at - first->at);
+    if (isnan(growth) || growth <= 2 * member->growth) return;
+    member->growth = growth;
+    member->growth_span = now->at - first->at;
+}
+
+/* The growth since the database last shrank, or the recent one if that is much faster. */
 static void derive_growth(struct model *model, struct model_member *member)
 {
     if (!member->is_fresh) return;
@@ -100,9 +136,31 @@ static void derive_growth(struct model *model, struct model_member *member)
         member->grown_from = member->db_size;
     }
     member->grown_to = member->db_size;
-    double seconds = (double)(model->now - member->grown_since) / 1e9;
+    member->growth_span = model->now - member->grown_since;
+    double seconds = (double)member->growth_span / 1e9;
     member->growth =
         seconds < GROWTH_LEAST_SECONDS ? NAN : (double)(member->grown_to - member->grown_from) / seconds;
+    derive_recent_growth(member);
+}
+
+/* A report that has come through another member is older by the time between two that they exchange. */
+static void derive_report(const struct model *model, struct model_member *member)
+{
+    int64_t limit = model->interval + (FRESH_SLACK_SECONDS + 1) * SECOND;
+    bool is_current = member->last_report != NULL && model->now - member->reported <= limit &&
+                      member->last_report->last_words[0] == 0 && !member->is_foreign;
+    member->report = is_current ? member->last_report : NULL;
+}
+
+static void derive_experience(const struct model *model, struct model_member *member)
+{
+    struct experience *experience = &member->experience;
+    const struct scrape *scrapes[MODEL_WINDOW];
+    size_t count = member->has_metrics && !member->is_foreign ? member->scrape_count : 0;
+    for (size_t age = 0; age < count; age++) scrapes[age] = model_scrape(member, age);
+    experience_derive(experience, scrapes, count, model->now, model->interval);
+    ring_push(&member->read_history, experience->read_last);
+    ring_push(&member->write_history, experience->write_p99);
 }
 
 static void derive_member(struct model *model, struct model_member *member)
@@ -116,6 +174,8 @@ static void derive_member(struct model *model, struct model_member *member)
     if (quota <= 0 && member->has_metrics) quota = model_scrape(member, 0)->quota;
     member->quota_used = member->is_fresh && quota > 0 ? (double)member->db_size / quota : NAN;
     derive_growth(model, member);
+    derive_report(model, member);
+    derive_experience(model, member);
     ring_push(&member->fsync_history, member->fsync);
     ring_push(&member->commit_history, member->commit);
     ring_push(&member->round_trip_history, member->is_fresh ? (double)member->round_trip / 1e9 : NAN);
@@ -178,7 +238,7 @@ static void derive_sums(struct model *model)
         struct model_member *member = model->members[i];
         if (!member->has_metrics || member->is_foreign) continue;
         const struct scrape *scrape = model_scrape(member, 0);
-        add_known(&model->put_rate, member->put_rate);
+        model->put_rate = fmax(model->put_rate, member->put_rate);
         add_known(&model->range_rate, member->range_rate);
         add_known(&model->txn_rate, member->txn_rate);
         add_known(&model->watchers, scrape->watchers);
@@ -262,7 +322,8 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
 {
     model->now = now;
     model->wall = wall;
-    model->generation++;
+    if (model->generation++ == 0) model->watched_since = now;
+    ring_push(&model->wall_history, (double)wall / 1e9);
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
         derive_member(model, member);

@@ -42,6 +42,15 @@ double histogram_observed(const struct histogram *before, const struct histogram
     return observed_below(continues(before, now) ? before : NULL, now, now->size - 1);
 }
 
+double histogram_above(const struct histogram *before, const struct histogram *now, double limit)
+{
+    size_t bucket = 0;
+    while (bucket < now->size && now->bounds[bucket] < limit) bucket++;
+    if (bucket == now->size) return 0;
+    return histogram_observed(before, now) -
+           observed_below(continues(before, now) ? before : NULL, now, bucket);
+}
+
 double histogram_quantile(const struct histogram *before, const struct histogram *now, double quantile)
 {
     if (!continues(before, now)) before = NULL;

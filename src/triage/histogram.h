@@ -19,6 +19,8 @@ void histogram_add(struct histogram *histogram, double bound, double count);
 /* The number of observations between the two scrapes. If a counter went backwards it was reset, and all of
  * `now` counts as new. `before` may be NULL. */
 double histogram_observed(const struct histogram *before, const struct histogram *now);
+/* The number of those observations that are certain to be above the limit. */
+double histogram_above(const struct histogram *before, const struct histogram *now, double limit);
 /* The quantile (0 to 1) of those observations, interpolated within its bucket as Prometheus does. Above the
  * last finite bound it is that bound. NAN if there were no observations. */
 double histogram_quantile(const struct histogram *before, const struct histogram *now, double quantile);

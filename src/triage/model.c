@@ -1,10 +1,12 @@
 #include "triage/model.h"
 
 #include "api/errors.h"
+#include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "client/endpoint.h"
+#include "triage/failure.h"
 #include "triage/model_internal.h"
 
 #include <assert.h>
@@ -42,10 +44,16 @@ struct model *model_new(int64_t interval)
     return model;
 }
 
+static void member_free(struct model_member *member)
+{
+    arena_free(member->report_arena);
+    free(member);
+}
+
 void model_free(struct model *model)
 {
     if (model == NULL) return;
-    for (size_t i = 0; i < model->member_count; i++) free(model->members[i]);
+    for (size_t i = 0; i < model->member_count; i++) member_free(model->members[i]);
     free(model);
 }
 
@@ -85,6 +93,7 @@ static struct model_member *add_member(struct model *model)
     member->failure_rate = member->proposal_rate = member->cpu = member->event_rate = NAN;
     member->fsync = member->commit = member->range = member->quota_used = NAN;
     member->fsync_typical = member->sent_rate = member->grant_rate = member->growth = NAN;
+    experience_init(&member->experience);
     model->members[model->member_count++] = member;
     return member;
 }
@@ -96,7 +105,7 @@ static void remove_member(struct model *model, struct model_member *member)
     for (; at + 1 < model->member_count; at++) model->members[at] = model->members[at + 1];
     model->member_count--;
     if (model->fsync_worst_member == member) model->fsync_worst_member = NULL;
-    free(member);
+    member_free(member);
 }
 
 bool model_same_endpoint(const char *a, const char *b)
@@ -303,15 +312,35 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
 void model_fail_status(struct model *model, uint64_t serial, struct model_failure failure)
 {
     struct model_member *member = model_member_by_serial(model, serial);
-    if (member != NULL) model_fail(&member->status, failure);
+    if (member == NULL) return;
+    model_fail(&member->status, failure);
+    if (failure.trouble == MODEL_REFUSED) experience_forget(&member->experience);
+}
+
+/* What the last process has counted and caused says nothing about the new one. */
+static void take_start(struct model *model, struct model_member *member, double started)
+{
+    if (isnan(started) || (member->start_count > 0 && fabs(started - member->starts[0]) < 1)) return;
+    if (member->start_count > 0) {
+        model_add_event(model, MODEL_NOTE, "%s has restarted", model_member_label(member).text);
+        experience_forget(&member->experience);
+    }
+    memmove(&member->starts[1], &member->starts[0], (MODEL_STARTS_MAX - 1) * sizeof(member->starts[0]));
+    member->starts[0] = started;
+    if (member->start_count < MODEL_STARTS_MAX) member->start_count++;
 }
 
 void model_apply_metrics(struct model *model, uint64_t serial, const struct scrape *scrape)
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL) return;
+    /* Behind a load balancer, the page may be that of any member. */
+    if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) return;
     answered(&member->metrics, scrape->at);
+    take_start(model, member, scrape->started);
     member->scrapes[member->scrape_next] = *scrape;
+    member->scrapes[member->scrape_next].own_reads = (double)member->experience.asked;
+    member->scrapes[member->scrape_next].own_failures = (double)member->experience.refused;
     member->scrape_next = (member->scrape_next + 1) % MODEL_WINDOW;
     if (member->scrape_count < MODEL_WINDOW) member->scrape_count++;
 }
@@ -375,6 +404,23 @@ static bool is_listed(const Etcdserverpb__MemberListResponse *list, uint64_t id)
     return false;
 }
 
+static bool comes_before(const struct model_member *a, const struct model_member *b)
+{
+    return a->name[0] != 0 && (b->name[0] == 0 || strverscmp(a->name, b->name) < 0);
+}
+
+/* Stable, so that rows without a name keep their places. */
+static void sort_members(struct model *model)
+{
+    for (size_t i = 1; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        size_t at = i;
+        for (; at > 0 && comes_before(member, model->members[at - 1]); at--)
+            model->members[at] = model->members[at - 1];
+        model->members[at] = member;
+    }
+}
+
 void model_apply_members(struct model *model, const Etcdserverpb__MemberListResponse *list, int64_t now,
                          int64_t wall)
 {
@@ -394,6 +440,7 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
         else
             remove_member(model, member);
     }
+    sort_members(model);
 }
 
 void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
@@ -416,6 +463,45 @@ void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__
     struct model_member *member = model_member_by_serial(model, serial);
     if (member != NULL)
         member->hash = (struct model_hash){hash->hash, hash->hash_revision, hash->compact_revision};
+}
+
+void model_apply_read(struct model *model, uint64_t serial, struct model_failure failure, int64_t took,
+                      int64_t now)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL) return;
+    bool has_failed = failure.why != NULL;
+    /* A member checks permissions once the cluster has agreed to the read. */
+    bool is_denied = has_failed && (failure.trouble == MODEL_FORBIDDEN || failure.trouble == MODEL_LOGIN);
+    /* These reads have not reached the member, and its status says why. */
+    if (has_failed && (failure_is_of_connection(failure.trouble) || failure.trouble == MODEL_LOGIN_REFUSED ||
+                       failure.trouble == MODEL_LOGIN_SLOW))
+        return;
+    member->experience.refused += has_failed;
+    experience_add_read(&member->experience, now, took, is_denied ? NULL : failure.why);
+}
+
+static void take_report(struct model *model, const Cetcdpb__Report *report, int64_t now)
+{
+    struct model_member *member = report == NULL ? NULL : model_find(model, report->member_id);
+    if (member == NULL) return;
+    int64_t made = now - (int64_t)report->age * MILLISECOND;
+    if (member->last_report != NULL && made < member->reported) return;
+    arena_free(member->report_arena);
+    member->report_arena = arena_new();
+    member->last_report = (const void *)message_copy(&report->base, member->report_arena);
+    member->reported = made;
+    if (member->report != NULL) member->report = member->last_report;
+}
+
+void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb__ConditionsResponse *response,
+                            int64_t now)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL || model_member_is_foreign(model, member)) return;
+    answered(&member->conditions, now);
+    take_report(model, response->report, now);
+    for (size_t i = 0; i < response->n_others; i++) take_report(model, response->others[i], now);
 }
 
 void model_apply_access(struct model *model, int64_t now)

@@ -5,6 +5,9 @@
  * as `const struct model *`. The model does no I/O, reads no clock and knows nothing about screens. Times are
  * passed in, in nanoseconds: `now` is monotonic, `wall` counts from 1970.
  *
+ * The verdict follows from what clients experience at each member (experience.h) and from who reaches whom
+ * (links.h). Findings then look for causes (findings.h).
+ *
  * Unknown numbers are NAN (or their has_... flag is false); views show them as "?" with the age of the last
  * answer.
  */
@@ -12,10 +15,12 @@
 #define TRIAGE_MODEL_H
 
 #include "base/buf.h"
+#include "triage/experience.h"
 #include "triage/ring.h"
 #include "triage/scrape.h"
 #include "triage/traffic.h"
 
+#include "conditions.pb-c.h"
 #include "rpc.pb-c.h"
 
 enum {
@@ -28,7 +33,9 @@ enum {
     MODEL_LEASES_SECONDS = 10,  /* between two lease lists: each has all leases */
     MODEL_ALARMS_MAX = 16,
     MODEL_ELECTIONS_MAX = 16,
-    MODEL_EVIDENCE_MAX = 6,
+    MODEL_EVIDENCE_MAX = 8,
+    MODEL_EPISODES_MAX = 16,
+    MODEL_STARTS_MAX = 8,
 };
 
 /* Why a question was not answered. Recordings store these numbers (tui/data/recording.h): add new kinds at
@@ -44,6 +51,7 @@ enum model_trouble {
     MODEL_EXPIRED,       /* a certificate has expired or is not yet valid */
     MODEL_LOGIN_REFUSED, /* wrong user name, password or token */
     MODEL_FORBIDDEN,     /* the user lacks permission */
+    MODEL_LOGIN_SLOW,    /* the login, which comes before the question, has not ended in time */
     MODEL_TROUBLES
 };
 
@@ -106,20 +114,34 @@ struct model_member {
     struct scrape scrapes[MODEL_WINDOW]; /* [scrape_next - 1] is the newest */
     size_t scrape_count, scrape_next;
 
+    double starts[MODEL_STARTS_MAX]; /* of its process, as seen here, newest first; seconds since 1970 */
+    size_t start_count;
+    struct series_history levels; /* of all its metrics */
+
+    /* What the member last said about itself, to us or to another member; etcd itself says nothing. */
+    struct model_fetch conditions;      /* our own question */
+    const Cetcdpb__Report *last_report; /* in report_arena; NULL: there has been none */
+    struct arena *report_arena;
+    int64_t reported; /* monotonic; when it was made */
+
+    struct experience experience;
+
     /* Derived by model_refresh; NAN: unknown. */
+    const Cetcdpb__Report *report; /* last_report while it is current; otherwise NULL */
     enum model_trouble trouble;
     bool is_foreign; /* belongs to another cluster and is left out of everything */
     bool is_up, is_fresh, has_metrics;
     bool is_isolated;  /* runs but knows no leader, while others have one */
-    bool is_connected; /* the leader reports a connection to it */
-    /* Its log has waited long for a write to finish; etcd does not report this, and hangs itself. */
-    bool disk_hangs;
-    double lag; /* entries behind the leader's index */
-    double put_rate, range_rate, delete_rate, txn_rate, failure_rate, proposal_rate, cpu; /* per second */
-    double event_rate;            /* to watchers, per second */
+    bool is_connected; /* it is the leader, or the leader reaches it */
+    bool disk_hangs;   /* its log has waited long for a write to finish */
+    double lag;        /* entries behind the leader's index */
+    double put_rate; /* keys written per second, also in transactions; the same on all members that keep up */
+    double range_rate, delete_rate, txn_rate, failure_rate, proposal_rate, cpu; /* per second */
+    double event_rate;                                                          /* to watchers, per second */
     double sent_rate;             /* bytes per second to clients */
     double grant_rate;            /* leases per second */
-    double growth;                /* of the database since it last shrank, bytes per second */
+    double growth;                /* of the database, bytes per second */
+    int64_t growth_span;          /* for how long that has been observed */
     int64_t grown_since;          /* monotonic */
     int64_t grown_from, grown_to; /* bytes */
     double fsync, commit, range;  /* 99th percentiles, in seconds */
@@ -127,7 +149,9 @@ struct model_member {
     double quota_used;            /* fraction */
     int64_t down_since;           /* wall; 0: it is up, or was never seen up */
     bool was_up, was_slow;
+    /* One value for each refresh, in seconds: model.wall_history has the times. */
     struct ring fsync_history, commit_history, round_trip_history;
+    struct ring read_history, write_history; /* experience.read_last and experience.write_p99 */
 };
 
 enum model_health {
@@ -143,7 +167,7 @@ enum model_answer { MODEL_NOT_KNOWN, MODEL_YES, MODEL_NO };
 struct model_verdict {
     enum model_health health;
     enum model_answer writes, reads; /* reads: linearizable ones */
-    int spare;                       /* how many more voters may fail; negative: unknown */
+    int spare;                       /* how many more voters may fail, whichever; negative: unknown */
     const char *why;                 /* why the health is MODEL_UNKNOWN, in a few words; otherwise "" */
 };
 
@@ -160,9 +184,13 @@ struct model_event {
 struct model_finding {
     const char *id; /* the rule's id, such as "member-down"; static */
     enum model_severity severity;
-    int64_t since;         /* wall */
-    uint64_t subject;      /* tells findings of one rule apart: a member's serial or cluster id, or 0 */
-    char text[MODEL_TEXT]; /* what is wrong, in one line */
+    Cetcdpb__Resource resource; /* what is at fault; unspecified if the evidence does not decide */
+    uint64_t member;            /* the serial of the member at fault; 0: none, or not one alone */
+    bool explains_symptoms;     /* clients suffer from it */
+    bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
+    int64_t since;              /* wall */
+    uint64_t subject;           /* tells findings of one rule apart: a member's serial or cluster id, or 0 */
+    char text[MODEL_TEXT];      /* what is wrong, in one line */
     char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT];
     size_t evidence_count;
     char cause[MODEL_TEXT * 2];   /* the likely cause */
@@ -171,14 +199,23 @@ struct model_finding {
     char check[MODEL_TEXT * 2];   /* how to see that it worked */
 };
 
+/* The memory of a finding that has been there lately. */
+struct model_episode {
+    struct model_finding finding; /* as last seen */
+    size_t times;                 /* how often it has come */
+    int64_t first, last;          /* wall; when it was seen */
+    bool is_present;
+};
+
 struct model {
     int64_t interval;
-    int64_t now, wall;   /* times of the last refresh */
-    int64_t begun;       /* wall; the first refresh at which a member answered; 0: none has */
-    uint64_t generation; /* number of refreshes so far */
-    bool is_glance;      /* the model gets only two refreshes, so rules cannot wait for more samples */
+    int64_t now, wall;     /* times of the last refresh */
+    int64_t begun;         /* wall; the first refresh at which a member answered; 0: none has */
+    uint64_t generation;   /* number of refreshes so far */
+    bool is_glance;        /* the model gets only a few refreshes, so rules cannot wait for more samples */
+    int64_t watched_since; /* monotonic; the first refresh */
 
-    struct model_member *members[MODEL_MEMBERS_MAX];
+    struct model_member *members[MODEL_MEMBERS_MAX]; /* sorted by name; those without one come last */
     size_t member_count;
     uint64_t next_serial;
     size_t endpoints_dropped; /* endpoints beyond MODEL_MEMBERS_MAX */
@@ -210,10 +247,13 @@ struct model {
     struct model_member *fsync_worst_member; /* NULL: none known */
     struct ring put_history, range_rate_history, proposal_history, commit_history, range_history,
         fsync_history;
+    struct ring wall_history; /* the time of each refresh, in seconds since 1970 */
 
     struct traffic traffic;
     struct model_finding findings[MODEL_FINDINGS_MAX]; /* most severe first */
     size_t finding_count;
+    struct model_episode episodes[MODEL_EPISODES_MAX];
+    size_t episode_count;
     struct model_event events[MODEL_EVENTS_MAX]; /* a ring */
     size_t event_count, event_next;
 };
@@ -249,6 +289,11 @@ void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserv
                             int64_t now);
 void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure);
 void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash);
+/* The result of a linearizable read at the member. failure.why is NULL if it succeeded. */
+void model_apply_read(struct model *model, uint64_t serial, struct model_failure failure, int64_t took,
+                      int64_t now);
+void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb__ConditionsResponse *response,
+                            int64_t now);
 /* Reading a key succeeded. */
 void model_apply_access(struct model *model, int64_t now);
 void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now);
@@ -266,6 +311,12 @@ int64_t model_age(const struct model *model, const struct model_fetch *fetch);
 /* One or two words, for a table column. */
 const char *model_trouble_name(enum model_trouble trouble);
 const char *model_health_name(enum model_health health);
+/* Whether the member is known to be etcd itself, which tells less than this program does. */
+bool model_member_is_original(const struct model_member *member);
+/* Seconds for which its log has been waiting for the disk; NAN: unknown. */
+double model_log_wait(const struct model_member *member);
+/* Seconds since its process has started; NAN: unknown. */
+double model_uptime(const struct model *model, const struct model_member *member);
 /* Whether both have the same host and port; the scheme is ignored. */
 bool model_same_endpoint(const char *a, const char *b);
 /* Whether the member answers and belongs to this cluster, so that it may be asked about the cluster. */

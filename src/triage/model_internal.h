@@ -13,7 +13,7 @@ enum model_trouble model_trouble_of(const struct model_member *member);
 
 /* Counts the members that answer, and decides whether the cluster accepts writes and reads. */
 void verdict_derive(struct model *model);
-/* Turns a healthy verdict into a degraded one if there are findings of at least a warning. */
+/* Turns a healthy verdict into a degraded one if clients suffer, or a finding is at least a warning. */
 void verdict_weigh(struct model *model);
 
 #endif

@@ -226,10 +226,11 @@ void rule_no_space(struct triage *triage)
 
 int64_t findings_quota_full_in(const struct model *model, const struct model_member *member)
 {
+    (void)model;
     if (!(member->growth > 0) || !(member->quota_used > 0)) return 0;
     double room = (double)member->db_size / member->quota_used - (double)member->db_size;
     double left = room / member->growth * 1e9;
-    return left < HORIZON * (double)(model->now - member->grown_since) ? (int64_t)left : 0;
+    return left < HORIZON * (double)member->growth_span ? (int64_t)left : 0;
 }
 
 void rule_quota_high(struct triage *triage)

@@ -14,7 +14,7 @@ static const struct {
     size_t at;
 } numbers[] = {
 #define FIELD(field) offsetof(struct scrape, field)
-    {"grpc_server_handled_total", "grpc_method", "Put", FIELD(puts)},
+    {"etcd_mvcc_put_total", NULL, NULL, FIELD(puts)},
     {"grpc_server_handled_total", "grpc_method", "Range", FIELD(ranges)},
     {"grpc_server_handled_total", "grpc_method", "DeleteRange", FIELD(deletes)},
     {"grpc_server_handled_total", "grpc_method", "Txn", FIELD(txns)},
@@ -38,6 +38,7 @@ static const struct {
     {"process_resident_memory_bytes", NULL, NULL, FIELD(resident)},
     {"process_cpu_seconds_total", NULL, NULL, FIELD(cpu)},
     {"process_open_fds", NULL, NULL, FIELD(open_files)},
+    {"process_max_fds", NULL, NULL, FIELD(open_files_limit)},
     {"process_start_time_seconds", NULL, NULL, FIELD(started)},
     {"etcd_server_disk_available_bytes", NULL, NULL, FIELD(disk_space)},
     {"etcd_server_log_write_wait_seconds", NULL, NULL, FIELD(log_wait)},
@@ -63,6 +64,11 @@ static const struct {
     {"etcd_disk_wal_fsync_duration_seconds_bucket", NULL, NULL, FIELD(fsync)},
     {"etcd_disk_backend_commit_duration_seconds_bucket", NULL, NULL, FIELD(commit)},
     {"grpc_server_handling_seconds_bucket", "grpc_method", "Range", FIELD(range)},
+    {"etcd_server_request_duration_seconds_bucket", "type", "Put", FIELD(write)},
+    {"etcd_server_request_duration_seconds_bucket", "type", "Txn", FIELD(write)},
+    {"etcd_server_request_duration_seconds_bucket", "type", "DeleteRange", FIELD(write)},
+    {"grpc_server_handling_seconds_bucket", "grpc_method", "Put", FIELD(write)},
+    {"grpc_server_handling_seconds_bucket", "grpc_method", "Txn", FIELD(write)},
 #undef FIELD
 };
 
@@ -89,14 +95,21 @@ const struct scrape_peer *scrape_peer(const struct scrape *scrape, uint64_t id)
     return NULL;
 }
 
-/* The row of the peer with this hexadecimal id; NULL if the text is no id or the table is full. */
-static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
+/* 0: the text is no hexadecimal id. */
+static uint64_t id_of(struct bytes text)
 {
     char hex[20];
-    if (text.size == 0 || text.size >= sizeof(hex)) return NULL;
+    if (text.size == 0 || text.size >= sizeof(hex)) return 0;
     memcpy(hex, text.data, text.size);
     hex[text.size] = 0;
-    uint64_t id = strtoull(hex, NULL, 16);
+    return strtoull(hex, NULL, 16);
+}
+
+/* The row of the peer with this id; NULL if the text is no id or the table is full. */
+static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
+{
+    uint64_t id = id_of(text);
+    if (id == 0) return NULL;
     struct scrape_peer *known = (struct scrape_peer *)(uintptr_t)scrape_peer(scrape, id);
     if (known != NULL || scrape->peer_count == SCRAPE_PEERS_MAX) return known;
     known = &scrape->peers[scrape->peer_count++];
@@ -116,7 +129,31 @@ static void take_peer_line(struct scrape *scrape, const struct metrics_line *lin
     } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_peer_received_bytes_total"))) {
         peer = take_peer(scrape, metrics_label(line, "From"));
         if (peer != NULL) peer->received = line->value;
+    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_network_snapshot_send_inflights_total"))) {
+        peer = take_peer(scrape, metrics_label(line, "To"));
+        if (peer != NULL) peer->snapshots = line->value;
+    } else if (bytes_equal(line->name, BYTES_LITERAL("etcd_server_id"))) {
+        scrape->server_id = id_of(metrics_label(line, "server_id"));
     }
+}
+
+/* Streams end with an error as a matter of course, and the collector itself makes most other calls. */
+static bool is_call_of_clients(struct bytes method)
+{
+    static const char *const methods[] = {"Range", "Put", "DeleteRange", "Txn", "LeaseGrant", "Authenticate"};
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+        if (bytes_equal(method, bytes_from_string(methods[i]))) return true;
+    return false;
+}
+
+static void take_calls(struct scrape *scrape, const struct metrics_line *line)
+{
+    struct bytes code = metrics_label(line, "grpc_code");
+    if (!bytes_equal(code, BYTES_LITERAL("OK"))) add(&scrape->rpc_failures, line->value);
+    if (!(line->value > 0) || !is_call_of_clients(metrics_label(line, "grpc_method"))) return;
+    for (int i = 0; i < GRPC_CODES; i++)
+        if (bytes_equal(code, bytes_from_string(grpc_code_name((enum grpc_code)i))))
+            scrape->calls[i] += line->value;
 }
 
 static void take_version(struct scrape *scrape, const struct metrics_line *line)
@@ -143,6 +180,12 @@ static void take_line(struct scrape *scrape, const struct metrics_line *line)
             add((double *)(void *)(base + numbers[i].at), line->value);
     for (size_t i = 0; i < HISTOGRAMS; i++) {
         if (!fits(line, histograms[i].name, histograms[i].label, histograms[i].value)) continue;
+        if (histograms[i].at == offsetof(struct scrape, write)) {
+            /* The two sources have different bounds, so only the first on the page counts. */
+            bool is_of_grpc = bytes_starts_with(line->name, BYTES_LITERAL("grpc"));
+            if (scrape->write.size == 0) scrape->write_is_of_grpc = is_of_grpc;
+            if (scrape->write_is_of_grpc != is_of_grpc) continue;
+        }
         char bound[32];
         struct bytes text = metrics_label(line, "le");
         if (text.size == 0 || text.size >= sizeof(bound)) continue;
@@ -151,9 +194,7 @@ static void take_line(struct scrape *scrape, const struct metrics_line *line)
         histogram_add((struct histogram *)(void *)(base + histograms[i].at), strtod(bound, NULL),
                       line->value);
     }
-    if (bytes_equal(line->name, BYTES_LITERAL("grpc_server_handled_total")) &&
-        !bytes_equal(metrics_label(line, "grpc_code"), BYTES_LITERAL("OK")))
-        add(&scrape->rpc_failures, line->value);
+    if (bytes_equal(line->name, BYTES_LITERAL("grpc_server_handled_total"))) take_calls(scrape, line);
     take_peer_line(scrape, line);
     take_version(scrape, line);
 }
@@ -163,7 +204,12 @@ void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
     *scrape = (struct scrape){.at = at, .rpc_failures = NAN};
     for (size_t i = 0; i < NUMBERS; i++) *(double *)(void *)((char *)scrape + numbers[i].at) = NAN;
     struct metrics_line line;
-    while (metrics_text_next(&page, &line)) take_line(scrape, &line);
+    struct series_reader reader;
+    series_begin(&reader, &scrape->all);
+    for (struct bytes before = page; metrics_text_next(&page, &line); before = page) {
+        take_line(scrape, &line);
+        series_take(&reader, bytes_of(before.data, (size_t)(line.name.data - before.data)), &line);
+    }
 }
 
 double scrape_rate(double before, double now, int64_t nanoseconds)

@@ -3,7 +3,9 @@
 #define TRIAGE_SCRAPE_H
 
 #include "base/bytes.h"
+#include "base/grpc_code.h"
 #include "triage/histogram.h"
+#include "triage/series.h"
 
 #include <stdbool.h>
 
@@ -19,16 +21,21 @@ struct scrape_peer {
     double active;        /* 1: connected, 0: not */
     double sent_failures; /* counter */
     double received;      /* counter: bytes */
+    double snapshots;     /* on their way to it */
 };
 
 /* Values missing from the page are NAN. Counters count from the member's start. */
 struct scrape {
-    int64_t at;                         /* arrival time; ns, monotonic */
-    double puts, ranges, deletes, txns; /* counters: RPCs handled */
-    double rpc_failures;                /* counter: RPCs that did not end with OK */
-    double proposals_committed;         /* counter */
-    double proposals_applied;           /* counter */
-    double proposals_failed;            /* counter */
+    int64_t at;                     /* arrival time; ns, monotonic */
+    uint64_t server_id;             /* 0: not reported */
+    double puts;                    /* counter: keys written, also in transactions */
+    double ranges, deletes, txns;   /* counters: RPCs handled */
+    double calls[GRPC_CODES];       /* counters: unary calls for keys, leases and logins, by their code */
+    double own_reads, own_failures; /* counters: the collector's among those; set by the model */
+    double rpc_failures;            /* counter: RPCs that did not end with OK */
+    double proposals_committed;     /* counter */
+    double proposals_applied;       /* counter */
+    double proposals_failed;        /* counter */
     double proposals_pending;
     double leader_changes;                  /* counter */
     double slow_applies, slow_read_indexes; /* counters */
@@ -39,7 +46,7 @@ struct scrape {
     double quota, db_size, db_in_use; /* bytes */
     double resident;                  /* bytes */
     double cpu;                       /* counter: seconds */
-    double open_files;
+    double open_files, open_files_limit;
     double log_wait;       /* seconds without a finished write, while some wait; NAN with etcd itself */
     double disk_space;     /* bytes left on the disk; NAN with etcd itself, which does not say */
     double started;        /* seconds since 1970 */
@@ -58,6 +65,9 @@ struct scrape {
     struct scrape_peer peers[SCRAPE_PEERS_MAX];
     size_t peer_count;
     struct histogram fsync, commit, range;
+    struct histogram write; /* from request to answer; etcd 3.5 needs --metrics=extensive for it */
+    bool write_is_of_grpc;
+    struct series all;
 };
 
 /* Returns NULL if the page does not mention the peer. */

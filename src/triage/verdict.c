@@ -1,5 +1,6 @@
-/* verdict: counts the members that answer, and decides whether the cluster accepts writes and reads. It never
- * concludes anything from members that could not be asked. */
+/* verdict: decides whether the cluster accepts writes and reads, and how many voters may fail. It goes by what
+ * clients experience, and never concludes anything from members that could not be asked. */
+#include "triage/links.h"
 #include "triage/model_internal.h"
 
 #include <math.h>
@@ -18,10 +19,10 @@ const char *model_health_name(enum model_health health)
 const char *model_trouble_name(enum model_trouble trouble)
 {
     static const char *const names[] = {
-        [MODEL_ANSWERS] = "asking",      [MODEL_REFUSED] = "down",    [MODEL_UNREACHABLE] = "away",
-        [MODEL_HANGS] = "hangs",         [MODEL_TLS] = "TLS refused", [MODEL_LOGIN] = "login",
-        [MODEL_OTHER_TROUBLE] = "fails", [MODEL_EXPIRED] = "expired", [MODEL_LOGIN_REFUSED] = "login",
-        [MODEL_FORBIDDEN] = "login",
+        [MODEL_ANSWERS] = "asking",      [MODEL_REFUSED] = "down",     [MODEL_UNREACHABLE] = "away",
+        [MODEL_HANGS] = "hangs",         [MODEL_TLS] = "TLS refused",  [MODEL_LOGIN] = "login",
+        [MODEL_OTHER_TROUBLE] = "fails", [MODEL_EXPIRED] = "expired",  [MODEL_LOGIN_REFUSED] = "login",
+        [MODEL_FORBIDDEN] = "login",     [MODEL_LOGIN_SLOW] = "login",
     };
     return names[trouble];
 }
@@ -30,6 +31,8 @@ enum model_trouble model_trouble_of(const struct model_member *member)
 {
     if (member->is_fresh || member->is_foreign || !member->status.asked) return MODEL_ANSWERS;
     if (member->status.good) return MODEL_HANGS; /* it answered once and has been silent since */
+    /* If the page of metrics, which needs no login, does not come either, the login is not to blame. */
+    if (member->status.trouble == MODEL_LOGIN_SLOW && !member->metrics.good) return MODEL_HANGS;
     return member->status.trouble;
 }
 
@@ -39,11 +42,10 @@ static bool is_member(const struct model *model, const struct model_member *memb
     return !member->is_foreign && (member->listed || model->member_list.answered == 0);
 }
 
-/* A member that has just started may not know the leader yet. */
-static bool is_young(const struct model *model, const struct model_member *member)
+double model_log_wait(const struct model_member *member)
 {
-    double started = member->has_metrics ? model_scrape(member, 0)->started : NAN;
-    return (double)model->wall / 1e9 - started < YOUNG_SECONDS;
+    if (member->report != NULL) return member->report->log_wait / 1e3;
+    return member->has_metrics ? model_scrape(member, 0)->log_wait : NAN;
 }
 
 static void derive_connections(struct model *model)
@@ -51,20 +53,18 @@ static void derive_connections(struct model *model)
     const struct model_member *leader = model_find(model, model->leader);
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
-        const struct scrape_peer *peer = leader == NULL || !leader->has_metrics || !member->has_id
-                                             ? NULL
-                                             : scrape_peer(model_scrape(leader, 0), member->id);
         bool was_isolated = member->is_isolated;
-        member->is_isolated =
-            member->is_up && member->leader == 0 && model->leader != 0 && !is_young(model, member);
+        /* A member that has just started may not know the leader yet. */
+        member->is_isolated = member->is_up && member->leader == 0 && model->leader != 0 &&
+                              !(model_uptime(model, member) < YOUNG_SECONDS);
         if (member->is_isolated && !was_isolated)
             model_add_event(model, MODEL_WARNING, "%s has lost the leader", model_member_label(member).text);
         if (was_isolated && member->is_up && member->leader != 0)
             model_add_event(model, MODEL_NOTE, "%s follows the leader again",
                             model_member_label(member).text);
-        member->is_connected = member == leader || (peer != NULL && peer->active > 0);
-        member->disk_hangs =
-            member->is_up && member->has_metrics && model_scrape(member, 0)->log_wait >= DISK_HANGS_SECONDS;
+        member->is_connected =
+            member == leader || (leader != NULL && link_carries(link_of(model, leader, member).state));
+        member->disk_hangs = model_log_wait(member) >= DISK_HANGS_SECONDS;
     }
 }
 
@@ -96,6 +96,7 @@ static void judge_without_answers(struct model *model, size_t refused)
         [MODEL_EXPIRED] = "certificate expired",
         [MODEL_LOGIN_REFUSED] = "login refused",
         [MODEL_FORBIDDEN] = "login refused",
+        [MODEL_LOGIN_SLOW] = "login is slow",
     };
     struct model_verdict *verdict = &model->verdict;
     if (model->member_list.answered != 0 && refused > model->voters - model->voters / 2 - 1) {
@@ -112,20 +113,41 @@ static void judge_without_answers(struct model *model, size_t refused)
 static bool is_dead(const struct model *model, const struct model_member *member)
 {
     bool is_lost = false;
-    if (member->trouble != MODEL_REFUSED || !member->has_id) return false;
+    if (member->trouble != MODEL_REFUSED) return false;
     for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *witness = model->members[i];
-        if (!witness->is_up || !witness->has_metrics) continue;
-        const struct scrape_peer *peer = scrape_peer(model_scrape(witness, 0), member->id);
-        if (peer != NULL && peer->active > 0) return false;
-        is_lost |= peer != NULL && peer->active == 0;
+        if (!model->members[i]->is_up) continue;
+        enum link_state state = link_of(model, model->members[i], member).state;
+        if (link_carries(state)) return false;
+        is_lost |= state == LINK_CUT;
     }
     return is_lost;
 }
 
+/* Whether the voter would do its part if others failed. Of one that we cannot ask, the leader's connection
+ * says nothing if it hangs: that of a stopped process stays open for a while. */
+static bool is_dependable(const struct model_member *member)
+{
+    const struct experience *experience = &member->experience;
+    if (member->disk_hangs || member->is_isolated) return false;
+    if (member->report != NULL && (member->report->is_stopping || !member->report->is_serving)) return false;
+    if (!member->is_up) return member->is_connected && (member->trouble != MODEL_HANGS || member->report);
+    return !experience->cannot_read && !experience->writes_are_stuck &&
+           !(experience->reads_are_bad && experience->reads_failed > 0);
+}
+
+/* Voters that all reach each other can elect a leader among themselves, whichever others fail. */
+static int count_spare(const struct model *model, uint64_t dependable)
+{
+    int quorum = (int)(model->voters / 2 + 1);
+    int certain = links_count_meshed(model, dependable, false) - quorum;
+    int possible = links_count_meshed(model, dependable, true) - quorum;
+    return certain > 0 ? certain : possible > 0 ? -1 : 0;
+}
+
 void verdict_derive(struct model *model)
 {
-    size_t refused = 0, alive = 0, hung = 0, dead = 0;
+    size_t refused = 0, hung = 0, dead = 0, unread = 0;
+    uint64_t dependable = 0;
     struct model_verdict *verdict = &model->verdict;
     derive_connections(model);
     *verdict = (struct model_verdict){.health = MODEL_UNKNOWN, .spare = -1, .why = ""};
@@ -136,28 +158,32 @@ void verdict_derive(struct model *model)
         if (member->is_learner || !is_member(model, member)) continue;
         model->voters++;
         model->voters_up += member->is_up;
-        /* The connection of a stopped process stays open for a while. */
+        unread += member->is_up && member->experience.cannot_read;
         hung += member->disk_hangs;
-        alive += !member->is_isolated && !member->disk_hangs &&
-                 (member->is_up || (member->is_connected && member->trouble != MODEL_HANGS));
         dead += is_dead(model, member);
         refused += member->trouble == MODEL_REFUSED;
+        if (is_dependable(member)) dependable |= UINT64_C(1) << i;
     }
     size_t quorum = model->voters / 2 + 1;
     if (model->members_up == 0) {
         judge_without_answers(model, refused);
         return;
     }
+    const struct model_member *leader = model_find(model, model->leader);
+    bool has_quorum = model->leader != 0 && model->voters - dead >= quorum;
     verdict->writes = verdict->reads =
-        model->leader == 0 || model->voters - dead < quorum ? MODEL_NO : MODEL_YES;
-    if (model->alarm_count > 0 || model->voters - dead - hung < quorum) verdict->writes = MODEL_NO;
-    if (model->member_list.answered != 0) verdict->spare = alive > quorum ? (int)(alive - quorum) : 0;
+        has_quorum && (unread == 0 || unread < model->voters_up) ? MODEL_YES : MODEL_NO;
+    if (model->alarm_count > 0 || model->voters < quorum + dead + hung ||
+        (leader != NULL && leader->experience.writes_are_stuck))
+        verdict->writes = MODEL_NO;
+    if (model->member_list.answered != 0) verdict->spare = count_spare(model, dependable);
     verdict->health = verdict->writes == MODEL_NO ? MODEL_CRITICAL : MODEL_HEALTHY;
 }
 
 void verdict_weigh(struct model *model)
 {
     if (model->verdict.health != MODEL_HEALTHY) return;
-    if (model->finding_count > 0 && model->findings[0].severity >= MODEL_WARNING)
-        model->verdict.health = MODEL_DEGRADED;
+    bool is_bad = model->finding_count > 0 && model->findings[0].severity >= MODEL_WARNING;
+    for (size_t i = 0; i < model->member_count; i++) is_bad |= model->members[i]->experience.is_bad;
+    if (is_bad) model->verdict.health = MODEL_DEGRADED;
 }

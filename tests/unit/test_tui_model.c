@@ -142,7 +142,8 @@ static void members_wait_until_endpoints_are_identified(void **state)
     answer_status(model, 0, 2, 2, 7);
     list_members(model, 3);
     assert_int_equal(model->member_count, 3);
-    assert_string_equal(model->members[0]->name, "m2");
+    assert_string_equal(model->members[0]->name, "m1"); /* sorted by name */
+    assert_string_equal(model->members[1]->endpoint, "alias-of-one:2379");
     model_free(model);
 }
 

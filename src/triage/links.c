@@ -1,0 +1,157 @@
+#include "triage/links.h"
+
+#include "base/duration.h"
+
+#include <math.h>
+
+#define SILENCE         (3 * SECOND) /* members exchange something every two seconds, even if idle */
+#define UNACKNOWLEDGED  1000         /* ms */
+#define LOSS_HIGH       0.05
+#define ROUND_TRIP_HIGH (EXPERIENCE_SLOW / 2)
+#define BREAKS_WINDOW   30000 /* ms */
+#define BREAKS_APART    1000  /* ms; both streams of a link break at once */
+
+enum { LOST_LEAST = 4, BREAKS_MANY = 2 };
+
+bool link_carries(enum link_state state)
+{
+    return state != LINK_UNKNOWN && state != LINK_CUT;
+}
+
+const char *link_state_name(enum link_state state)
+{
+    static const char *const names[] = {"unknown", "whole", "slow", "lossy", "one-way", "cut"};
+    return names[state];
+}
+
+/* ---- From a report ---- */
+
+/* Those that ended a run of the other member are not the link's. */
+static size_t count_breaks(const Cetcdpb__Report *report, uint64_t peer, double peer_uptime)
+{
+    size_t most = 0;
+    for (size_t i = 0; i < report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = report->conditions[i];
+        size_t count = 0;
+        uint32_t next = 0;
+        if (condition->peer != peer || condition->resource != CETCDPB__RESOURCE__LINK) continue;
+        for (size_t k = 0; k < condition->n_recent; k++) {
+            uint32_t age = condition->recent[k]->age;
+            if (age > BREAKS_WINDOW || !(age / 1e3 < peer_uptime - 5) || age < next) continue;
+            count++;
+            next = age + BREAKS_APART;
+        }
+        if (count > most) most = count;
+    }
+    return most;
+}
+
+static struct link reported_link(const struct model *model, const Cetcdpb__Report *report,
+                                 const Cetcdpb__Link *told, const struct model_member *to)
+{
+    struct link link = {
+        .round_trip = told->round_trip_us > 0 ? told->round_trip_us / 1e6 : NAN,
+        .loss = told->packets > 0 ? fmin(1, (double)told->packets_lost / told->packets) : NAN,
+        .breaks = count_breaks(report, to->id, model_uptime(model, to)),
+        .error = told->dial_error,
+    };
+    bool is_open = told->send_error[0] == 0, can_dial = told->dial_error[0] == 0;
+    bool is_silent = told->silence * MILLISECOND > SILENCE;
+    if (told->unacknowledged >= UNACKNOWLEDGED)
+        link.host_is_silent = MODEL_YES;
+    else if (is_open)
+        link.host_is_silent = MODEL_NO;
+    if (is_silent || link.host_is_silent == MODEL_YES || (!can_dial && !is_open))
+        link.state = LINK_CUT;
+    else if (!can_dial)
+        link.state = LINK_ONE_WAY;
+    else if ((told->packets_lost >= LOST_LEAST && link.loss >= LOSS_HIGH) || link.breaks >= BREAKS_MANY)
+        link.state = LINK_LOSSY;
+    else
+        link.state = link.round_trip >= ROUND_TRIP_HIGH ? LINK_SLOW : LINK_WHOLE;
+    if (can_dial && !is_open && told->silence >= told->age && !is_silent) link.state = LINK_UNKNOWN; /* new */
+    return link;
+}
+
+/* ---- From metrics ---- */
+
+/* Whether `member` has received messages from the other one lately. */
+static enum model_answer hears(const struct model_member *member, uint64_t other)
+{
+    const struct scrape *now = model_scrape(member, 0);
+    const struct scrape_peer *last = scrape_peer(now, other);
+    for (size_t age = 1; last != NULL && age < member->scrape_count; age++) {
+        const struct scrape *scrape = model_scrape(member, age);
+        const struct scrape_peer *before = scrape_peer(scrape, other);
+        if (before != NULL && before->received < last->received) return MODEL_YES;
+        if (now->at - scrape->at >= SILENCE / 2) return last->received > 0 ? MODEL_NO : MODEL_NOT_KNOWN;
+    }
+    return MODEL_NOT_KNOWN;
+}
+
+/* Some releases take minutes to give up a dead connection. But a leader and its followers talk all the time,
+ * and a member that knows no leader asks all others for votes. */
+static enum link_state scraped_state(const struct model *model, const struct model_member *from,
+                                     const struct model_member *to)
+{
+    const struct scrape_peer *peer = scrape_peer(model_scrape(from, 0), to->id),
+                             *first = scrape_peer(model_scrape(from, from->scrape_count - 1), to->id);
+    if (peer == NULL || isnan(peer->active)) return LINK_UNKNOWN;
+    if (peer->active == 0) return LINK_CUT;
+    enum model_answer heard = hears(from, to->id);
+    bool has_leader = from->id == model->leader || to->id == model->leader;
+    bool is_settled = model->wall - model->leader_since >= SILENCE || !model->leader_since_is_known;
+    if (has_leader && is_settled && heard == MODEL_NO) return LINK_CUT;
+    if (from->is_isolated && heard != MODEL_YES && hears(from, model->leader) != MODEL_YES) return LINK_CUT;
+    bool has_restarted =
+        !(model_uptime(model, to) > (double)MODEL_WINDOW * (double)model->interval / 1e9 + 5);
+    if (first != NULL && peer->sent_failures > first->sent_failures && !has_restarted) return LINK_LOSSY;
+    return LINK_WHOLE;
+}
+
+struct link link_of(const struct model *model, const struct model_member *from, const struct model_member *to)
+{
+    struct link link = {.state = LINK_UNKNOWN, .round_trip = NAN, .loss = NAN, .error = ""};
+    if (from == to || !to->has_id || from->is_foreign) return link;
+    for (size_t i = 0; from->report != NULL && i < from->report->n_links; i++)
+        if (from->report->links[i]->peer == to->id)
+            return reported_link(model, from->report, from->report->links[i], to);
+    if (from->has_metrics) link.state = scraped_state(model, from, to);
+    return link;
+}
+
+/* ---- Sets of members ---- */
+
+static bool is_reliable(const struct model *model, const struct model_member *a, const struct model_member *b,
+                        bool trusts_unknown)
+{
+    enum link_state there = link_of(model, a, b).state, back = link_of(model, b, a).state;
+    if (there == LINK_UNKNOWN && back == LINK_UNKNOWN) return trusts_unknown;
+    return there <= LINK_WHOLE && back <= LINK_WHOLE;
+}
+
+/* Leaves out the member with the most bad links, until none are left. */
+int links_count_meshed(const struct model *model, uint64_t among, bool trusts_unknown)
+{
+    uint64_t bad[MODEL_MEMBERS_MAX] = {0};
+    for (size_t i = 0; i < model->member_count; i++)
+        for (size_t k = 0; k < i && (among >> i & 1) != 0; k++) {
+            if ((among >> k & 1) == 0 ||
+                is_reliable(model, model->members[i], model->members[k], trusts_unknown))
+                continue;
+            bad[i] |= UINT64_C(1) << k;
+            bad[k] |= UINT64_C(1) << i;
+        }
+    for (;;) {
+        size_t worst = 0;
+        int most = 0;
+        for (size_t i = 0; i < model->member_count; i++) {
+            int count = (among >> i & 1) != 0 ? __builtin_popcountll(bad[i] & among) : 0;
+            if (count <= most) continue;
+            most = count;
+            worst = i;
+        }
+        if (most == 0) return __builtin_popcountll(among);
+        among &= ~(UINT64_C(1) << worst);
+    }
+}
