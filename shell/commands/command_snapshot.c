@@ -1,4 +1,5 @@
 /* snapshot: saves a snapshot of the backend to a file. */
+#include "base/duration.h"
 #include "fs/fs.h"
 #include "fs/replacement.h"
 #include "fs/space.h"
@@ -11,6 +12,7 @@
 #include <errno.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* The stream contains the database and then its SHA-256 checksum, which stays in the file. A database
  * consists of whole pages of at least this size, so the remainder shows whether the checksum is present. */
@@ -18,6 +20,10 @@ enum {
     CHECKSUM_SIZE = 32,
     SECTOR_SIZE = 512,
 };
+
+/* After so long without data, the command says what it waits for: the first time, and from then on. */
+#define SILENCE_FIRST (3 * SECOND)
+#define SILENCE_AGAIN (30 * SECOND)
 
 struct download {
     struct replacement file;
@@ -87,6 +93,38 @@ static struct error *as_error(struct client_error *failure)
     return error;
 }
 
+/* The stream waits for a connection without a word. A short call to the same member ends with the reason. */
+static void explain_silence(struct shell *shell, const struct download *download, const char *endpoint)
+{
+    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const struct client_call_options options = {.deadline = client_deadline_after(SECOND),
+                                                .endpoint = endpoint};
+    ProtobufCMessage *response;
+    struct client_error *error =
+        blocking_call(shell->client, CLIENT_STATUS, &request.base, &options, shell->arena, &response);
+    const char *reason = error == NULL || !error->local ? "the member answers, but sends no data"
+                         : error->cause != NULL         ? error->cause
+                                                        : "the member does not answer";
+    const struct log_field fields[] = {
+        LOG_STRING("endpoint", endpoint != NULL ? endpoint : blocking_endpoint(shell->client, 0)),
+        LOG_SIZE("received", download->size),
+        LOG_STRING("reason", reason),
+    };
+    shell_log(shell, LOG_WARN, "still waiting for the snapshot; --command-timeout sets a limit", fields, 3);
+    client_error_free(error);
+}
+
+/* Returns false after an interrupt. */
+static bool next_event(struct shell *shell, const struct download *download, const char *endpoint,
+                       struct blocking_inbox *inbox, struct blocking_event *event)
+{
+    for (int64_t silence = SILENCE_FIRST;; silence = SILENCE_AGAIN) {
+        enum blocking_wait result = blocking_next(inbox, client_deadline_after(silence), event);
+        if (result != BLOCKING_TIMEOUT) return result == BLOCKING_EVENT;
+        explain_silence(shell, download, endpoint);
+    }
+}
+
 static struct error *receive(struct shell *shell, struct download *download,
                              const struct client_call_options *options)
 {
@@ -96,7 +134,7 @@ static struct error *receive(struct shell *shell, struct download *download,
     struct error *error = NULL;
     for (bool more = true; more && error == NULL;) {
         struct blocking_event event;
-        if (blocking_next(inbox, 0, &event) == BLOCKING_INTERRUPTED) {
+        if (!next_event(shell, download, options->endpoint, inbox, &event)) {
             error = error_new(ERROR_CANCELED, "context canceled");
             break;
         }
@@ -191,6 +229,13 @@ static int run_save(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot save expects one argument <filename>");
+    const char *path = word_string(&line->words, 0);
+    if (strcmp(path, "-") == 0) {
+        if (isatty(STDOUT_FILENO))
+            return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                              "a snapshot is not written to a terminal: name a file, or pipe the output");
+        path = "/dev/stdout";
+    }
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     const struct flag_value *endpoints = flag_find(&line->flags, "endpoints");
@@ -201,7 +246,6 @@ static int run_save(struct shell *shell, const struct invocation *line)
         options.endpoint = pick_endpoint(shell, endpoints);
         if (options.endpoint == NULL) return SHELL_INTERRUPTED;
     }
-    const char *path = word_string(&line->words, 0);
     struct download download = {.digest = EVP_MD_CTX_new()};
     EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL);
     /* Large databases take long, so there is no time limit unless one was given. */
@@ -218,12 +262,14 @@ static int run_save(struct shell *shell, const struct invocation *line)
     return status;
 }
 
-static const struct command snapshot_save = {.name = "save",
-                                             .usage = "<filename>",
-                                             .summary = "Saves one member's database in a file, as a backup",
-                                             .flags = save_flags,
-                                             .run = run_save,
-                                             .takes = {WORD_FILE}};
+static const struct command snapshot_save = {
+    .name = "save",
+    .usage = "<filename>",
+    .summary = "Saves one member's database in a file, as a backup",
+    .description = "With - as the file, the snapshot goes to the standard output.",
+    .flags = save_flags,
+    .run = run_save,
+    .takes = {WORD_FILE}};
 
 /* ---- what has moved to etcdutl ---- */
 

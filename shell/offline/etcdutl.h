@@ -27,6 +27,12 @@ int etcdutl_take_format(struct shell *shell, const struct invocation *line);
 /* NULL, or ERROR_NOT_FOUND with the text of stat(2) in Go's form. */
 struct error *etcdutl_stat(const char *path) __attribute__((warn_unused_result));
 
+/* $TMPDIR, or /tmp. */
+const char *etcdutl_temporary_folder(void);
+/* What root creates is of no use to a server that runs as another user. So this gives `path` and all below it to
+ * the owner of `like`. Does nothing for other users, who cannot give files away. */
+struct error *etcdutl_give_to_owner(const char *path, const char *like) __attribute__((warn_unused_result));
+
 void etcdutl_sha1(struct bytes data, uint8_t digest[20]);
 
 #endif

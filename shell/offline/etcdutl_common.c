@@ -3,9 +3,12 @@
 #include "shell/offline/etcdutl.h"
 
 #include <errno.h>
+#include <fts.h>
 #include <openssl/sha.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 static void append_time(struct buf *line)
 {
@@ -69,6 +72,30 @@ struct error *etcdutl_stat(const char *path)
     if (stat(path, &status) == 0) return NULL;
     if (errno == ENOENT) return error_new(ERROR_NOT_FOUND, "stat %s: no such file or directory", path);
     return error_system(errno, "stat %s", path);
+}
+
+const char *etcdutl_temporary_folder(void)
+{
+    const char *folder = getenv("TMPDIR");
+    return folder == NULL || folder[0] == 0 ? "/tmp" : folder;
+}
+
+struct error *etcdutl_give_to_owner(const char *path, const char *like)
+{
+    struct stat owner;
+    if (geteuid() != 0 || stat(like, &owner) != 0 || owner.st_uid == 0) return NULL;
+    char *roots[] = {(char *)(uintptr_t)path, NULL};
+    FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+    if (tree == NULL) return error_system(errno, "open %s", path);
+    struct error *error = NULL;
+    for (const FTSENT *entry; error == NULL && (entry = fts_read(tree)) != NULL;) {
+        bool is_ours = entry->fts_info == FTS_F || entry->fts_info == FTS_DP;
+        if (!is_ours || strcmp(entry->fts_name, "lost+found") == 0) continue;
+        if (lchown(entry->fts_path, owner.st_uid, owner.st_gid) != 0)
+            error = error_system(errno, "give %s to the owner of %s", entry->fts_path, like);
+    }
+    fts_close(tree);
+    return error;
 }
 
 void etcdutl_sha1(struct bytes data, uint8_t digest[20])

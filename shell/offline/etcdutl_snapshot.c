@@ -4,6 +4,7 @@
 #include "member/snapshot_file.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
+#include "shell/offline/snapshot_input.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -78,16 +79,24 @@ static const struct presentation present_status = {.by_format = {
                                                        [OUTPUT_TABLE] = status_table,
                                                    }};
 
+static struct error *open_as_file(struct snapshot_input *input, struct shell *shell, const char *word)
+{
+    TRY(snapshot_input_open(input, shell, word));
+    TRY(snapshot_input_spool(input));
+    return etcdutl_stat(input->path);
+}
+
 static int run_status(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot status requires exactly one argument");
     int result = etcdutl_take_format(shell, line);
     if (result != SHELL_OK) return result;
-    const char *path = word_string(&line->words, 0);
+    struct snapshot_input input;
     struct snapshot_status status;
-    struct error *error = etcdutl_stat(path);
-    if (error == NULL) error = snapshot_file_status(fs_real(), path, &status);
+    struct error *error = open_as_file(&input, shell, word_string(&line->words, 0));
+    if (error == NULL) error = snapshot_file_status(fs_real(), input.path, &status);
+    snapshot_input_close(&input);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
     return shell_show(shell, &present_status, &status, NULL);
 }
@@ -118,25 +127,37 @@ static const struct presentation present_verified = {.by_format = {
                                                          [OUTPUT_TABLE] = status_table,
                                                      }};
 
+/* The first line is etcd's. */
+static int fail_on_snapshot(struct shell *shell, const struct snapshot_input *input, struct error *error)
+{
+    bool is_damaged = error_is(error, ERROR_CORRUPT) && input->path == input->name;
+    etcdutl_fail(shell, SHELL_FAILED, error);
+    if (is_damaged)
+        shell_print_error(shell, "`etcdutl doctor %s` tells what is in this file and what can be saved.\n",
+                          input->name);
+    return SHELL_FAILED;
+}
+
 static int run_verify(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot verify requires exactly one argument");
     int result = etcdutl_take_format(shell, line);
     if (result != SHELL_OK) return result;
-    const char *path = word_string(&line->words, 0);
+    struct snapshot_input input;
     struct snapshot_status status;
-    struct error *error = etcdutl_stat(path);
+    struct error *error = open_as_file(&input, shell, word_string(&line->words, 0));
     if (error == NULL)
-        error = member_verify_snapshot(fs_real(), path, flag_bool(&line->flags, "skip-hash-check"));
-    if (error == NULL) error = snapshot_file_status(fs_real(), path, &status);
-    if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
-    return shell_show(shell, &present_verified, &status, path);
+        error = member_verify_snapshot(fs_real(), input.path, flag_bool(&line->flags, "skip-hash-check"));
+    if (error == NULL) error = snapshot_file_status(fs_real(), input.path, &status);
+    snapshot_input_close(&input);
+    if (error != NULL) return fail_on_snapshot(shell, &input, error);
+    return shell_show(shell, &present_verified, &status, input.name);
 }
 
 static const struct flag verify_flags[] = {
     {"skip-hash-check", 0, FLAG_BOOL, "false",
-     "Do not check the checksum; a db file copied from a data directory has none", NULL},
+     "Do not check the file's SHA-256; a db file copied from a data directory has none", NULL},
     {0},
 };
 
@@ -167,7 +188,7 @@ const struct flag etcdutl_restore_flags[] = {
     {"name", 0, FLAG_STRING, "default", "Which member of --initial-cluster this is", NULL},
     PROGRESS_FLAG,
     {"skip-hash-check", 0, FLAG_BOOL, "false",
-     "Do not check the checksum; a db file copied from a data directory has none", NULL},
+     "Do not check the file's SHA-256; a db file copied from a data directory has none", NULL},
     {"wal-dir", 0, FLAG_STRING, "",
      "Separate directory for the write-ahead log (empty: inside the data directory)", NULL},
     {0},
@@ -181,6 +202,37 @@ static int check_bump(struct shell *shell, uint64_t amount, bool mark)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "--mark-compacted specified but --revision-bump is not set");
     return SHELL_OK;
+}
+
+struct unpacking {
+    struct snapshot_input *input;
+    bool skip_digest;
+};
+
+static struct error *unpack_database(void *context, const char *path)
+{
+    const struct unpacking *unpacking = context;
+    TRY(snapshot_input_unpack(unpacking->input, path));
+    return snapshot_file_to_database(fs_real(), path, unpacking->skip_digest);
+}
+
+static struct error *restore_input(struct snapshot_input *input, struct restore_options options)
+{
+    struct unpacking unpacking = {.input = input, .skip_digest = options.skip_hash_check};
+    if (input->path == NULL) {
+        options.make_database = unpack_database;
+        options.context = &unpacking;
+    }
+    return member_restore(&options);
+}
+
+/* An empty volume has been prepared for the user that the member runs as. */
+static struct error *give_to_volume_owners(const struct restore_options *options)
+{
+    TRY(etcdutl_give_to_owner(options->data_directory, options->data_directory));
+    if (options->wal_directory[0] == 0) return NULL;
+    TRY(etcdutl_give_to_owner(options->wal_directory, options->wal_directory));
+    return etcdutl_give_to_owner(options->wal_directory, options->data_directory);
 }
 
 static int run_restore(struct shell *shell, const struct invocation *line)
@@ -210,15 +262,20 @@ static int run_restore(struct shell *shell, const struct invocation *line)
     struct progress progress;
     progress_begin(&progress, shell, line, arena_printf(shell->arena, "restoring %s", options.snapshot),
                    PROGRESS_BYTES);
-    struct error *error = member_restore(&options);
+    struct snapshot_input input;
+    struct error *error = snapshot_input_open(&input, shell, options.snapshot);
+    if (error == NULL) error = restore_input(&input, options);
+    if (error == NULL) error = give_to_volume_owners(&options);
+    snapshot_input_close(&input);
     progress_end(&progress);
-    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
+    return error == NULL ? SHELL_OK : fail_on_snapshot(shell, &input, error);
 }
 
 const struct command etcdutl_snapshot_restore = {
     .name = "restore",
     .usage = "<filename> [options]",
     .summary = "Makes the data directory for one member of a new cluster from a snapshot",
+    .description = "The snapshot may be packed with gzip and may come from a pipe; - is the standard input.",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
 };

@@ -185,7 +185,9 @@ struct error *datadir_is_empty(struct fs *fs, const char *directory, bool *empty
     char **names = NULL;
     size_t count = 0;
     struct error *error = fs_list(fs, directory, &names, &count);
-    *empty = count == 0 || (count == 1 && strcmp(names[0], "lost+found") == 0);
+    *empty = true;
+    for (size_t i = 0; i < count; i++)
+        *empty = *empty && (strcmp(names[i], "lost+found") == 0 || strcmp(names[i], ".snapshot") == 0);
     fs_names_free(names, count);
     if (!error_is(error, ERROR_NOT_FOUND)) return error;
     error_free(error);

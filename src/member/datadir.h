@@ -40,7 +40,8 @@ struct error *datadir_make_folder(struct fs *fs, const char *directory) __attrib
  * may be in use. */
 struct error *datadir_remove_leftovers(const struct datadir *datadir, struct fs *fs,
                                        const struct logger *logger) __attribute__((warn_unused_result));
-/* Sets *empty if the folder does not exist or is empty. The "lost+found" of a mount point does not count. */
+/* Sets *empty if the folder does not exist or is empty. What a new volume has does not count:
+ * "lost+found", and the ".snapshot" of a file server. */
 struct error *datadir_is_empty(struct fs *fs, const char *directory, bool *empty)
     __attribute__((warn_unused_result));
 

@@ -57,14 +57,15 @@ static struct error *refuse_directory(const char *format, const char *path)
 static struct error *check_directories(const struct restore *restore)
 {
     const struct restore_options *options = restore->options;
-    bool empty = false, exists = false;
+    bool empty = false;
     struct error *error = datadir_is_empty(options->fs, options->data_directory, &empty);
     error_free(error);
     if (error != NULL || !empty)
         return refuse_directory("data-dir %s not empty or could not be read", options->data_directory);
     if (options->wal_directory[0] == '\0') return NULL;
-    TRY(fs_exists(options->fs, options->wal_directory, &exists));
-    return exists ? refuse_directory("wal-dir %s exists", options->wal_directory) : NULL;
+    error = datadir_is_empty(options->fs, options->wal_directory, &empty);
+    error_free(error);
+    return error != NULL || !empty ? refuse_directory("wal-dir %s exists", options->wal_directory) : NULL;
 }
 
 /* ---- the backend ---- */
@@ -144,13 +145,13 @@ static struct error *change_backend(struct restore *restore, struct backend *bac
 static struct error *make_backend(struct restore *restore)
 {
     const struct restore_options *options = restore->options;
-    struct backend_options open = {.initial_map_size = options->map_size,
-                                   .any_rows = options->skip_hash_check,
-                                   .logger = options->logger};
+    struct backend_options open = {.initial_map_size = options->map_size, .logger = options->logger};
     struct backend *backend;
-    TRY(snapshot_file_copy(options->fs, options->snapshot, restore->directory.database,
-                           options->skip_hash_check));
-    TRY(backend_open(options->fs, restore->directory.database, &open, &backend));
+    const char *path = restore->directory.database;
+    TRY(options->make_database != NULL
+            ? options->make_database(options->context, path)
+            : snapshot_file_copy(options->fs, options->snapshot, path, options->skip_hash_check));
+    TRY(backend_open(options->fs, path, &open, &backend));
     struct error *error = change_backend(restore, backend);
     struct error *second = backend_close(backend);
     if (error == NULL) return second;
@@ -218,25 +219,26 @@ static void log_paths(const struct restore *restore, const char *message)
              LOG_UINT("initial-memory-map-size", restore->options->map_size));
 }
 
-static void remove_all(const struct restore *restore, bool data_existed)
+static void remove_all(const struct restore *restore, bool data_existed, bool wal_existed)
 {
     const struct restore_options *options = restore->options;
     error_free(
         fs_remove_tree(options->fs, data_existed ? restore->directory.member : options->data_directory));
-    error_free(fs_remove_tree(options->fs, restore->directory.wal));
+    if (!wal_existed) error_free(fs_remove_tree(options->fs, restore->directory.wal));
 }
 
 static struct error *restore_planned(struct restore *restore)
 {
-    bool data_existed = false;
+    bool data_existed = false, wal_existed = false;
     TRY(check_directories(restore));
     TRY(fs_exists(restore->options->fs, restore->options->data_directory, &data_existed));
+    TRY(fs_exists(restore->options->fs, restore->directory.wal, &wal_existed));
     log_paths(restore, "restoring snapshot");
     struct error *error = make_all(restore);
     if (error == NULL)
         log_paths(restore, "restored snapshot");
     else
-        remove_all(restore, data_existed);
+        remove_all(restore, data_existed, wal_existed);
     return error;
 }
 
@@ -258,9 +260,7 @@ struct error *member_restore(const struct restore_options *options)
 
 struct error *member_verify_snapshot(struct fs *fs, const char *path, bool skip_hash_check)
 {
-    const struct backend_options options = {.read_only = true,
-                                            .any_rows = skip_hash_check,
-                                            .logger = &log_discard};
+    const struct backend_options options = {.read_only = true, .logger = &log_discard};
     const struct node_config config = {.tick = 1, .election_ticks = 1, .logger = &log_discard};
     struct backend *backend;
     struct node_state *state = NULL;

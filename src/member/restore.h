@@ -14,14 +14,18 @@
 
 struct restore_options {
     const char *snapshot;
+    /* If set, it creates the database at `path`, durably, and `snapshot` only names the source in the log. It may
+     * use the folder of `path` for files whose names begin with "db.tmp". */
+    struct error *(*make_database)(void *context, const char *path);
+    void *context;
     const char *name;
     const char *data_directory; /* must be missing or empty */
-    const char *wal_directory;  /* "": in the data directory; otherwise it must not exist */
+    const char *wal_directory;  /* "": in the data directory; otherwise missing or empty */
     const char *initial_cluster;
     const char *initial_cluster_token;
     const char *initial_advertise_peer_urls;
-    bool skip_hash_check;
-    uint64_t map_size; /* address space for the backend; 0: etcd's default */
+    bool skip_hash_check; /* of the file; damaged pages and rows are refused anyway */
+    uint64_t map_size;    /* address space for the backend; 0: etcd's default */
     /* If not 0, the newest revision is increased by this amount, and everything before it is compacted at the
      * first start. So clients that saw later revisions than the snapshot contains will notice. */
     uint64_t bump_revision;

@@ -46,10 +46,9 @@ static struct error *check(const struct bolt_tx *tx)
     return error;
 }
 
-static struct error *open_image(struct fs *fs, const char *path, bool any_rows, struct bolt **bolt,
-                                struct bolt_tx **tx)
+static struct error *open_image(struct fs *fs, const char *path, struct bolt **bolt, struct bolt_tx **tx)
 {
-    const struct bolt_options options = {.read_only = true, .any_rows = any_rows};
+    const struct bolt_options options = {.read_only = true};
     struct error *error = bolt_open(fs, path, &options, bolt);
     if (error_is(error, ERROR_CORRUPT)) error = error_wrap(error, "invalid database");
     if (error != NULL) return error;
@@ -143,7 +142,7 @@ struct error *snapshot_file_status(struct fs *fs, const char *path, struct snaps
     struct bolt *bolt;
     struct bolt_tx *tx;
     *status = (struct snapshot_status){0};
-    TRY(open_image(fs, path, false, &bolt, &tx));
+    TRY(open_image(fs, path, &bolt, &tx));
     struct survey survey = {.status = status, .arena = arena_new()};
     struct error *error = survey_all(&survey, tx);
     HASH_CLEAR(hh, survey.live);
@@ -246,25 +245,39 @@ static struct error *copy_file(struct fs *fs, const char *from, const char *to, 
     return error;
 }
 
-static struct error *check_pages(struct fs *fs, const char *path, bool any_rows)
+static struct error *check_pages(struct fs *fs, const char *path)
 {
     struct bolt *bolt;
     struct bolt_tx *tx;
-    TRY(open_image(fs, path, any_rows, &bolt, &tx));
+    TRY(open_image(fs, path, &bolt, &tx));
     return close_image(bolt, tx, check(tx));
 }
 
 struct error *snapshot_file_copy(struct fs *fs, const char *from, const char *to, bool skip_digest)
 {
     TRY(copy_file(fs, from, to, skip_digest));
-    /* Without a digest, accept rows that do not match their checksum, to recover what is left. */
-    return skip_digest ? check_pages(fs, to, true) : NULL;
+    return skip_digest ? check_pages(fs, to) : NULL;
+}
+
+struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool skip_digest)
+{
+    struct fs_file *file = NULL;
+    uint64_t size = 0;
+    TRY(copy_file(fs, path, NULL, skip_digest));
+    if (skip_digest) TRY(check_pages(fs, path));
+    TRY(fs_open(fs, path, FS_WRITE, &file));
+    struct error *error = fs_file_size(file, &size);
+    if (error == NULL && size % SECTOR == SNAPSHOT_DIGEST_SIZE)
+        error = fs_file_truncate(file, size - SNAPSHOT_DIGEST_SIZE);
+    if (error == NULL) error = fs_file_sync(file);
+    error_free(fs_file_close(file)); /* it is synced or of no use */
+    return error;
 }
 
 struct error *snapshot_file_verify(struct fs *fs, const char *path, bool skip_digest)
 {
     TRY(copy_file(fs, path, NULL, skip_digest));
-    return check_pages(fs, path, skip_digest);
+    return check_pages(fs, path);
 }
 
 /* ---- saving ---- */

@@ -25,9 +25,13 @@ struct error *snapshot_file_status(struct fs *fs, const char *path, struct snaps
     __attribute__((warn_unused_result));
 
 /* Copies the pages to a new file at `to`, syncs it and compares the digest. With `skip_digest`, the digest
- * may be missing or wrong, and all pages of the copy are checked instead. The error says what is wrong; `to`
+ * may be missing or wrong, and all pages and rows of the copy are checked instead. The error says what is wrong; `to`
  * may then be incomplete. */
 struct error *snapshot_file_copy(struct fs *fs, const char *from, const char *to, bool skip_digest)
+    __attribute__((warn_unused_result));
+
+/* Makes the same checks on a file that is itself the copy, cuts off its digest and syncs it. */
+struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool skip_digest)
     __attribute__((warn_unused_result));
 
 /* Makes the same checks without copying. Does not change the file. */

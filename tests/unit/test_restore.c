@@ -291,8 +291,8 @@ static void a_file_without_a_hash_needs_skip_hash_check(void **state)
     fs_sim_free(disk);
 }
 
-/* One bit of the only copy is damaged. With skip_hash_check, the user gets all other data. */
-static void a_damaged_row_is_detected_and_can_be_skipped(void **state)
+/* One bit of the only copy is damaged. skip_hash_check does not pass it on. */
+static void a_damaged_row_is_never_restored(void **state)
 {
     (void)state;
     struct fs_sim *disk = disk_with_snapshot(false);
@@ -311,10 +311,8 @@ static void a_damaged_row_is_detected_and_can_be_skipped(void **state)
                            &backend),
               ERROR_CORRUPT, "open /saved.db: the checksum of its rows is wrong");
     options.skip_hash_check = true;
-    must(member_restore(&options));
-    must(backend_open(fs, "/restored/member/snap/db",
-                      &(const struct backend_options){.initial_map_size = MAP_SIZE}, &backend));
-    must(backend_close(backend));
+    must_fail(member_restore(&options), ERROR_CORRUPT, "the checksum of all rows");
+    assert_false(exists(disk, "/restored"));
     fs_sim_free(disk);
 }
 
@@ -407,7 +405,7 @@ int main(void)
         cmocka_unit_test(a_raised_revision_is_the_newest_and_compacted),
         cmocka_unit_test(refusals_name_the_reason_and_leave_nothing_behind),
         cmocka_unit_test(a_file_without_a_hash_needs_skip_hash_check),
-        cmocka_unit_test(a_damaged_row_is_detected_and_can_be_skipped),
+        cmocka_unit_test(a_damaged_row_is_never_restored),
         cmocka_unit_test(a_power_cut_leaves_all_or_no_log),
         cmocka_unit_test(a_failing_disk_leaves_nothing),
         cmocka_unit_test(the_storage_version_can_be_lowered_and_raised),

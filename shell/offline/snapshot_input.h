@@ -1,0 +1,28 @@
+/* snapshot_input: a snapshot as its user hands it over: a file or a pipe ("-" is the standard input), plain or
+ * packed with gzip. Directories, archives and other packings are refused with the command that would work.
+ */
+#ifndef SHELL_OFFLINE_SNAPSHOT_INPUT_H
+#define SHELL_OFFLINE_SNAPSHOT_INPUT_H
+
+#include "shell/base/shell.h"
+
+struct snapshot_input {
+    struct shell *shell;
+    const char *name; /* for messages */
+    /* A plain file with the snapshot; NULL until snapshot_input_spool if it has to be unpacked. */
+    const char *path;
+    int descriptor, spool; /* private */
+};
+
+/* A file that cannot be opened is left to those who read `path`. Call snapshot_input_close after an error,
+ * too. */
+struct error *snapshot_input_open(struct snapshot_input *input, struct shell *shell, const char *word)
+    __attribute__((warn_unused_result));
+/* Writes the plain snapshot to a new file, which is not synced. Only once, and only while `path` is NULL. */
+struct error *snapshot_input_unpack(struct snapshot_input *input, const char *to)
+    __attribute__((warn_unused_result));
+/* Makes sure that `path` is set, if necessary with a file in $TMPDIR that lasts until the input is closed. */
+struct error *snapshot_input_spool(struct snapshot_input *input) __attribute__((warn_unused_result));
+void snapshot_input_close(struct snapshot_input *input);
+
+#endif
