@@ -45,6 +45,7 @@ include src/http/module.am
 include src/grpc/module.am
 include src/mvcc/module.am
 include src/watch/module.am
+include src/accounting/module.am
 include src/lease/module.am
 include src/auth/module.am
 include src/cluster/module.am

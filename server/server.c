@@ -116,6 +116,7 @@ static void configure_node(struct server *server)
         .logger = server->logger,
         .now = now_nanoseconds,
         .slow_apply = options->warning_apply_duration,
+        .observer = accounting_observer(server->accounting),
     };
 }
 
@@ -130,6 +131,7 @@ static void make_io(struct server *server)
     size_t method_count = 0;
     server->services = (struct service_context){
         .observer = server->observer,
+        .accounting = server->accounting,
         .tracer = server->tracer,
         .engine = server->engine,
         .backend = server->member.backend,
@@ -164,6 +166,7 @@ static void make_io(struct server *server)
     for (size_t i = 0; i < server->io_count; i++) {
         struct io *io = &server->io[i];
         io->server = server;
+        accounting_add_loop(server->accounting, io->loop, server->engine);
         io->grpc = grpc_server_new(io->loop, &server->grpc_config);
         io->http = http1_server_new(io->loop, &(const struct http1_server_config){.logger = server->logger});
         io->endpoints = server->endpoints;
@@ -363,8 +366,22 @@ static struct error *open_member(struct server *server)
                                   &server->version);
 }
 
+static struct error *open_audit_log(struct server *server)
+{
+    const struct options *options = server->options;
+    const struct audit_options audit = {
+        .path = options->audit_log_path,
+        .rotation = options->audit_log_rotation_config_json,
+        .events = options->audit_log_events,
+        .prefixes = options->audit_log_prefixes,
+        .excluded_prefixes = options->audit_log_exclude_prefixes,
+    };
+    return audit_open(&audit, server->logger, &server->metrics.audit);
+}
+
 static struct error *make_engine(struct server *server)
 {
+    server->accounting = accounting_new(server->member.id, server->metrics.audit);
     configure_node(server);
     struct engine_config config = {
         .node = &server->node_config,
@@ -487,6 +504,7 @@ static struct error *start(struct server *server)
     options_log(server->options, server->logger, server->was_initialized);
     TRY(token_provider_init(&server->tokens, server->options->auth_token, server->logger));
     server->helpers = helper_pool_new(choose_helpers(), HELPER_QUEUE_MAX);
+    TRY(open_audit_log(server));
     TRY(open_member(server));
     TRY(make_engine(server));
     connect_metrics(server);

@@ -100,6 +100,7 @@ struct server {
     struct wal_metrics wal_metrics;
     struct snap_metrics snap_metrics;
     struct call_observer *observer;
+    struct accounting *accounting;
     struct tracer *tracer; /* NULL: calls are not traced */
     struct token_provider tokens;
     struct helper_pool *helpers;

@@ -20,9 +20,9 @@ static void part_closed(void *context)
 static void close_io(struct loop *loop, struct loop_task *task)
 {
     struct io *io = CONTAINER(task, struct io, close);
-    (void)loop;
     for (size_t i = 0; i < TRAFFIC_KINDS; i++)
         for (size_t j = 0; j < PROTECTIONS; j++) port_close(&io->ports[i][j]);
+    accounting_close_loop(io->server->accounting, loop);
     gateway_websockets_close(&io->endpoints);
     grpc_server_close(io->grpc, DRAIN_TIME, part_closed, io->server);
     http1_server_close(io->http, DRAIN_TIME, part_closed, io->server);
@@ -149,6 +149,8 @@ struct error *server_stop(struct server *server)
     loop_run_once(server->control, 0); /* run the last callback of the compactor */
     compactor_free(server->compactor);
     free_io(server);
+    accounting_free(server->accounting);
+    audit_close(server->metrics.audit);
     tracer_free(server->tracer);
     helper_pool_free(server->helpers);
     token_provider_deinit(&server->tokens);

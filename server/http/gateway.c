@@ -97,8 +97,9 @@ static bool take_header(struct http_exchange *exchange, const struct http_header
                         struct grpc_metadata *metadata, size_t *count)
 {
     struct bytes key = BYTES_EMPTY, value = header->value;
-    if (bytes_equal(header->name, BYTES_LITERAL("authorization"))) {
-        key = BYTES_LITERAL("authorization");
+    if (bytes_equal(header->name, BYTES_LITERAL("authorization")) ||
+        bytes_equal(header->name, BYTES_LITERAL("user-agent"))) {
+        key = header->name;
     } else if (bytes_equal(header->name, BYTES_LITERAL("accept"))) {
         key = BYTES_LITERAL("grpcgateway-accept");
     } else if (bytes_starts_with(header->name, metadata_prefix)) {

@@ -5,6 +5,7 @@
 #include "base/metrics_writer.h"
 #include "base/parallel.h"
 #include "config.h"
+#include "server/accounting/audit.h"
 #include "server/options/options.h"
 #include "server/process/allocator.h"
 #include "server/process/descriptors.h"
@@ -902,6 +903,7 @@ void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_pro
     write_peers(writer, sources);
     write_certificates(writer, sources);
     if (sources->limiter != NULL) rate_limiter_write_metrics(writer, sources->limiter);
+    if (sources->audit != NULL) audit_write_metrics(writer, sources->audit);
     if (sources->maintenance != NULL) auto_maintenance_write_metrics(sources->maintenance, writer);
     metrics_finish(writer, out);
     free(writer);

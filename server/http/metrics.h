@@ -41,6 +41,7 @@ struct metrics_sources {
     struct call_observer *calls;
     struct service_watch_metrics *watches;
     struct rate_limiter *limiter;           /* NULL: clients are not limited */
+    struct audit *audit;                    /* NULL: there is no audit log */
     struct auto_maintenance *maintenance;   /* NULL: not running */
     const struct tls *tls[METRICS_TLS_MAX]; /* settings of all kinds of connections; NULL: unused */
     const bool *gates;                      /* array of OPTIONS_GATE_COUNT */

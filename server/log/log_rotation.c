@@ -283,6 +283,11 @@ static void rotate(struct log_rotation *rotation, int64_t wall)
     struct stat status;
     mode_t mode = fstat(rotation->file, &status) == 0 ? status.st_mode & 0777 : 0600;
     char *backup = backup_path(rotation, wall);
+    while (access(backup, F_OK) == 0) { /* the last rotation was in the same millisecond */
+        free(backup);
+        wall += MILLISECOND;
+        backup = backup_path(rotation, wall);
+    }
     bool is_aside = rename(rotation->path, backup) == 0 || errno == ENOENT;
     int file = is_aside ? open_file(rotation, mode) : -1;
     free(backup);
@@ -294,16 +299,18 @@ static void rotate(struct log_rotation *rotation, int64_t wall)
     call_helper(rotation);
 }
 
-void log_rotation_write(struct log_rotation *rotation, struct bytes line, int64_t wall)
+size_t log_rotation_write(struct log_rotation *rotation, struct bytes line, int64_t wall)
 {
     if (rotation->size > 0 && rotation->size + line.size > rotation->limit) rotate(rotation, wall);
-    rotation->size += line.size;
-    while (line.size > 0) {
-        ssize_t written = write(rotation->file, line.data, line.size);
+    size_t done = 0;
+    while (done < line.size) {
+        ssize_t written = write(rotation->file, line.data + done, line.size - done);
         if (written < 0 && errno == EINTR) continue;
-        if (written <= 0) return; /* there is no way to report this */
-        line = bytes_of(line.data + written, line.size - (size_t)written);
+        if (written <= 0) break;
+        done += (size_t)written;
     }
+    rotation->size += done;
+    return done;
 }
 
 struct error *log_rotation_open(const char *path, const struct log_rotation_options *options,

@@ -37,8 +37,9 @@ struct error *log_rotation_parse(const char *json, struct log_rotation_options *
 struct error *log_rotation_open(const char *path, const struct log_rotation_options *options,
                                 struct log_rotation **rotation) __attribute__((warn_unused_result));
 /* Appends one line. `wall` is the current time in nanoseconds, for the name of a rotated file. If no new file
- * can be created, writing continues in the current one. */
-void log_rotation_write(struct log_rotation *rotation, struct bytes line, int64_t wall);
+ * can be created, writing continues in the current one. Returns the number of bytes that were written; if that is
+ * not all, errno says why. */
+size_t log_rotation_write(struct log_rotation *rotation, struct bytes line, int64_t wall);
 /* Waits for the helper thread. NULL is allowed. */
 void log_rotation_close(struct log_rotation *rotation);
 

@@ -75,6 +75,8 @@ struct options {
     const char *log_outputs;
     const char *log_format; /* "json" or "console" */
     const char *log_rotation_config_json;
+    const char *audit_log_path, *audit_log_events, *audit_log_rotation_config_json;
+    const char *audit_log_prefixes, *audit_log_exclude_prefixes;
     const char *logger;
     const char *metrics; /* "basic" or "extensive" */
     const char *auto_compaction_mode;

@@ -161,6 +161,22 @@ const struct option option_table[] = {
          "Once the budget is used up, requests are refused until it has recovered; snapshots and past events "
          "are slowed. 0: no limit."),
 
+    /* The audit log */
+    OURS("audit-log-path", OPTION_STRING, audit_log_path, "",
+         "File that gets a line of JSON for each change that this member is asked for: time, revision, user, "
+         "address, operation and keys, but no values. Set it on every member. Empty: no audit log."),
+    OURS("audit-log-events", OPTION_STRING, audit_log_events, "changes",
+         "What the audit log records, separated by commas: changes, reads, refusals."),
+    OURS("audit-log-prefixes", OPTION_STRING, audit_log_prefixes, "",
+         "The audit log records only keys with one of these prefixes, separated by commas; empty: all keys. "
+         "Changes of users, roles and members are always recorded."),
+    OURS("audit-log-exclude-prefixes", OPTION_STRING, audit_log_exclude_prefixes, "",
+         "The audit log leaves out keys with one of these prefixes, separated by commas, unless a longer one "
+         "of "
+         "--audit-log-prefixes includes them."),
+    OURS("audit-log-rotation-config-json", OPTION_STRING, audit_log_rotation_config_json,
+         "{\"maxsize\": 100}", "Limits for the rotation of the audit log, as in --log-rotation-config-json."),
+
     /* Automatic maintenance */
     OURS("auto-defrag-threshold", OPTION_UINT, auto_defrag_threshold, "0",
          "Defragment the database automatically when this percentage of it is free; 0: never. Members take "

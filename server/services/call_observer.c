@@ -17,7 +17,7 @@
 
 /* Clients choose their version strings, so only this many are counted separately; the rest count as
  * unknown. */
-enum { VERSIONS_MAX = 32, VERSION_SIZE = 32, METHODS_MAX = 64, BOUNDS = 11, LABELS_MAX = 320 };
+enum { VERSIONS_MAX = 32, VERSION_SIZE = 32, BOUNDS = 11, LABELS_MAX = 320 };
 
 /* Prometheus' default buckets, in seconds. */
 static const double bounds[BOUNDS] = {.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10};
@@ -37,13 +37,13 @@ struct call_observer {
     struct client_version versions[VERSIONS_MAX]; /* [0]: unknown */
     atomic_size_t version_count;                  /* entries below this index are complete and never change */
     pthread_mutex_t adding;
-    struct durations durations[METHODS_MAX];
+    struct durations durations[API_METHOD_COUNT];
 };
 
 struct call_observer *call_observer_new(const struct call_observer_config *config)
 {
     struct call_observer *observer = mem_zalloc(1, sizeof(*observer));
-    assert(config->method_count <= METHODS_MAX);
+    assert(config->method_count <= API_METHOD_COUNT);
     observer->config = *config;
     snprintf(observer->versions[0].text, VERSION_SIZE, "unknown");
     atomic_store(&observer->version_count, 1);
@@ -146,20 +146,30 @@ static void gather(struct call_stats *stats, struct grpc_call *call)
         read_response(stats, rpc);
 }
 
+static struct log_field unless_empty(const char *key, struct bytes value)
+{
+    return value.size > 0 ? LOG_BYTES(key, value) : (struct log_field){.kind = LOG_FIELD_ABSENT};
+}
+
 static void log_stats(struct call_observer *observer, struct grpc_call *call, int64_t took,
                       enum log_level level)
 {
     struct call_stats stats;
-    struct buf type = {0};
+    struct buf type = {0}, user = {0};
+    const char *certificate = grpc_call_peer_common_name(call);
     const struct grpc_method *method = grpc_call_method(call);
     gather(&stats, call);
+    accounting_write_user(call, &user);
     buf_printf(&type, "/%s/%s", method->service, method->name);
     LOG_AT(observer->config.logger, level, "request stats", LOG_TIME("start time", clock_wall() - took),
            LOG_DURATION("time spent", took), LOG_STRING("remote", grpc_call_peer(call)),
            LOG_STRING("response type", buf_string(&type)), LOG_INT("request count", stats.request_count),
            LOG_INT("request size", stats.request_size), LOG_INT("response count", stats.response_count),
            LOG_INT("response size", stats.response_size),
-           LOG_STRING("request content", buf_string(&stats.content)));
+           LOG_STRING("request content", buf_string(&stats.content)), unless_empty("user", buf_bytes(&user)),
+           unless_empty("certificate", certificate == NULL ? BYTES_EMPTY : bytes_from_string(certificate)),
+           unless_empty("user agent", caller_cut(grpc_call_agent(call))));
+    buf_deinit(&user);
     buf_deinit(&type);
     buf_deinit(&stats.content);
 }

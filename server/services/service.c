@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/text.h"
+#include "server/engine/rpc.h"
 #include "server/login/identity.h"
 #include "server/services/call_observer.h"
 #include "server/tracing/tracer.h"
@@ -9,9 +10,9 @@
 #include "rpc.pb-c.h"
 
 static const struct service_method *const services[] = {
-    service_kv_methods,          service_watch_methods,   service_lease_methods, service_cluster_methods,
-    service_maintenance_methods, service_backend_methods, service_auth_methods,  service_lock_methods,
-    service_election_methods,    service_health_methods,
+    service_kv_methods,          service_watch_methods,   service_lease_methods,   service_cluster_methods,
+    service_maintenance_methods, service_backend_methods, service_auth_methods,    service_lock_methods,
+    service_election_methods,    service_health_methods,  service_clients_methods,
 };
 
 /* Returns NULL if no service has this method. */
@@ -70,28 +71,60 @@ void service_identify(struct grpc_call *call, struct arena *arena, struct node_i
 {
     const struct service_context *context = grpc_call_server_context(call);
     identity_of_call(call, context->tokens, context->client_cert_auth, arena, identity);
+    identity->origin = accounting_origin(call, service_method_of(call)->id);
+    if (arena != grpc_call_arena(call)) identity->origin.agent = arena_copy(arena, identity->origin.agent);
+    grpc_call_mark(call);
+}
+
+static enum api_error check_call(const struct grpc_call *call)
+{
+    const struct service_context *context = grpc_call_server_context(call);
+    struct bytes value;
+    if (grpc_call_metadata(call, "client-api-version", &value) && !text_is_utf8(value))
+        return API_ERROR_INVALID_CLIENT_API_VERSION;
+    if (grpc_call_metadata(call, "hasleader", &value) && bytes_equal(value, BYTES_LITERAL("true")) &&
+        metric_gauge_read(&engine_node_metrics(context->engine)->has_leader) == 0)
+        return API_ERROR_NO_LEADER;
+    if (is_learner(context) && api_method(service_method_of(call)->id)->learner == API_LEARNER_NOTHING)
+        return API_ERROR_NOT_SUPPORTED_FOR_LEARNER;
+    return API_OK;
+}
+
+/* For calls that have not asked the node, and those whose end it does not see. */
+static void account_for_end(struct grpc_call *call, enum grpc_code code, struct bytes text)
+{
+    const struct service_method *method = service_method_of(call);
+    struct accounting_end end = {.method = method->id, .code = code, .text = text};
+    struct node_identity identity = {0};
+    if (grpc_call_is_marked(call)) {
+        end.identity = &identity;
+        if (method->id == API_METHOD_AUTHENTICATE)
+            end.request = service_auth_request(call);
+        else
+            service_identify(call, grpc_call_arena(call), &identity);
+        if (method->is_asked_of_node)
+            end.request = ((const struct rpc *)grpc_call_context(call))->request.raw;
+    }
+    accounting_end_call(call, &end);
 }
 
 void service_intercept(struct grpc_call *call)
 {
     const struct service_context *context = grpc_call_server_context(call);
-    struct bytes value;
     call_observer_begin(context->observer, call);
-    if (grpc_call_metadata(call, "client-api-version", &value) && !text_is_utf8(value)) {
-        finish(call, API_ERROR_INVALID_CLIENT_API_VERSION);
-        return;
-    }
-    if (grpc_call_metadata(call, "hasleader", &value) && bytes_equal(value, BYTES_LITERAL("true")) &&
-        metric_gauge_read(&engine_node_metrics(context->engine)->has_leader) == 0)
-        finish(call, API_ERROR_NO_LEADER);
-    else if (is_learner(context) && api_method(service_method_of(call)->id)->learner == API_LEARNER_NOTHING)
-        finish(call, API_ERROR_NOT_SUPPORTED_FOR_LEARNER);
+    accounting_begin_call(context->accounting, call);
+    enum api_error error = check_call(call);
+    if (error == API_OK) return;
+    account_for_end(call, api_error_code(error), bytes_from_string(api_error_text(error)));
+    finish(call, error);
 }
 
 void service_observe(struct grpc_call *call, enum grpc_code code, struct bytes text)
 {
     const struct service_context *context = grpc_call_server_context(call);
     call_observer_end(context->observer, call);
+    if (!grpc_call_is_marked(call) || accounting_ends_on_loop(service_method_of(call)->id))
+        account_for_end(call, code, text);
     if (context->tracer != NULL) tracer_record(context->tracer, call, code, text);
 }
 

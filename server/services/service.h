@@ -11,6 +11,7 @@
 #include "base/metrics.h"
 #include "grpc/grpc_server.h"
 #include "node/node.h"
+#include "server/accounting/accounting.h"
 #include "server/engine/engine.h"
 
 #include <stdatomic.h>
@@ -31,6 +32,7 @@ struct service_context {
     const struct logger *logger;
     atomic_uint snapshots, defragments; /* number in progress */
     struct call_observer *observer;
+    struct accounting *accounting;
     struct tracer *tracer; /* NULL: calls are not traced */
     struct helper_pool *helpers;
     const struct token_provider *tokens;
@@ -55,10 +57,14 @@ struct service_method {
 /* The methods of each service. A row without callbacks ends each list. */
 extern const struct service_method service_kv_methods[], service_watch_methods[], service_lease_methods[],
     service_cluster_methods[], service_maintenance_methods[], service_backend_methods[],
-    service_auth_methods[], service_health_methods[], service_lock_methods[], service_election_methods[];
+    service_auth_methods[], service_health_methods[], service_lock_methods[], service_election_methods[],
+    service_clients_methods[];
 
 /* The method of a call. */
 const struct service_method *service_method_of(const struct grpc_call *call);
+
+/* The encoded request of a call of Authenticate, without its password; empty if it has not come that far. */
+struct bytes service_auth_request(const struct grpc_call *call);
 
 /* Passes a watch response to its stream. The engine's on_watch; node thread. */
 void service_watch_on_message(void *context, struct watch_message *message);
@@ -91,7 +97,8 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
 
 /* Returns an error if the node is overloaded. */
 enum api_error service_admit(struct grpc_call *call);
-/* Identifies the user of a call (login/identity.h). Copies all strings into `arena`. */
+/* Identifies the user of a call (login/identity.h). Copies all strings into `arena`. The call is accounted for
+ * by the requests to the node that show this identity. */
 void service_identify(struct grpc_call *call, struct arena *arena, struct node_identity *identity);
 
 /* Decodes a request into the call's arena. On failure, finishes the call with grpc-go's text and returns

@@ -82,6 +82,12 @@ static struct auth_call *begin(struct grpc_call *call, struct bytes message, cha
     return auth;
 }
 
+struct bytes service_auth_request(const struct grpc_call *call)
+{
+    const struct auth_call *auth = grpc_call_context(call);
+    return auth == NULL ? BYTES_EMPTY : auth->rpc.request.raw;
+}
+
 /* Frees everything. No step may be in progress. */
 static void end(struct auth_call *auth)
 {

@@ -47,10 +47,11 @@ struct session {
     uint64_t full_events;   /* number of events in the response that filled it */
 
     struct watch_stream *stream; /* node thread */
-    int64_t pending;             /* node thread; events that were passed on, but not reported as sent */
-    metric_gauge *all_pending;   /* the sum for all sessions */
-    struct mailbox messages;     /* struct watch_message, from the node to the loop */
-    struct mail *taken, **end;   /* loop thread; messages from the mailbox that were not sent yet */
+    struct accounting_stream account;
+    int64_t pending;           /* node thread; events that were passed on, but not reported as sent */
+    metric_gauge *all_pending; /* the sum for all sessions */
+    struct mailbox messages;   /* struct watch_message, from the node to the loop */
+    struct mail *taken, **end; /* loop thread; messages from the mailbox that were not sent yet */
     struct message_budget_waiter waiter; /* loop thread; waits to send them, or to receive more requests */
     bool is_paused;                      /* loop thread; it waits to receive more requests */
     size_t reserved;                     /* loop thread; requests that it may receive without counting them */
@@ -102,6 +103,7 @@ static void open_stream(struct engine *engine, struct node *node, struct engine_
     struct session *session = CONTAINER(task, struct session, open);
     (void)engine;
     session->stream = node_watch_open(node, session);
+    session->account.watches = session->stream;
     session->all_pending = &node_metrics(node)->pending_events;
     if (session->arena != NULL) session->naming = node;
 }
@@ -128,6 +130,7 @@ static void close_stream(struct engine *engine, struct node *node, struct engine
 {
     struct session *session = CONTAINER(task, struct session, close);
     (void)engine;
+    accounting_stream_close(&session->account);
     node_watch_close(node, session->stream);
     add_pending(session, -session->pending);
     loop_post(session->loop, &session->closed);
@@ -140,6 +143,7 @@ void service_watch_on_message(void *context, struct watch_message *message)
     if (message->kind == WATCH_ANSWER) name_user(session);
     if (message->is_history) session->naming = NULL;
     add_pending(session, events_in(message));
+    accounting_stream_sent(&session->account, message->size);
     if (mailbox_put(&session->messages, &message->mail)) loop_post(session->loop, &session->wake);
 }
 
@@ -279,6 +283,7 @@ static void closed(struct loop *loop, struct loop_task *task)
     message_budget_cancel(&session->waiter);
     loop_timer_clear(loop, &session->delay);
     while (session->taken != NULL && pay_first(session)) send_first(session);
+    accounting_stream_deinit(&session->account);
     arena_free(session->arena);
     free(session);
 }
@@ -299,6 +304,7 @@ static void on_open(struct grpc_call *call)
     session->reported.run = reported;
     session->closed.run = closed;
     session->delay.run = on_delay_over;
+    accounting_stream_init(&session->account, context->accounting, call);
     rate_limit_init(&session->rate_limit, context->limiter, call, 0);
     if (context->limiter != NULL) {
         session->arena = arena_new();
@@ -333,6 +339,7 @@ static void on_message(struct grpc_call *call, struct bytes message)
     request->arena = arena;
     request->request = decoded;
     service_identify(call, arena, &request->identity);
+    request->identity.origin.stream = &session->account;
     engine_post_from(session->engine, session->loop, &request->task);
     count_request(session);
 }

@@ -26,6 +26,7 @@ void grpc_call_unref(struct grpc_call *call)
     if (--call->references > 0) return;
     assert(call->connection == NULL && call->local == NULL);
     if (call->given_up_on != NULL) connection_forget(call);
+    grpc_caller_unref(call->caller);
     server_recycle_call(call->server, call);
 }
 
@@ -68,6 +69,44 @@ void *grpc_call_context(const struct grpc_call *call)
 void grpc_call_set_context(struct grpc_call *call, void *context)
 {
     call->context = context;
+}
+
+void grpc_call_set_caller(struct grpc_call *call, struct grpc_caller *caller)
+{
+    assert(call->caller == NULL);
+    call->caller = caller;
+    caller->references++;
+}
+
+struct grpc_caller *grpc_call_caller(const struct grpc_call *call)
+{
+    return call->caller;
+}
+
+void grpc_caller_unref(struct grpc_caller *caller)
+{
+    if (caller != NULL && --caller->references == 0) caller->on_unused(caller);
+}
+
+void grpc_call_mark(struct grpc_call *call)
+{
+    call->marked = true;
+}
+
+bool grpc_call_is_marked(const struct grpc_call *call)
+{
+    return call->marked;
+}
+
+struct bytes grpc_call_agent(const struct grpc_call *call)
+{
+    return call->agent;
+}
+
+void grpc_call_traffic(const struct grpc_call *call, uint64_t *received, uint64_t *sent)
+{
+    *received = call->bytes_received;
+    *sent = call->bytes_sent;
 }
 
 bool grpc_call_metadata(const struct grpc_call *call, const char *key, struct bytes *value)
@@ -317,6 +356,7 @@ size_t grpc_call_send(struct grpc_call *call, const struct grpc_part *parts, siz
         wake_session(call);
     }
     call->messages_sent++;
+    call->bytes_sent += size;
     bump(&metrics_of(call)->messages_sent, 1);
     bump(&call->server->metrics->bytes_sent, size);
     size_t pending = grpc_call_pending(call);
@@ -539,6 +579,7 @@ static void deliver(struct grpc_call *call, struct bytes message)
 {
     bump(&metrics_of(call)->messages_received, 1);
     bump(&call->server->metrics->bytes_received, message.size);
+    call->bytes_received += message.size;
     call->message_seen = true;
     if (call->method->on_message != NULL) call->method->on_message(call, message);
 }

@@ -200,6 +200,7 @@ struct grpc_call {
     const struct grpc_method *method;
     size_t method_index;
     void *context;
+    struct grpc_caller *caller;
     int32_t stream_id;
     unsigned references;
     bool begun : 1;       /* counted in the method's metrics */
@@ -209,6 +210,7 @@ struct grpc_call {
     bool half_closed : 1; /* the client will send no more */
     bool half_close_told : 1;
     bool message_seen : 1;
+    bool marked : 1;
     bool paused : 1;
     bool delivering : 1;
     bool response_started : 1;
@@ -234,11 +236,11 @@ struct grpc_call {
     size_t unconsumed; /* bytes not yet returned to the flow-control window */
     struct chain output;
     uint8_t prefix[GRPC_PREFIX_SIZE]; /* for the first message */
-    uint64_t messages_sent;
+    uint64_t messages_sent, bytes_sent, bytes_received;
     enum grpc_code code;
     struct bytes status_text;
     /* Copied from the request's headers into the arena. */
-    struct bytes path, http_method, content_type, encoding_name;
+    struct bytes path, http_method, content_type, encoding_name, agent;
     struct bytes header_error; /* reason for rejecting the headers with HTTP 400 and code 13 */
     LIST_ENTRY(grpc_call) link;
     TAILQ_ENTRY(grpc_call) work_link;

@@ -93,6 +93,7 @@ static struct grpc_call *make_call(struct grpc_server *server, const struct grpc
             .value = arena_copy(arena, metadata[i].value),
         };
     }
+    grpc_call_metadata(call, "user-agent", &call->agent);
     return call;
 }
 
@@ -127,6 +128,7 @@ struct grpc_call *grpc_local_call_for(const struct grpc_call *caller, const char
     struct grpc_call *call = make_call(caller->server, caller->metadata, caller->metadata_count, INT64_MAX,
                                        grpc_call_transport(caller), handler, context);
     call->local->is_for_another = true;
+    if (caller->caller != NULL) grpc_call_set_caller(call, caller->caller);
     if (name != NULL) call->local->common_name = arena_string(grpc_call_arena(call), bytes_from_string(name));
     begin_call(caller->server, call, path);
     return call;

@@ -51,6 +51,12 @@ static void on_content_type(struct grpc_call *call, struct bytes value)
     metadata_add(call, BYTES_LITERAL("content-type"), call->content_type);
 }
 
+static void on_agent(struct grpc_call *call, struct bytes value)
+{
+    call->agent = keep(call, value);
+    metadata_add(call, BYTES_LITERAL("user-agent"), call->agent);
+}
+
 static void on_timeout(struct grpc_call *call, struct bytes value)
 {
     struct buf reason = {0};
@@ -95,6 +101,7 @@ static const struct {
     {":scheme", 7, ignore},
     {"content-type", 12, on_content_type},
     {"te", 2, ignore},
+    {"user-agent", 10, on_agent},
     {"grpc-timeout", 12, on_timeout},
     {"grpc-encoding", 13, on_encoding},
     {"grpc-accept-encoding", 20, ignore},

@@ -136,6 +136,26 @@ struct arena *grpc_call_arena(struct grpc_call *call) __attribute__((returns_non
 void *grpc_call_context(const struct grpc_call *call);
 void grpc_call_set_context(struct grpc_call *call, void *context);
 
+/* What the server's user knows about the caller. A call keeps a reference to it, and passes one on to the calls of
+ * grpc_local_call_for. */
+struct grpc_caller {
+    size_t references;
+    void (*on_unused)(struct grpc_caller *caller);
+};
+/* Call it at most once. */
+void grpc_call_set_caller(struct grpc_call *call, struct grpc_caller *caller);
+/* NULL: none was set. */
+struct grpc_caller *grpc_call_caller(const struct grpc_call *call);
+/* NULL is allowed. */
+void grpc_caller_unref(struct grpc_caller *caller);
+/* A flag for the server's user, initially false. */
+void grpc_call_mark(struct grpc_call *call);
+bool grpc_call_is_marked(const struct grpc_call *call);
+
+/* The metadata "user-agent", without a search; empty if there is none. */
+struct bytes grpc_call_agent(const struct grpc_call *call);
+/* The bytes of all messages so far. */
+void grpc_call_traffic(const struct grpc_call *call, uint64_t *received, uint64_t *sent);
 /* Finds the first value of a key in lower case. Values of "-bin" keys are decoded. The value stays valid as
  * long as the call. ":authority" is included. */
 bool grpc_call_metadata(const struct grpc_call *call, const char *key, struct bytes *value);

@@ -193,6 +193,7 @@ void transport_closed(struct transport *transport)
     assert(transport->state == TRANSPORT_CLOSING);
     transport->state = TRANSPORT_CLOSED;
     if (transport->handler != NULL) transport->handler->on_close(transport->context, transport->error);
+    if (transport->watcher != NULL) transport->watcher->on_closed(transport->watcher);
     chain_deinit(&transport->output);
     error_free(transport->error);
     free(transport->local_address);

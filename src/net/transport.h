@@ -38,6 +38,11 @@ struct transport_handler {
     void (*on_close)(void *context, const struct error *error);
 };
 
+/* For something that keeps state for a connection, whichever protocols handle it. */
+struct transport_watcher {
+    void (*on_closed)(struct transport_watcher *watcher); /* after the handler's on_close */
+};
+
 /* Functions of an implementation. Its struct has a `struct transport` as first member. */
 struct transport_operations {
     void (*start)(struct transport *transport);
@@ -84,11 +89,21 @@ struct transport {
         *peer_address; /* as Go prints them: "127.0.0.1:2379", "[::1]:80", "@", a path; NULL: unknown */
     void (*on_free)(void *context); /* lets a listener count open transports */
     void *on_free_context;
+    struct transport_watcher *watcher;
 };
 
 /* Sets the callbacks. They may be replaced at any time, for example after looking at the first bytes. */
 void transport_set_handler(struct transport *transport, const struct transport_handler *handler,
                            void *context);
+/* A transport has one watcher at most; at first NULL. */
+static inline void transport_set_watcher(struct transport *transport, struct transport_watcher *watcher)
+{
+    transport->watcher = watcher;
+}
+static inline struct transport_watcher *transport_watcher(const struct transport *transport)
+{
+    return transport->watcher;
+}
 /* Starts the handshake and reading. Call it once. */
 void transport_start(struct transport *transport);
 void transport_read_stop(struct transport *transport);

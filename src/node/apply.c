@@ -132,6 +132,7 @@ static struct error *apply_lease_grant(struct node *node, struct node_applicatio
     int64_t ttl = 0;
     application->status = lessor_grant(node->lessor, id, request->ttl, node->now, &ttl);
     if (application->status != API_OK) return NULL;
+    application->lease = id;
     metric_add(&node->metrics.leases_granted, 1);
     if (ttl > 0 && ttl < INT32_MAX) metric_observe(&node->metrics.lease_ttl, (uint64_t)(ttl * SECOND));
     respond_with_header(node, application);
@@ -154,6 +155,7 @@ static struct error *apply_lease_revoke(struct node *node, struct node_applicati
     lessor_keys_deinit(&keys);
     TRY(notify_watches(node));
     lessor_revoke_end(node->lessor, request->id);
+    application->lease = request->id;
     metric_add(&node->metrics.leases_revoked, 1);
     respond_with_header(node, application);
     return NULL;
@@ -363,6 +365,7 @@ static void answer(struct node *node, struct node_application *application)
         (application->status == API_OK || application->status == API_ERROR_COMPACTED)) {
         request->node.revision = mvcc_compact_revision(node->store);
         request->error = application->status;
+        node_work_end(node, request);
         node_queue_put(&node->compactions, request);
         return;
     }
@@ -385,6 +388,28 @@ static struct error *decode(struct node *node, const struct entry_kind *kind,
     return NULL;
 }
 
+static void tell_observer(struct node *node, const struct entry_kind *kind,
+                          const struct node_application *application, int64_t revision_before, uint64_t began)
+{
+    const struct node_observer *observer = node->config.observer;
+    int64_t revision = mvcc_revision(node->store);
+    if (observer == NULL) return;
+    observer->on_effect(observer->context, node,
+                        &(const struct node_effect){
+                            .proposal = application->view.id,
+                            .kind = (enum node_apply_kind)(kind - kinds),
+                            .request = application->waiter,
+                            .user = application->view.identity.user,
+                            .encoded = application->view.message,
+                            .lease = application->lease,
+                            .status = application->status,
+                            .at = (int64_t)began,
+                            .revision = revision,
+                            .changes = node->kv.changes,
+                            .change_count = revision == revision_before ? 0 : node->kv.change_count,
+                        });
+}
+
 static struct error *carry_out(struct node *node, const struct entry_kind *kind,
                                struct node_application *application)
 {
@@ -393,8 +418,13 @@ static struct error *carry_out(struct node *node, const struct entry_kind *kind,
     arena_reset(node->arena);
     TRY(decode(node, kind, application));
     uint64_t began = node_clock(node);
+    int64_t revision = mvcc_revision(node->store);
     TRY(run_entry(node, kind, application));
-    if (application->waiter != NULL) application->waiter->node.began = began;
+    tell_observer(node, kind, application, revision, began);
+    if (application->waiter != NULL) {
+        application->waiter->node.began = began;
+        node_work_begin(application->waiter, began);
+    }
     node_observe(node, &(const struct node_observation){
                            .request = application->waiter,
                            .histogram = &node->metrics.apply[kind - kinds][application->status == API_OK],

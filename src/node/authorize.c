@@ -203,10 +203,13 @@ bool node_hold_watch(struct node *node, struct watch_stream *stream, const struc
     *held = (struct node_held_watch){
         .stream = stream,
         .arena = arena,
-        .identity = {.kind = identity->kind, .text = arena_copy(arena, identity->text)},
+        .identity = {.kind = identity->kind,
+                     .text = arena_copy(arena, identity->text),
+                     .origin = identity->origin},
         .request = message_copy(request, arena),
         .since = node->now,
     };
+    held->identity.origin.agent = arena_copy(arena, identity->origin.agent);
     TAILQ_INSERT_TAIL(&node->held_watches, held, link);
     node->held_watch_count++;
     return true;

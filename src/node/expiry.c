@@ -21,7 +21,9 @@ void node_maintain_leases(struct node *node)
     for (size_t i = 0; i < count; i++) {
         buf_clear(&node->scratch);
         wire_uint_field(&node->scratch, 1, (uint64_t)expired[i]);
-        node_propose_internal(node, NODE_FIELD_LEASE_REVOKE, buf_bytes(&node->scratch));
+        uint64_t id = node_propose_internal(node, NODE_FIELD_LEASE_REVOKE, buf_bytes(&node->scratch));
+        if (node->config.observer != NULL)
+            node->config.observer->on_expiry(node->config.observer->context, id);
     }
     metric_add(&node->metrics.leases_expired, count);
     bool is_portion = count == LESSOR_EXPIRED_MAX;

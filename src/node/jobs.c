@@ -359,7 +359,7 @@ static struct error *serve_single_key(struct node *node, struct node_request *re
 struct error *node_job_begin(struct node *node, struct node_request *request)
 {
     enum api_error status = API_OK;
-    if (request->node.began == 0) request->node.began = node_clock(node);
+    if (request->node.began == 0) request->node.began = request->node.working_since;
     request->node.revision = mvcc_revision(node->store);
     if (is_single_key(request)) return serve_single_key(node, request);
     TRY(kinds[request->operation].begin(node, request, &status));
@@ -397,7 +397,9 @@ static struct error *step_jobs(struct node *node)
     struct node_request *request = next_job(node);
     while (request != NULL) {
         node_queue_remove(request);
+        node_work_begin(request, node_clock(node));
         TRY(work_on(node, request));
+        node_work_end(node, request);
         request = node_may_read_more(node) ? next_job(node) : NULL;
     }
     return NULL;

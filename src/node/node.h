@@ -74,6 +74,7 @@ struct backend_batch;
 struct mvcc_stored_keys;
 struct node;
 struct node_log_write;
+struct node_observer;
 
 /* ---- requests ---- */
 
@@ -95,11 +96,20 @@ enum node_identity_kind {
     NODE_IDENTITY_REFUSED,     /* the token is invalid */
 };
 
+/* Where a request comes from. The node only passes it on to its observer. All zero: from no client. */
+struct node_origin {
+    void *connection, *stream;
+    unsigned method;    /* enum api_method_id */
+    int64_t began;      /* when its call began; 0: it is one of a stream's requests */
+    struct bytes agent; /* what the client calls itself */
+};
+
 struct node_identity {
     enum node_identity_kind kind;
     struct bytes text;
     uint64_t revision;
     struct bytes token; /* the token itself, for forwarding the request to the leader */
+    struct node_origin origin;
 };
 
 /* A large range can be read in parts, with a request for each part. The limits of a range's size do not apply
@@ -161,13 +171,15 @@ struct node_request {
     struct {
         /* The earliest time at which it may have reached this member; INT64_MAX: it keeps no lease alive. */
         int64_t arrived;
-        uint64_t began;   /* when reading, or applying a compaction, began; by config.now */
-        uint64_t id;      /* the proposal's id (InternalRaftRequest.header.ID); key of the table of waiters */
-        int64_t lease;    /* LeaseGrant: the chosen id */
-        int64_t revision; /* reads: the revision at which it is answered; Compact: the one it waits for */
-        uint64_t batch;   /* the request waits until this many batches are committed; 0: not set yet */
-        uint64_t member;  /* MemberAdd: the chosen id */
-        uint64_t read_index;    /* reads: the entry that must be applied first; 0: none */
+        uint64_t began;  /* when reading, or applying a compaction, began; by config.now */
+        uint64_t id;     /* the proposal's id (InternalRaftRequest.header.ID); key of the table of waiters */
+        uint64_t worked; /* for how long the node has worked on it, by config.now */
+        uint64_t first_worked_at, working_since; /* 0: never; not now */
+        int64_t lease;                           /* LeaseGrant: the chosen id */
+        int64_t revision;    /* reads: the revision at which it is answered; Compact: the one it waits for */
+        uint64_t batch;      /* the request waits until this many batches are committed; 0: not set yet */
+        uint64_t member;     /* MemberAdd: the chosen id */
+        uint64_t read_index; /* reads: the entry that must be applied first; 0: none */
         uint64_t auth_revision; /* reads: revision of the users and roles that allowed it; 0: not checked */
         void *job;              /* a range, transaction or hash that is read in slices */
         struct bolt_extent missed;        /* reads: the part of the database that has to be fetched first */
@@ -263,6 +275,7 @@ struct node_config {
     uint64_t (*now)(void *context);
     void *now_context;
     int64_t slow_apply; /* warn if applying or reading takes longer, in nanoseconds; 0: never */
+    const struct node_observer *observer; /* borrowed; NULL: none. It needs `now`. */
     /* Called around work that may take long; both NULL: nobody stands in. reclaim_raft waits until the stand-in
      * is between two steps. It returns true if the run has taken long, and must do so if the stand-in took a step
      * in it. The node then applies no further entry in this run. */

@@ -29,7 +29,7 @@
  *   watching.c  watch requests
  *   recover.c   node_new, and the state built from a backend
  *   status.c    node_status and the gauges
- *   observe.c   durations, for metrics and warnings
+ *   observe.c   durations, for metrics, warnings and the observer
  *   trace.c     where slow requests spent their time
  */
 #ifndef NODE_NODE_INTERNAL_H
@@ -48,6 +48,7 @@
 #include "mvcc/kv.h"
 #include "mvcc/kv_check.h"
 #include "node/node.h"
+#include "node/observer.h"
 #include "raft/memory_storage.h"
 #include "watch/watch.h"
 
@@ -132,6 +133,7 @@ struct node_application {
     const void *message;         /* decoded; NULL if the function reads the encoded message */
     struct buf *response;        /* NULL if nobody waits for it */
     enum api_error status;
+    int64_t lease; /* that was granted or revoked; 0: none */
 };
 
 struct node_held_watch;
@@ -683,7 +685,12 @@ struct node_observation {
 
 /* Returns 0 if nothing is measured. */
 uint64_t node_clock(const struct node *node);
-void node_observe_answer(struct node *node, const struct node_request *request);
+void node_observe_answer(struct node *node, struct node_request *request);
+/* The time between these two calls is the request's. Its answer ends that time, too. */
+void node_work_begin(struct node_request *request, uint64_t now);
+void node_work_end(const struct node *node, struct node_request *request);
+/* Answers NODE_ASK_OBSERVER. */
+void node_ask_observer(struct node *node, struct node_request *request);
 void node_observe(struct node *node, const struct node_observation *observation);
 /* A leader is sending a heartbeat to this member. Warns if it is late. */
 void node_observe_heartbeat(struct node *node, uint64_t to);

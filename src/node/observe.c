@@ -1,4 +1,4 @@
-/* Measures how long applying and reading take, for metrics and warnings. No decision depends on it. The
+/* Measures how long applying and reading take, for metrics, warnings and the observer. No decision depends on it. The
  * simulator provides no clock, so nothing is measured there. */
 #include "node/node_internal.h"
 
@@ -14,8 +14,11 @@ uint64_t node_clock(const struct node *node)
 
 static void warn(struct node *node, const struct node_observation *observation, uint64_t took)
 {
-    struct buf request = {0}, response = {0};
+    struct buf request = {0}, response = {0}, caller = {0};
+    const struct node_observer *observer = node->config.observer;
     bool failed = observation->status != API_OK;
+    if (observer != NULL && observation->request != NULL)
+        observer->name_caller(observer->context, node, observation->request, &caller);
     if (observation->field_name != NULL)
         buf_printf(&request, "header:<ID:%llu > %s:<", (unsigned long long)observation->id,
                    observation->field_name);
@@ -30,7 +33,10 @@ static void warn(struct node *node, const struct node_observation *observation, 
              LOG_STRING("prefix", observation->prefix), LOG_STRING("request", buf_string(&request)),
              LOG_STRING("response", buf_string(&response)),
              failed ? LOG_STRING("error", api_error_text(observation->status))
-                    : (struct log_field){.kind = LOG_FIELD_ABSENT});
+                    : (struct log_field){.kind = LOG_FIELD_ABSENT},
+             caller.size > 0 ? LOG_STRING("client", buf_string(&caller))
+                             : (struct log_field){.kind = LOG_FIELD_ABSENT});
+    buf_deinit(&caller);
     buf_deinit(&request);
     buf_deinit(&response);
 }
@@ -57,21 +63,71 @@ const char *node_answer_name(size_t kind)
 
 /* Records how long a request took. A proposal counts as successful if it was applied, even if it returned an
  * error: that is how etcd counts. */
-void node_observe_answer(struct node *node, const struct node_request *request)
+static void count_answer(struct node *node, const struct node_request *request, uint64_t now)
 {
     bool is_proposed = request->node.id != 0;
     bool is_good =
         is_proposed ? request->node.applied : request->error == API_OK && request->error_text == NULL;
     size_t kind = node_operation_row(request->operation)->kind;
-    if (node->config.now == NULL) return;
     if (request->operation == NODE_RANGE)
         kind = NODE_ANSWER_RANGE;
     else if (request->operation == NODE_TXN && !is_proposed && kv_txn_is_read_only(request->message))
         kind = NODE_ANSWER_READONLY_TXN;
     else if (!is_proposed || kind == NODE_APPLY_KINDS)
         return;
-    uint64_t now = node_clock(node), began = (uint64_t)request->submitted_at;
+    uint64_t began = (uint64_t)request->submitted_at;
     metric_observe(&node->metrics.answers[kind][is_good], now > began ? now - began : 0);
+}
+
+void node_work_begin(struct node_request *request, uint64_t now)
+{
+    request->node.working_since = now;
+    if (request->node.first_worked_at == 0) request->node.first_worked_at = now;
+}
+
+static void end_work(struct node_request *request, uint64_t now)
+{
+    if (request->node.working_since != 0) request->node.worked += now - request->node.working_since;
+    request->node.working_since = 0;
+}
+
+void node_work_end(const struct node *node, struct node_request *request)
+{
+    if (request->node.working_since != 0) end_work(request, node_clock(node));
+}
+
+void node_observe_answer(struct node *node, struct node_request *request)
+{
+    const struct node_observer *observer = node->config.observer;
+    if (node->config.now == NULL) return;
+    uint64_t now = node_clock(node);
+    end_work(request, now);
+    count_answer(node, request, now);
+    if (observer == NULL) return;
+    observer->on_outcome(observer->context, node,
+                         &(const struct node_outcome){
+                             .request = request,
+                             .began = (int64_t)request->node.first_worked_at,
+                             .ended = (int64_t)now,
+                             .worked = (int64_t)request->node.worked,
+                             .proposal = request->node.id,
+                             .is_applied = request->node.applied,
+                             .revision = request->node.revision,
+                         });
+}
+
+void node_ask_observer(struct node *node, struct node_request *request)
+{
+    const struct node_observer *observer = node->config.observer;
+    node_work_begin(request, node_clock(node));
+    node_begin_response(node);
+    observer->answer(observer->context, node, request, &node->scratch);
+    node_reply(node, request, API_OK);
+}
+
+bool node_has_lease(const struct node *node, int64_t id)
+{
+    return lessor_exists(node->lessor, id);
 }
 
 void node_observe_heartbeat(struct node *node, uint64_t to)

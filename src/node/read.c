@@ -316,7 +316,9 @@ struct error *node_serve_settled(struct node *node)
         if (!node_is_settled(node, request)) continue;
         node_queue_remove(request);
         if (request->operation == NODE_HASH) {
+            node_work_begin(request, node_clock(node));
             TRY(node_job_begin(node, request));
+            node_work_end(node, request);
             node->more = true; /* this run has already served its jobs */
             continue;
         }
@@ -330,7 +332,7 @@ struct error *node_serve_settled(struct node *node)
 
 /* ---- serving ---- */
 
-static struct error *serve(struct node *node, struct node_request *request)
+static struct error *serve_operation(struct node *node, struct node_request *request)
 {
     enum api_error denied = node_authorize_read(node, request);
     if (denied != API_OK) {
@@ -374,6 +376,14 @@ static struct error *serve(struct node *node, struct node_request *request)
         node_propose_member_change(node, request);
         return NULL;
     }
+}
+
+static struct error *serve(struct node *node, struct node_request *request)
+{
+    node_work_begin(request, node_clock(node));
+    struct error *error = serve_operation(node, request);
+    node_work_end(node, request);
+    return error;
 }
 
 /* Compares, and the lists of leases and of their keys, are not done in slices. */

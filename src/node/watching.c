@@ -9,8 +9,10 @@ struct watch_stream *node_watch_open(struct node *node, void *owner)
     return watch_stream_open(node->watches, owner, node->now);
 }
 
-static void create(struct node *node, struct watch_stream *stream, const struct node_identity *identity,
-                   const Etcdserverpb__WatchCreateRequest *request)
+/* Returns NULL, or why the user may not. */
+static const char *create(struct node *node, struct watch_stream *stream,
+                          const struct node_identity *identity,
+                          const Etcdserverpb__WatchCreateRequest *request)
 {
     struct watch_create watch = {
         .key = request->key.len == 0 ? KEY_OPEN_END : message_bytes(request->key),
@@ -34,15 +36,18 @@ static void create(struct node *node, struct watch_stream *stream, const struct 
         watch_refuse(stream, refusal);
     else
         watch_create(stream, &watch, NULL);
+    return refusal;
 }
 
 void node_watch_run(struct node *node, struct watch_stream *stream, const struct node_identity *identity,
                     const void *watch_request)
 {
     const Etcdserverpb__WatchRequest *request = watch_request;
+    const struct node_observer *observer = node->config.observer;
+    const char *refusal = NULL;
     switch (request->request_union_case) {
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
-        create(node, stream, identity, request->create_request);
+        refusal = create(node, stream, identity, request->create_request);
         break;
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
         watch_cancel(stream, request->cancel_request->watch_id);
@@ -53,6 +58,7 @@ void node_watch_run(struct node *node, struct watch_stream *stream, const struct
     default:
         break; /* an empty request is ignored */
     }
+    if (observer != NULL) observer->on_watch_request(observer->context, node, identity, request, refusal);
 }
 
 void node_watch_request(struct node *node, struct watch_stream *stream, const struct node_identity *identity,

@@ -16,6 +16,7 @@ src/bolt         base fs
 src/backend      base fs wal bolt
 src/mvcc         base api backend
 src/watch        base api mvcc
+src/accounting   base api watch
 src/lease        base api backend mvcc
 src/auth         base api backend lease
 src/cluster      base api raft backend
@@ -28,33 +29,34 @@ src/http         base net
 src/grpc         base net http
 src/client       base api net tls grpc
 src/source       base api raft fs wal backend watch cluster node member net grpc
-src/triage       base api net http client
+src/triage       base api net http client accounting
 server/process   base
 server/log       base net
 server/options   base api cluster tls
 server/engine    base fs wal backend watch node member net
 server/login     base node grpc
 server/tracing   base net tls grpc
-server/services  base api mvcc bolt backend node net grpc server/engine server/login server/tracing
+server/accounting base api mvcc accounting node net grpc server/log server/engine
+server/services  base api mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
 server/peer      base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
 server/upkeep    base api fs bolt backend cluster node member net server/options server/engine server/peer
 server/http      base api wal backend node net tls http grpc server/process server/options server/engine server/services
-                 server/peer server/upkeep
+                 server/peer server/upkeep server/accounting
 server/forwarder base net server/log
 server/proxy     base api net tls http grpc client server/process server/log server/http
 server           base api fs backend cluster member net tls http grpc server/log server/options server/engine server/login server/services
-                 server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process
+                 server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process server/accounting
 shell/present    base api
 shell/base       base api fs net client source shell/present
 shell/transfer   base api fs client shell/base
 shell/offline    base fs backend mvcc member shell/base
-shell/commands   base api fs net tls http client source triage shell/present shell/base shell/transfer shell/offline
-shell/repl       base api fs mvcc client shell/present shell/base shell/commands
+shell/commands   base api accounting fs net tls http client source triage shell/present shell/base shell/transfer shell/offline
+shell/repl       base api accounting fs mvcc client shell/present shell/base shell/commands
 shell            base shell/base shell/repl
 tui/screen       base net triage
 tui/data         base api fs net client triage shell/present shell/commands tui/screen
 tui/app          base api fs net http client triage shell/base shell/commands tui/screen tui/data
-tui/views        base api triage shell/present tui/screen tui/data tui/app
+tui/views        base api accounting triage shell/present tui/screen tui/data tui/app
 tui/lab          base api raft fs wal mvcc node sim net client shell/base tui/screen tui/app
 tui              base api fs net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab
 """

@@ -1,0 +1,510 @@
+/* The node thread's part of the accounting: what the node observes, and the loops note, goes into the tables. */
+#include "server/accounting/accounting_internal.h"
+
+#include "accounting/summary.h"
+#include "api/message.h"
+#include "server/engine/rpc.h"
+
+#include <stdlib.h>
+
+#include "rpc.pb-c.h"
+
+/* ---- who ---- */
+
+static void name_connection(struct accounting *accounting, struct connection *connection, struct bytes user,
+                            struct bytes agent)
+{
+    if (connection->account == NULL) {
+        struct caller_names names = connection->names->names;
+        names.user = user;
+        names.agent = agent;
+        connection->account = ledger_connect(accounting->ledger, &names, connection);
+    } else if (!ledger_identify(accounting->ledger, connection->account, user, agent)) {
+        return;
+    }
+    user = ledger_caller(connection->account)->names.user;
+    buf_clear(&connection->token);
+    pthread_mutex_lock(&accounting->users);
+    memcpy(connection->user, user.data, user.size);
+    connection->user_size = user.size;
+    pthread_mutex_unlock(&accounting->users);
+}
+
+static struct bytes latest_user(const struct connection *connection)
+{
+    return connection->account == NULL ? BYTES_EMPTY : ledger_caller(connection->account)->names.user;
+}
+
+static void name_by_user(struct accounting *accounting, struct connection *connection,
+                         const struct node_identity *identity, struct bytes user, struct bytes agent)
+{
+    name_connection(accounting, connection, user, agent);
+    if (identity->kind != NODE_IDENTITY_TOKEN || user.size == 0) return;
+    buf_clear(&connection->token);
+    buf_append_bytes(&connection->token, identity->text);
+}
+
+/* The connection remembers its token. That saves looking it up, and names the user even if the request has ended
+ * the token. */
+static void name_by_identity(struct accounting *accounting, struct node *node, struct connection *connection,
+                             const struct node_identity *identity, struct bytes agent)
+{
+    if (identity->kind == NODE_IDENTITY_NONE)
+        name_connection(accounting, connection, BYTES_EMPTY, agent);
+    else if (connection->token.size > 0 && bytes_equal(identity->text, buf_bytes(&connection->token)))
+        name_connection(accounting, connection, latest_user(connection), agent);
+    else
+        name_by_user(accounting, connection, identity, node_user(node, identity), agent);
+}
+
+/* NULL: the request is not a client's. */
+static struct ledger_connection *account_of(struct accounting *accounting, struct node *node,
+                                            const struct node_identity *identity)
+{
+    struct connection *connection = identity->origin.connection;
+    if (connection == NULL) return NULL;
+    name_by_identity(accounting, node, connection, identity, identity->origin.agent);
+    return connection->account;
+}
+
+static void name_caller(void *context, struct node *node, const struct node_request *request, struct buf *out)
+{
+    const struct ledger_connection *account = account_of(context, node, &request->identity);
+    if (account == NULL) return;
+    struct arena *arena = arena_new();
+    summary_write_caller(out, caller_to_message(ledger_caller(account), arena));
+    arena_free(arena);
+}
+
+/* ---- which keys ---- */
+
+struct keys {
+    bool exist;
+    struct bytes key, range_end;
+};
+
+#define KEYS_OF(message)                                                                                     \
+    ((struct keys){true, message_bytes((message)->key), message_bytes((message)->range_end)})
+
+static struct keys keys_of_put(const Etcdserverpb__PutRequest *put)
+{
+    return (struct keys){.exist = true, .key = message_bytes(put->key)};
+}
+
+/* Those of its first operation, which is what the comparisons are about. */
+static struct keys keys_of_txn(const Etcdserverpb__TxnRequest *txn)
+{
+    const Etcdserverpb__RequestOp *first = txn->n_success > 0   ? txn->success[0]
+                                           : txn->n_failure > 0 ? txn->failure[0]
+                                                                : NULL;
+    switch (first == NULL ? ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET : first->request_case) {
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+        return KEYS_OF(first->request_range);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
+        return keys_of_put(first->request_put);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+        return KEYS_OF(first->request_delete_range);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+        return keys_of_txn(first->request_txn);
+    default:
+        return txn->n_compare > 0 ? KEYS_OF(txn->compare[0]) : (struct keys){0};
+    }
+}
+
+static struct keys keys_of(const struct node_request *request)
+{
+    switch (request->operation) {
+    case NODE_RANGE:
+        return KEYS_OF((const Etcdserverpb__RangeRequest *)request->message);
+    case NODE_PUT:
+        return keys_of_put(request->message);
+    case NODE_DELETE_RANGE:
+        return KEYS_OF((const Etcdserverpb__DeleteRangeRequest *)request->message);
+    case NODE_TXN:
+        return keys_of_txn(request->message);
+    default:
+        return (struct keys){0};
+    }
+}
+
+static struct kind kind_of(enum api_method_id method, const struct keys *keys)
+{
+    return keys->exist ? kind_of_keys(method, keys->key, keys->range_end) : (struct kind){.method = method};
+}
+
+/* ---- requests ---- */
+
+bool accounting_ends_on_loop(enum api_method_id method)
+{
+    static const bool methods[API_METHOD_COUNT] = {
+        [API_METHOD_MEMBER_ADD] = true,    [API_METHOD_MEMBER_REMOVE] = true,
+        [API_METHOD_MEMBER_UPDATE] = true, [API_METHOD_MEMBER_PROMOTE] = true,
+        [API_METHOD_MOVE_LEADER] = true,   [API_METHOD_DOWNGRADE] = true,
+        [API_METHOD_DEFRAGMENT] = true,    [API_METHOD_SNAPSHOT] = true,
+        [API_METHOD_AUTHENTICATE] = true,
+    };
+    return methods[method];
+}
+
+/* After the other errors, nobody knows whether a write will be applied. */
+static bool is_refusal(enum grpc_code code)
+{
+    return code != GRPC_OK && code != GRPC_CANCELED && code != GRPC_DEADLINE_EXCEEDED &&
+           code != GRPC_UNAVAILABLE;
+}
+
+static void expect_entry(struct accounting *accounting, uint64_t proposal, enum api_method_id method,
+                         struct caller *caller)
+{
+    struct unawaited *place = &accounting->unawaited[proposal % UNAWAITED_MAX];
+    caller_unref(place->caller);
+    *place = (struct unawaited){.proposal = proposal, .method = method, .caller = caller_ref(caller)};
+}
+
+static int64_t clamp(int64_t value, int64_t least, int64_t most)
+{
+    return value < least ? least : value > most ? most : value;
+}
+
+static const char *name_of_agreement(const struct node_outcome *outcome)
+{
+    const Etcdserverpb__RangeRequest *range = outcome->request->message;
+    if (outcome->proposal != 0) return "raft commit";
+    return outcome->request->operation == NODE_RANGE && range->serializable ? "behind other reads"
+                                                                            : "raft read index";
+}
+
+static void log_slow(struct accounting *accounting, const struct node_outcome *outcome, int64_t arrived,
+                     struct slow_request *slow)
+{
+    int64_t ended = outcome->ended, submitted = clamp(outcome->request->submitted_at, arrived, ended);
+    int64_t began = outcome->began == 0 ? ended : clamp(outcome->began, submitted, ended);
+    slow->ended = ended;
+    slow->took = ended - arrived;
+    slow->node_time = clamp(outcome->worked, 0, ended - began);
+    slow->steps[0] = (struct slow_step){"queue", submitted - arrived};
+    slow->steps[1] = (struct slow_step){name_of_agreement(outcome), began - submitted};
+    slow->steps[2] = (struct slow_step){outcome->proposal != 0 ? "apply" : "read", slow->node_time};
+    slow->steps[3] = (struct slow_step){"disk or other requests", ended - began - slow->node_time};
+    slow_log_add(accounting->slow_log, slow);
+}
+
+static struct bytes encode(struct accounting *accounting, const ProtobufCMessage *message)
+{
+    buf_clear(&accounting->scratch);
+    if (message != NULL) message_pack(&accounting->scratch, message);
+    return buf_bytes(&accounting->scratch);
+}
+
+/* For requests that have no entry. Of a range in parts, the first one stands for all. */
+static void audit_request(struct accounting *accounting, const struct node_outcome *outcome,
+                          const struct caller *caller, const char *error)
+{
+    const struct node_request *request = outcome->request;
+    const Cetcdpb__ClientKillRequest *kill = request->message;
+    enum api_method_id method = request->identity.origin.method;
+    if (error != NULL ? !is_refusal(rpc_code(request))
+                      : request->is_trial || request->part == NODE_LATER_PART)
+        return;
+    if (method == API_METHOD_CLIENT_KILL && kill->dry_run) return;
+    bool needs_encoding =
+        request->raw.size == 0 && audit_wants(accounting->audit, error ? AUDIT_REFUSAL : AUDIT_READ);
+    audit_add(accounting->audit,
+              &(struct audit_record){
+                  .method = method,
+                  .caller = caller,
+                  .request = needs_encoding ? encode(accounting, request->message) : request->raw,
+                  .error = error == NULL ? BYTES_EMPTY : bytes_from_string(error),
+                  .revision = outcome->revision,
+              });
+}
+
+static void on_outcome(void *context, struct node *node, const struct node_outcome *outcome)
+{
+    struct accounting *accounting = context;
+    const struct node_request *request = outcome->request;
+    const struct node_origin *origin = &request->identity.origin;
+    ledger_advance(accounting->ledger, outcome->ended);
+    struct ledger_connection *account = account_of(accounting, node, &request->identity);
+    if (account == NULL || accounting_ends_on_loop(origin->method)) return;
+    bool has_failed = (request->error != API_OK || request->error_text != NULL) && !request->for_leader;
+    const struct keys keys = keys_of(request);
+    const struct kind kind = kind_of(origin->method, &keys);
+    const struct cost cost = {{
+        [COST_CALLS] = !request->is_trial && request->part != NODE_LATER_PART,
+        [COST_BYTES_IN] = request->raw.size,
+        [COST_BYTES_OUT] = request->is_trial ? 0 : node_response_size(request),
+        [COST_NODE_TIME] = (uint64_t)outcome->worked,
+        [COST_ERRORS] = has_failed,
+        [COST_LEASE_GRANTS] = request->operation == NODE_LEASE_GRANT && !has_failed,
+    }};
+    ledger_count(accounting->ledger, account, &kind, &cost);
+    if (outcome->proposal != 0 && !outcome->is_applied)
+        expect_entry(accounting, outcome->proposal, origin->method, ledger_caller(account));
+    int64_t arrived = origin->began != 0 ? origin->began : request->submitted_at;
+    if (slow_log_wants(accounting->slow_log, outcome->ended, outcome->ended - arrived, outcome->worked))
+        log_slow(accounting, outcome, arrived,
+                 &(struct slow_request){.method = origin->method,
+                                        .key = keys.key,
+                                        .range_end = keys.range_end,
+                                        .caller = ledger_caller(account),
+                                        .bytes_in = cost.of[COST_BYTES_IN],
+                                        .bytes_out = cost.of[COST_BYTES_OUT],
+                                        .error = has_failed ? rpc_text(request) : NULL});
+    if (accounting->audit != NULL && !outcome->is_applied && !request->for_leader)
+        audit_request(accounting, outcome, ledger_caller(account), has_failed ? rpc_text(request) : NULL);
+}
+
+/* ---- entries ---- */
+
+static void on_expiry(void *context, uint64_t proposal)
+{
+    expect_entry(context, proposal, API_METHOD_LEASE_REVOKE, NULL);
+}
+
+/* Returns false if another member has proposed the entry, or this one for its own purposes. */
+static bool find_author(struct accounting *accounting, const struct node_effect *effect,
+                        struct unawaited *author)
+{
+    const struct node_request *request = effect->request;
+    if (request == NULL) {
+        struct unawaited *place = &accounting->unawaited[effect->proposal % UNAWAITED_MAX];
+        if (effect->proposal == 0 || place->proposal != effect->proposal) return false;
+        *author = *place;
+        place->proposal = 0;
+        return true;
+    }
+    const struct node_origin *origin = &request->identity.origin;
+    struct connection *connection = origin->connection;
+    *author = (struct unawaited){.method = API_METHOD_COMPACT};
+    if (connection == NULL) return effect->kind == NODE_APPLY_COMPACTION;
+    if (accounting_ends_on_loop(origin->method)) return false;
+    name_by_user(accounting, connection, &request->identity, effect->user, origin->agent);
+    *author = (struct unawaited){.method = origin->method, .caller = ledger_caller(connection->account)};
+    if (effect->kind == NODE_APPLY_LEASE_GRANT && effect->lease != 0)
+        ledger_lease_granted(accounting->ledger, connection->account, effect->lease);
+    return true;
+}
+
+static void on_effect(void *context, struct node *node, const struct node_effect *effect)
+{
+    struct accounting *accounting = context;
+    struct unawaited author;
+    (void)node;
+    ledger_advance(accounting->ledger, effect->at);
+    if (effect->kind == NODE_APPLY_LEASE_REVOKE) ledger_lease_ended(accounting->ledger, effect->lease);
+    if (!find_author(accounting, effect, &author)) {
+        /* The entry of an expired lease names root, too. */
+        bool is_doubtful =
+            effect->kind == NODE_APPLY_LEASE_REVOKE && bytes_equal(effect->user, BYTES_LITERAL("root"));
+        if (effect->change_count > 0 && !is_doubtful)
+            authors_add_user(accounting->authors, effect->revision, effect->user);
+        return;
+    }
+    if (effect->change_count > 0) authors_add(accounting->authors, effect->revision, author.caller);
+    if (accounting->audit == NULL) return;
+    /* A write that finds the quota used up waits for the alarm's entry instead of its own. */
+    bool is_over_quota = effect->kind == NODE_APPLY_ALARM && author.method != API_METHOD_ALARM;
+    enum api_error status = is_over_quota ? API_ERROR_NO_SPACE : effect->status;
+    audit_add(accounting->audit,
+              &(struct audit_record){
+                  .method = author.method,
+                  .caller = author.caller,
+                  .request = !is_over_quota    ? effect->encoded
+                             : effect->request ? effect->request->raw
+                                               : BYTES_EMPTY,
+                  .error = status == API_OK ? BYTES_EMPTY : bytes_from_string(api_error_text(status)),
+                  .revision = effect->revision,
+                  .lease = effect->lease,
+                  .changes = effect->changes,
+                  .change_count = effect->change_count,
+              });
+}
+
+static bool has_lease(void *node, int64_t id)
+{
+    return node_has_lease(node, id);
+}
+
+static void on_installed(void *context, struct node *node)
+{
+    ledger_check_leases(((struct accounting *)context)->ledger, has_lease, node);
+}
+
+/* ---- watches ---- */
+
+static void on_watch_request(void *context, struct node *node, const struct node_identity *identity,
+                             const void *watch_request, const char *refusal)
+{
+    struct accounting *accounting = context;
+    struct accounting_stream *stream = identity->origin.stream;
+    const Etcdserverpb__WatchRequest *request = watch_request;
+    ledger_advance(accounting->ledger, clock_monotonic());
+    struct ledger_connection *account = account_of(accounting, node, identity);
+    if (account == NULL) return;
+    bool creates = request->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    const struct keys keys = creates ? KEYS_OF(request->create_request) : (struct keys){0};
+    const struct kind kind = kind_of(API_METHOD_WATCH, &keys);
+    const struct cost cost = {{
+        [COST_CALLS] = 1,
+        [COST_BYTES_IN] = keys.key.size + keys.range_end.size,
+        [COST_ERRORS] = refusal != NULL,
+    }};
+    ledger_count(accounting->ledger, account, &kind, &cost);
+    if (stream->account == NULL)
+        stream->account = ledger_stream_open(accounting->ledger, account, stream->watches);
+    if (creates && refusal == NULL) ledger_stream_watches(accounting->ledger, stream->account, &kind);
+    if (creates && audit_wants(accounting->audit, refusal == NULL ? AUDIT_READ : AUDIT_REFUSAL))
+        audit_add(accounting->audit, &(struct audit_record){
+                                         .method = API_METHOD_WATCH,
+                                         .caller = ledger_caller(account),
+                                         .request = encode(accounting, &request->base),
+                                         .error = refusal == NULL ? BYTES_EMPTY : bytes_from_string(refusal),
+                                     });
+}
+
+void accounting_stream_sent(struct accounting_stream *stream, size_t bytes)
+{
+    if (stream->account != NULL) ledger_stream_sent(stream->accounting->ledger, stream->account, bytes);
+}
+
+void accounting_stream_close(struct accounting_stream *stream)
+{
+    if (stream->account != NULL) ledger_stream_close(stream->accounting->ledger, stream->account);
+    stream->account = NULL;
+}
+
+/* ---- notes ---- */
+
+static void free_connection(struct accounting *accounting, struct connection *connection)
+{
+    if (connection->account != NULL) ledger_disconnect(accounting->ledger, connection->account);
+    caller_unref(connection->names);
+    buf_deinit(&connection->token);
+    free(connection);
+}
+
+void accounting_take_note(struct accounting *accounting, struct node *node, const struct note *note)
+{
+    struct connection *connection = note->connection;
+    const struct accounting_end *end = &note->end;
+    if (note->is_last) {
+        free_connection(accounting, connection);
+        return;
+    }
+    ledger_advance(accounting->ledger, note->ended);
+    if (end->identity != NULL && node != NULL)
+        name_by_identity(accounting, node, connection, end->identity, note->agent);
+    else
+        name_connection(accounting, connection, latest_user(connection), note->agent);
+    struct caller *caller = ledger_caller(connection->account);
+    bool is_stream_closed = end->code == GRPC_CANCELED && api_method(end->method)->kind != GRPC_UNARY;
+    const struct cost cost = {{
+        [COST_CALLS] = 1,
+        [COST_BYTES_IN] = note->bytes_in,
+        [COST_BYTES_OUT] = note->bytes_out,
+        [COST_ERRORS] = end->code != GRPC_OK && !is_stream_closed,
+    }};
+    ledger_count(accounting->ledger, connection->account, &(struct kind){.method = end->method}, &cost);
+    if (end->identity != NULL) /* the others were refused at once, or wait by design, as for a lock */
+        slow_log_add(accounting->slow_log,
+                     &(struct slow_request){.method = end->method,
+                                            .caller = caller,
+                                            .ended = note->ended,
+                                            .took = note->ended - note->began,
+                                            .bytes_in = note->bytes_in,
+                                            .bytes_out = note->bytes_out,
+                                            .error = end->code == GRPC_OK ? NULL : grpc_code_name(end->code),
+                                            .steps = {{"beside the node", note->ended - note->began}}});
+    if (accounting->audit != NULL &&
+        (is_refusal(end->code) || (end->code == GRPC_OK && end->identity != NULL)))
+        audit_add(accounting->audit, &(struct audit_record){.method = end->method,
+                                                            .caller = caller,
+                                                            .request = end->request,
+                                                            .error = end->text});
+}
+
+/* ---- cetcdpb.Clients ---- */
+
+struct killing {
+    const Cetcdpb__ClientKillRequest *request;
+    const struct connection *asker;
+    Cetcdpb__ClientKillResponse *response;
+};
+
+static void kill_connection(void *context, void *owner)
+{
+    struct killing *killing = context;
+    struct connection *connection = owner;
+    if (connection == killing->asker || atomic_load(&connection->is_killed)) return;
+    killing->response->connections++;
+    if (!killing->request->dry_run) connection_kill(connection);
+}
+
+static void answer(void *context, struct node *node, const struct node_request *request, struct buf *out)
+{
+    struct accounting *accounting = context;
+    const struct node_origin *origin = &request->identity.origin;
+    struct arena *arena = arena_new();
+    void *response = message_new(api_method(origin->method)->response, arena);
+    int64_t now = clock_monotonic();
+    (void)node;
+    ledger_advance(accounting->ledger, now);
+    if (origin->method == API_METHOD_CLIENT_LIST) {
+        ledger_list(accounting->ledger, request->message, arena, response);
+    } else if (origin->method == API_METHOD_SLOW_LOG) {
+        slow_log_list(accounting->slow_log, request->message, now, clock_wall(), arena, response);
+    } else if (origin->method == API_METHOD_AUTHORS) {
+        authors_list(accounting->authors, request->message, arena, response);
+    } else {
+        struct killing killing = {.request = request->message,
+                                  .asker = origin->connection,
+                                  .response = response};
+        ledger_match(accounting->ledger, killing.request->target, kill_connection, &killing);
+    }
+    message_pack(out, response);
+    arena_free(arena);
+}
+
+/* ---- life cycle ---- */
+
+struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
+{
+    struct accounting *accounting = mem_zalloc(1, sizeof(*accounting));
+    accounting->observer = (struct node_observer){
+        .on_outcome = on_outcome,
+        .on_effect = on_effect,
+        .on_expiry = on_expiry,
+        .on_watch_request = on_watch_request,
+        .on_installed = on_installed,
+        .answer = answer,
+        .name_caller = name_caller,
+        .context = accounting,
+    };
+    pthread_mutex_init(&accounting->users, NULL);
+    accounting->ledger = ledger_new(member_id);
+    accounting->slow_log = slow_log_new(member_id);
+    accounting->authors = authors_new();
+    accounting->unawaited = mem_zalloc(UNAWAITED_MAX, sizeof(*accounting->unawaited));
+    accounting->audit = audit;
+    if (audit != NULL) audit_set_member(audit, member_id);
+    return accounting;
+}
+
+void accounting_free(struct accounting *accounting)
+{
+    accounting_free_loops(accounting);
+    for (size_t i = 0; i < UNAWAITED_MAX; i++) caller_unref(accounting->unawaited[i].caller);
+    free(accounting->unawaited);
+    authors_free(accounting->authors);
+    slow_log_free(accounting->slow_log);
+    ledger_free(accounting->ledger);
+    buf_deinit(&accounting->scratch);
+    pthread_mutex_destroy(&accounting->users);
+    free(accounting);
+}
+
+const struct node_observer *accounting_observer(struct accounting *accounting)
+{
+    return &accounting->observer;
+}

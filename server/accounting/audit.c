@@ -1,0 +1,451 @@
+#include "server/accounting/audit.h"
+
+#include "api/keys.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "base/wire.h"
+#include "mvcc/store.h"
+#include "net/loop.h"
+#include "server/accounting/audit_file.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "rpc.pb-c.h"
+
+/* A line lists so many keys, and counts the others. */
+enum { KEYS_MAX = 1000, KEY_BYTES_MAX = 256 << 10, SCRATCH_KEPT = 1 << 20 };
+
+static const char *const event_names[AUDIT_EVENTS] = {"change", "read", "refusal"};
+
+struct prefix {
+    struct bytes from, end;
+    bool is_excluded;
+};
+
+/* The lists of a line. */
+enum list { LIST_KEYS, LIST_KEYS_BASE64, LIST_DELETED, LIST_DELETED_BASE64, LIST_RANGES, LIST_FIELDS, LISTS };
+
+struct audit {
+    struct audit_file *file;
+    struct arena *arena;
+    bool events[AUDIT_EVENTS];
+    struct prefix *prefixes;
+    size_t prefix_count;
+    bool has_included_prefix;
+    const char *member;
+
+    int64_t second;  /* of `time` */
+    struct buf time; /* a time in that second */
+    struct buf line;
+    struct buf lists[LISTS]; /* each item is preceded by a comma */
+    size_t key_count, listed_count, listed_bytes;
+};
+
+/* ---- options ---- */
+
+static struct bytes next_item(const char **list)
+{
+    const char *item = *list + strspn(*list, " \t");
+    size_t size = strcspn(item, ",");
+    *list = item + size + (item[size] == ',');
+    while (size > 0 && (item[size - 1] == ' ' || item[size - 1] == '\t')) size--;
+    return bytes_of(item, size);
+}
+
+/* In the singular or the plural. */
+static bool names_event(struct bytes item, enum audit_event event)
+{
+    if (item.size > 0 && item.data[item.size - 1] == 's') item.size--;
+    return bytes_equal(item, bytes_from_string(event_names[event]));
+}
+
+static struct error *parse_events(struct audit *audit, const char *list)
+{
+    do {
+        struct bytes item = next_item(&list);
+        enum audit_event event = 0;
+        while (event < AUDIT_EVENTS && !names_event(item, event)) event++;
+        if (event == AUDIT_EVENTS)
+            return error_new(ERROR_INVALID,
+                             "--audit-log-events: \"%.*s\" is none of changes, reads and refusals",
+                             (int)item.size, item.data);
+        audit->events[event] = true;
+    } while (*list != '\0');
+    return NULL;
+}
+
+static void parse_prefixes(struct audit *audit, const char *list, bool is_excluded)
+{
+    while (*list != '\0') {
+        struct bytes from = arena_copy(audit->arena, next_item(&list));
+        if (from.size == 0) continue;
+        audit->prefixes = mem_realloc(audit->prefixes, (audit->prefix_count + 1) * sizeof(*audit->prefixes));
+        audit->prefixes[audit->prefix_count++] = (struct prefix){.from = from,
+                                                                 .end = key_prefix_end(from, audit->arena),
+                                                                 .is_excluded = is_excluded};
+        audit->has_included_prefix = audit->has_included_prefix || !is_excluded;
+    }
+}
+
+struct error *audit_open(const struct audit_options *options, const struct logger *logger, struct audit **out)
+{
+    *out = NULL;
+    if (*options->path == '\0') return NULL;
+    struct audit *audit = mem_zalloc(1, sizeof(*audit));
+    audit->arena = arena_new();
+    parse_prefixes(audit, options->prefixes, false);
+    parse_prefixes(audit, options->excluded_prefixes, true);
+    struct error *error = parse_events(audit, options->events);
+    if (error == NULL) error = audit_file_open(options->path, options->rotation, logger, &audit->file);
+    if (error == NULL)
+        *out = audit;
+    else
+        audit_close(audit);
+    return error;
+}
+
+void audit_close(struct audit *audit)
+{
+    if (audit == NULL) return;
+    audit_file_close(audit->file);
+    for (size_t i = 0; i < LISTS; i++) buf_deinit(&audit->lists[i]);
+    buf_deinit(&audit->line);
+    buf_deinit(&audit->time);
+    free(audit->prefixes);
+    arena_free(audit->arena);
+    free(audit);
+}
+
+void audit_set_member(struct audit *audit, uint64_t id)
+{
+    audit->member = arena_printf(audit->arena, "\",\"member\":\"%" PRIx64 "\",\"event\":\"", id);
+}
+
+void audit_write_metrics(struct metrics_writer *writer, struct audit *audit)
+{
+    audit_file_write_metrics(writer, audit->file);
+}
+
+bool audit_wants(const struct audit *audit, enum audit_event event)
+{
+    return audit != NULL && audit->events[event];
+}
+
+/* ---- what is wanted ---- */
+
+/* The longest prefix of the key decides. */
+static bool wants_key(const struct audit *audit, struct bytes key)
+{
+    const struct prefix *longest = NULL;
+    for (size_t i = 0; i < audit->prefix_count; i++) {
+        const struct prefix *prefix = &audit->prefixes[i];
+        if (bytes_starts_with(key, prefix->from) &&
+            (longest == NULL || prefix->from.size >= longest->from.size))
+            longest = prefix;
+    }
+    return longest == NULL ? !audit->has_included_prefix : !longest->is_excluded;
+}
+
+/* Whether any key of the range is wanted. That can only change where a prefix begins or ends. */
+static bool wants_range(const struct audit *audit, struct bytes key, struct bytes range_end)
+{
+    for (size_t i = 0; i < audit->prefix_count; i++) {
+        const struct prefix *prefix = &audit->prefixes[i];
+        struct bytes border = prefix->is_excluded ? prefix->end : prefix->from;
+        if (key_in_range(border, key, range_end) && wants_key(audit, border)) return true;
+    }
+    return wants_key(audit, key);
+}
+
+enum nature {
+    NATURE_QUESTION, /* only its refusal is of interest */
+    NATURE_KEYS,     /* a change if keys have changed, else a read; the prefixes apply */
+    NATURE_LEASE,    /* a change; if there are prefixes, only one of their keys */
+    NATURE_READ,
+    NATURE_CHANGE,
+    NATURE_ACTION, /* a change unless its first field is 0 */
+};
+
+static const enum nature natures[API_METHOD_COUNT] = {
+    [API_METHOD_RANGE] = NATURE_KEYS,
+    [API_METHOD_RANGE_STREAM] = NATURE_KEYS,
+    [API_METHOD_PUT] = NATURE_KEYS,
+    [API_METHOD_DELETE_RANGE] = NATURE_KEYS,
+    [API_METHOD_TXN] = NATURE_KEYS,
+    [API_METHOD_WATCH] = NATURE_KEYS,
+    [API_METHOD_LEASE_GRANT] = NATURE_LEASE,
+    [API_METHOD_LEASE_REVOKE] = NATURE_LEASE,
+    [API_METHOD_SNAPSHOT] = NATURE_READ,
+    [API_METHOD_AUTHENTICATE] = NATURE_READ,
+    [API_METHOD_ALARM] = NATURE_ACTION,
+    [API_METHOD_DOWNGRADE] = NATURE_ACTION,
+    [API_METHOD_COMPACT] = NATURE_CHANGE,
+    [API_METHOD_MEMBER_ADD] = NATURE_CHANGE,
+    [API_METHOD_MEMBER_REMOVE] = NATURE_CHANGE,
+    [API_METHOD_MEMBER_UPDATE] = NATURE_CHANGE,
+    [API_METHOD_MEMBER_PROMOTE] = NATURE_CHANGE,
+    [API_METHOD_DEFRAGMENT] = NATURE_CHANGE,
+    [API_METHOD_MOVE_LEADER] = NATURE_CHANGE,
+    [API_METHOD_AUTH_ENABLE] = NATURE_CHANGE,
+    [API_METHOD_AUTH_DISABLE] = NATURE_CHANGE,
+    [API_METHOD_USER_ADD] = NATURE_CHANGE,
+    [API_METHOD_USER_DELETE] = NATURE_CHANGE,
+    [API_METHOD_USER_CHANGE_PASSWORD] = NATURE_CHANGE,
+    [API_METHOD_USER_GRANT_ROLE] = NATURE_CHANGE,
+    [API_METHOD_USER_REVOKE_ROLE] = NATURE_CHANGE,
+    [API_METHOD_ROLE_ADD] = NATURE_CHANGE,
+    [API_METHOD_ROLE_DELETE] = NATURE_CHANGE,
+    [API_METHOD_ROLE_GRANT_PERMISSION] = NATURE_CHANGE,
+    [API_METHOD_ROLE_REVOKE_PERMISSION] = NATURE_CHANGE,
+    [API_METHOD_CLIENT_KILL] = NATURE_CHANGE,
+};
+
+static bool has_action(struct bytes request)
+{
+    struct wire_reader reader = wire_reader_of(request);
+    struct wire_field field;
+    return wire_next(&reader, &field) && field.number == 1 && field.value != 0;
+}
+
+/* AUDIT_EVENTS: it is none. A write beyond the quota changes keys although it fails. */
+static enum audit_event event_of(const struct audit_record *record)
+{
+    enum nature nature = natures[record->method];
+    if (record->change_count > 0) return AUDIT_CHANGE;
+    if (record->error.size > 0) return record->caller != NULL ? AUDIT_REFUSAL : AUDIT_EVENTS;
+    if (nature == NATURE_KEYS || nature == NATURE_READ) return AUDIT_READ;
+    if (nature == NATURE_QUESTION || (nature == NATURE_ACTION && !has_action(record->request)))
+        return AUDIT_EVENTS;
+    return AUDIT_CHANGE;
+}
+
+/* ---- keys and fields ---- */
+
+static void write_base64(struct buf *out, struct bytes bytes)
+{
+    buf_append_byte(out, '"');
+    text_base64(out, bytes);
+    buf_append_byte(out, '"');
+}
+
+/* `"name":"text"`, or `"name_base64":"…"` if the bytes are no text. */
+static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
+{
+    bool is_text = text_is_utf8(bytes);
+    buf_append_byte(out, '"');
+    buf_append_string(out, name);
+    buf_append_string(out, is_text ? "\":" : "_base64\":");
+    if (is_text)
+        text_json_quote(out, bytes, false);
+    else
+        write_base64(out, bytes);
+}
+
+static bool has_room(struct audit *audit, size_t size)
+{
+    audit->key_count++;
+    if (audit->listed_count == KEYS_MAX || audit->listed_bytes > KEY_BYTES_MAX) return false;
+    audit->listed_count++;
+    audit->listed_bytes += size;
+    return true;
+}
+
+/* Bytes that are no text go into the list after `list`. */
+static void list_key(struct audit *audit, enum list list, struct bytes key)
+{
+    bool is_text = text_is_utf8(key);
+    struct buf *out = &audit->lists[is_text ? list : list + 1];
+    buf_append_byte(out, ',');
+    if (is_text)
+        text_json_quote(out, key, false);
+    else
+        write_base64(out, key);
+}
+
+static void list_range(struct audit *audit, struct bytes key, struct bytes range_end)
+{
+    struct buf *out = &audit->lists[LIST_RANGES];
+    buf_append_string(out, ",{");
+    write_bytes(out, "key", key);
+    buf_append_byte(out, ',');
+    write_bytes(out, "range_end", range_end);
+    buf_append_byte(out, '}');
+}
+
+static void list_changes(struct audit *audit, const struct audit_record *record)
+{
+    for (size_t i = 0; i < record->change_count; i++) {
+        const struct mvcc_change *change = &record->changes[i];
+        if (!wants_key(audit, change->key) || !has_room(audit, change->key.size)) continue;
+        list_key(audit, LIST_KEYS, change->key);
+        if (change->deleted && record->method == API_METHOD_TXN) list_key(audit, LIST_DELETED, change->key);
+    }
+}
+
+/* The fields that a line may show, with their names there. */
+static const struct {
+    const char *field, *name;
+    bool is_id;
+} allowed_fields[] = {
+    {"name", "name", false},
+    {"user", "name", false},
+    {"role", "role", false},
+    {"permType", "permission", false},
+    {"TTL", "ttl", false},
+    {"revision", "revision", false},
+    {"start_revision", "revision", false},
+    {"action", "action", false},
+    {"alarm", "alarm", false},
+    {"isLearner", "learner", false},
+    {"peerURLs", "peer_url", false},
+    {"target", "target", false},
+    {"ID", "id", true},
+    {"memberID", "id", true},
+    {"targetID", "id", true},
+};
+
+static void list_field(struct audit *audit, const ProtobufCFieldDescriptor *descriptor,
+                       const struct wire_field *field)
+{
+    struct buf *out = &audit->lists[LIST_FIELDS];
+    for (size_t i = 0; i < sizeof(allowed_fields) / sizeof(allowed_fields[0]); i++) {
+        const char *name = allowed_fields[i].name;
+        if (strcmp(descriptor->name, allowed_fields[i].field) != 0) continue;
+        const ProtobufCEnumValue *choice =
+            descriptor->type == PROTOBUF_C_TYPE_ENUM
+                ? protobuf_c_enum_descriptor_get_value(descriptor->descriptor, (int)field->value)
+                : NULL;
+        buf_append_byte(out, ',');
+        if (field->type == WIRE_LENGTH)
+            write_bytes(out, name, caller_cut(field->bytes));
+        else if (choice != NULL)
+            write_bytes(out, name, bytes_from_string(choice->name));
+        else if (descriptor->type == PROTOBUF_C_TYPE_BOOL)
+            buf_printf(out, "\"%s\":true", name);
+        else if (allowed_fields[i].is_id)
+            buf_printf(out, "\"%s\":\"%" PRIx64 "\"", name, field->value);
+        else
+            buf_printf(out, "\"%s\":%" PRId64, name, (int64_t)field->value);
+    }
+}
+
+/* Lists the keys in a message and in those within it, which the check of requests has limited in depth. Of a
+ * repeated field only the first value is shown, and of a transaction only the keys. */
+static void list_request(struct audit *audit, const struct audit_record *record,
+                         const ProtobufCMessageDescriptor *descriptor, struct bytes message)
+{
+    struct wire_reader reader = wire_reader_of(message);
+    struct wire_field field;
+    struct bytes key = BYTES_EMPTY, range_end = BYTES_EMPTY;
+    for (uint32_t previous = 0; wire_next(&reader, &field); previous = field.number) {
+        const ProtobufCFieldDescriptor *about =
+            protobuf_c_message_descriptor_get_field(descriptor, field.number);
+        if (about == NULL) continue;
+        if (about->type == PROTOBUF_C_TYPE_MESSAGE)
+            list_request(audit, record, about->descriptor, field.bytes);
+        else if (strcmp(about->name, "key") == 0)
+            key = field.bytes;
+        else if (strcmp(about->name, "range_end") == 0)
+            range_end = field.bytes;
+        else if (record->method != API_METHOD_TXN && field.number != previous)
+            list_field(audit, about, &field);
+    }
+    if (key.size + range_end.size == 0) return;
+    if (record->change_count > 0) { /* the keys that have changed are listed already */
+        if (range_end.size > 0) list_range(audit, key, range_end);
+        return;
+    }
+    if (natures[record->method] == NATURE_KEYS && !wants_range(audit, key, range_end)) return;
+    if (!has_room(audit, key.size + range_end.size)) return;
+    if (range_end.size > 0)
+        list_range(audit, key, range_end);
+    else
+        list_key(audit, LIST_KEYS, key);
+}
+
+/* ---- the line ---- */
+
+/* Formatting a time takes longer than the rest of a line, so it is done once a second. */
+static void write_time(struct audit *audit)
+{
+    enum { DIGITS = 6 };
+    int64_t wall = clock_wall(), microseconds = wall % SECOND / MICROSECOND;
+    if (audit->second != wall / SECOND) {
+        audit->second = wall / SECOND;
+        buf_clear(&audit->time);
+        text_local_time(&audit->time, wall);
+    }
+    uint8_t *point = memchr(audit->time.data, '.', audit->time.size);
+    for (size_t i = DIGITS; i > 0; i--, microseconds /= 10) point[i] = (uint8_t)('0' + microseconds % 10);
+    buf_append_bytes(&audit->line, buf_bytes(&audit->time));
+}
+
+static void write_text(struct buf *out, const char *name, struct bytes text)
+{
+    if (text.size == 0) return;
+    buf_append_byte(out, ',');
+    write_bytes(out, name, text);
+}
+
+static void write_lists(struct audit *audit)
+{
+    static const char *const names[LISTS] = {"keys",           "keys_base64", "deleted",
+                                             "deleted_base64", "ranges",      "request"};
+    for (size_t i = 0; i < LISTS; i++) {
+        struct buf *list = &audit->lists[i];
+        if (list->size == 0) continue;
+        list->data[0] = i == LIST_FIELDS ? '{' : '[';
+        buf_append_string(&audit->line, ",\"");
+        buf_append_string(&audit->line, names[i]);
+        buf_append_string(&audit->line, "\":");
+        buf_append_bytes(&audit->line, buf_bytes(list));
+        buf_append_byte(&audit->line, i == LIST_FIELDS ? '}' : ']');
+    }
+    if (audit->key_count > audit->listed_count)
+        buf_printf(&audit->line, ",\"keys_left_out\":%zu", audit->key_count - audit->listed_count);
+}
+
+static void write_line(struct audit *audit, enum audit_event event, const struct audit_record *record)
+{
+    struct buf *line = &audit->line;
+    bool has_expired = record->method == API_METHOD_LEASE_REVOKE && record->caller == NULL;
+    buf_clear(line);
+    buf_append_string(line, "{\"ts\":\"");
+    write_time(audit);
+    buf_append_string(line, audit->member);
+    buf_append_string(line, event_names[event]);
+    buf_append_string(line, "\",\"operation\":\"");
+    buf_append_string(line, has_expired ? "LeaseExpire" : api_method(record->method)->name);
+    buf_append_byte(line, '"');
+    if (record->revision != 0) buf_printf(line, ",\"revision\":%" PRId64, record->revision);
+    if (record->caller != NULL) {
+        const struct caller_names *names = &record->caller->names;
+        write_text(line, "user", names->user);
+        write_text(line, "certificate", names->certificate);
+        write_text(line, "address", names->address);
+        write_text(line, "agent", names->agent);
+    }
+    if (record->lease != 0) buf_printf(line, ",\"lease\":\"%016" PRIx64 "\"", (uint64_t)record->lease);
+    write_lists(audit);
+    write_text(line, "error", record->error);
+    buf_append_string(line, "}\n");
+    audit_file_add(audit->file, buf_bytes(line));
+    if (line->capacity > SCRATCH_KEPT) buf_deinit(line);
+}
+
+void audit_add(struct audit *audit, const struct audit_record *record)
+{
+    enum audit_event event = event_of(record);
+    enum nature nature = natures[record->method];
+    if (event == AUDIT_EVENTS || !audit_wants(audit, event)) return;
+    for (size_t i = 0; i < LISTS; i++) buf_clear(&audit->lists[i]);
+    audit->key_count = audit->listed_count = audit->listed_bytes = 0;
+    list_changes(audit, record);
+    if (record->change_count == 0 || record->method == API_METHOD_DELETE_RANGE)
+        list_request(audit, record, api_method(record->method)->request, record->request);
+    bool had_keys = record->change_count > 0 || (nature == NATURE_KEYS && record->request.size > 0);
+    bool needs_key =
+        had_keys ? audit->prefix_count > 0 : nature == NATURE_LEASE && audit->has_included_prefix;
+    if (audit->key_count > 0 || !needs_key) write_line(audit, event, record);
+}

@@ -1,0 +1,52 @@
+/* audit: the lines of the audit log, and which are wanted. doc/top.md describes them for users.
+ *
+ * Nothing of a request is written but its keys and the fields that a list in audit.c allows, so neither a value nor
+ * a password can get into a line, whatever fields requests may gain. Only the node's thread may use it.
+ */
+#ifndef SERVER_ACCOUNTING_AUDIT_H
+#define SERVER_ACCOUNTING_AUDIT_H
+
+#include "accounting/caller.h"
+#include "api/method.h"
+#include "base/error.h"
+#include "base/log.h"
+
+struct audit;
+struct metrics_writer;
+struct mvcc_change;
+
+/* The options --audit-log-*. Lists are separated by commas. */
+struct audit_options {
+    const char *path, *rotation;
+    const char *events;
+    const char *prefixes, *excluded_prefixes;
+};
+
+/* *audit is NULL if there is no path. */
+struct error *audit_open(const struct audit_options *options, const struct logger *logger,
+                         struct audit **audit) __attribute__((warn_unused_result));
+/* NULL is allowed. */
+void audit_close(struct audit *audit);
+void audit_set_member(struct audit *audit, uint64_t id);
+/* Any thread. */
+void audit_write_metrics(struct metrics_writer *writer, struct audit *audit);
+
+enum audit_event { AUDIT_CHANGE, AUDIT_READ, AUDIT_REFUSAL, AUDIT_EVENTS };
+
+struct audit_record {
+    enum api_method_id method;
+    const struct caller *caller; /* NULL: the member itself; if it revokes a lease, that has expired */
+    struct bytes request;        /* the method's request, encoded and checked */
+    struct bytes error;          /* empty: it has succeeded */
+    int64_t revision;            /* 0: none */
+    int64_t lease;               /* 0: none */
+    const struct mvcc_change *changes;
+    size_t change_count;
+};
+
+/* Whether any record of this event can be wanted. `audit` may be NULL. */
+bool audit_wants(const struct audit *audit, enum audit_event event);
+/* Writes a line, if the options ask for it. */
+void audit_add(struct audit *audit, const struct audit_record *record);
+
+#endif

@@ -1,0 +1,212 @@
+#include "server/accounting/audit_file.h"
+
+#include "base/memory.h"
+#include "base/metrics_writer.h"
+#include "base/text.h"
+#include "net/loop.h"
+#include "server/log/log_rotation.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3 };
+
+#define BATCH_TIME (2 * MILLISECOND)
+#define RETRY_TIME SECOND
+
+struct audit_file {
+    const struct logger *logger;
+    struct log_rotation *output;
+    pthread_t thread;
+    metric_counter written, dropped; /* lines */
+
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    struct buf waiting;
+    uint64_t refused; /* lines that came after `waiting` and found no room */
+    bool is_idle, is_closing;
+
+    /* The writing thread's own. */
+    struct buf batch;
+    uint64_t unreported; /* lines that were lost after the file's last one */
+    bool is_torn;        /* the file ends within a line */
+    bool is_failing;
+};
+
+static uint64_t count_lines(struct bytes text)
+{
+    uint64_t count = 0;
+    for (const uint8_t *end; text.size > 0 && (end = memchr(text.data, '\n', text.size)) != NULL; count++)
+        text = bytes_of(end + 1, text.size - (size_t)(end + 1 - text.data));
+    return count;
+}
+
+/* Returns the number of bytes that were written. */
+static size_t write_text(struct audit_file *file, struct bytes text)
+{
+    int64_t wall = clock_wall();
+    if (file->is_torn) file->is_torn = log_rotation_write(file->output, BYTES_LITERAL("\n"), wall) == 0;
+    size_t size = file->is_torn ? 0 : log_rotation_write(file->output, text, wall);
+    if (size > 0) file->is_torn = text.data[size - 1] != '\n';
+    if (size < text.size && !file->is_failing)
+        log_error(file->logger, "failed to write the audit log; its lines are dropped until that is mended",
+                  LOG_STRING("error", strerror(errno)));
+    file->is_failing = size < text.size;
+    return size;
+}
+
+static void report_loss(struct audit_file *file)
+{
+    struct buf line = {0};
+    if (file->unreported == 0) return;
+    buf_append_string(&line, "{\"ts\":\"");
+    text_local_time(&line, clock_wall());
+    buf_printf(&line, "\",\"event\":\"dropped\",\"lines\":%" PRIu64 "}\n", file->unreported);
+    if (write_text(file, buf_bytes(&line)) == line.size) {
+        log_warn(file->logger, "dropped lines of the audit log", LOG_UINT("dropped-lines", file->unreported));
+        file->unreported = 0;
+    }
+    buf_deinit(&line);
+}
+
+/* In pieces of whole lines, because the file is only rotated between two writes. */
+static void write_lines(struct audit_file *file, struct bytes lines)
+{
+    report_loss(file);
+    while (lines.size > 0 && !file->is_failing) {
+        size_t size = lines.size < PIECE_MAX ? lines.size : PIECE_MAX;
+        while (lines.data[size - 1] != '\n') size++;
+        size = write_text(file, bytes_of(lines.data, size));
+        metric_add(&file->written, count_lines(bytes_of(lines.data, size)));
+        lines = bytes_of(lines.data + size, lines.size - size);
+    }
+    file->unreported += count_lines(lines);
+    metric_add(&file->dropped, count_lines(lines));
+}
+
+/* The lock is held. */
+static void wait_for_lines(struct audit_file *file)
+{
+    struct timespec retry = {.tv_sec = (clock_monotonic() + RETRY_TIME) / SECOND + 1};
+    if (file->waiting.size > 0 || file->is_closing) return;
+    file->is_idle = true;
+    if (file->is_failing)
+        pthread_cond_clockwait(&file->wake, &file->lock, CLOCK_MONOTONIC, &retry);
+    else
+        pthread_cond_wait(&file->wake, &file->lock);
+    file->is_idle = false;
+}
+
+static void *run(void *context)
+{
+    struct audit_file *file = context;
+    pthread_setname_np(pthread_self(), "etcd-audit");
+    for (;;) {
+        pthread_mutex_lock(&file->lock);
+        wait_for_lines(file);
+        struct buf lines = file->waiting;
+        uint64_t refused = file->refused;
+        bool is_last = file->is_closing;
+        file->waiting = file->batch;
+        file->refused = 0;
+        pthread_mutex_unlock(&file->lock);
+        write_lines(file, buf_bytes(&lines));
+        file->unreported += refused;
+        report_loss(file);
+        buf_clear(&lines);
+        file->batch = lines;
+        if (is_last) return NULL;
+        nanosleep(&(struct timespec){.tv_nsec = BATCH_TIME}, NULL);
+    }
+}
+
+void audit_file_add(struct audit_file *file, struct bytes line)
+{
+    pthread_mutex_lock(&file->lock);
+    if (file->refused == 0 &&
+        (file->waiting.size == 0 || file->waiting.size + line.size <= AUDIT_FILE_WAITING_MAX)) {
+        buf_append_bytes(&file->waiting, line);
+    } else {
+        file->refused++;
+        metric_add(&file->dropped, 1);
+    }
+    bool wakes = file->is_idle;
+    file->is_idle = false;
+    pthread_mutex_unlock(&file->lock);
+    if (wakes) pthread_cond_signal(&file->wake);
+}
+
+/* A member that was killed may have left half a line. */
+static bool ends_within_line(const char *path, off_t size)
+{
+    char last = '\n';
+    int descriptor = size == 0 ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+    if (descriptor < 0) return false;
+    (void)!pread(descriptor, &last, 1, size - 1);
+    close(descriptor);
+    return last != '\n';
+}
+
+struct error *audit_file_open(const char *path, const char *rotation, const struct logger *logger,
+                              struct audit_file **out)
+{
+    struct log_rotation_options options;
+    struct log_rotation *output = NULL;
+    struct stat status;
+    struct error *error = log_rotation_parse(rotation, &options);
+    if (error != NULL) return error_wrap(error, "--audit-log-rotation-config-json");
+    error = log_rotation_open(path, &options, &output);
+    if (error != NULL) return error_wrap(error, "--audit-log-path");
+    struct audit_file *file = mem_zalloc(1, sizeof(*file));
+    file->logger = logger;
+    file->output = output;
+    if (lstat(path, &status) == 0 && S_ISREG(status.st_mode))
+        file->is_torn = ends_within_line(path, status.st_size);
+    else
+        log_rotation_set_limit(output, UINT64_MAX); /* such as /dev/stdout, which must not be renamed */
+    pthread_mutex_init(&file->lock, NULL);
+    pthread_cond_init(&file->wake, NULL);
+    int failure = pthread_create(&file->thread, NULL, run, file);
+    if (failure != 0) {
+        log_rotation_close(output);
+        free(file);
+        return error_system(failure, "start the thread of the audit log");
+    }
+    *out = file;
+    return NULL;
+}
+
+void audit_file_close(struct audit_file *file)
+{
+    if (file == NULL) return;
+    pthread_mutex_lock(&file->lock);
+    file->is_closing = true;
+    pthread_cond_signal(&file->wake);
+    pthread_mutex_unlock(&file->lock);
+    const struct timespec limit = {.tv_sec = clock_wall() / SECOND + CLOSE_SECONDS + 1};
+    if (pthread_timedjoin_np(file->thread, NULL, &limit) != 0) {
+        log_error(file->logger, "the audit log takes no lines; stopping without its last ones");
+        pthread_detach(file->thread); /* it keeps the memory until the process ends */
+        return;
+    }
+    log_rotation_close(file->output);
+    pthread_cond_destroy(&file->wake);
+    pthread_mutex_destroy(&file->lock);
+    buf_deinit(&file->waiting);
+    buf_deinit(&file->batch);
+    free(file);
+}
+
+void audit_file_write_metrics(struct metrics_writer *writer, struct audit_file *file)
+{
+    metrics_single(writer, "etcd_server_audit_lines_total", "counter", "Lines written to the audit log.",
+                   (double)metric_read(&file->written));
+    metrics_single(writer, "etcd_server_audit_dropped_lines_total", "counter",
+                   "Lines of the audit log that were lost, because its disk was too slow or failed.",
+                   (double)metric_read(&file->dropped));
+}

@@ -1,0 +1,269 @@
+/* The I/O loops' part of the accounting: their connections, and their notes to the node's thread. */
+#include "server/accounting/accounting_internal.h"
+
+#include "base/container.h"
+#include "server/engine/engine.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    BATCH_NOTES = 256,
+    BATCHES_MAX = 64, /* that wait for the node; beyond that, only the ends of connections are noted */
+    NOTE_TEXT_MAX = 256,
+    NOTE_REQUEST_MAX = 4096,
+};
+
+#define BATCH_TIME (100 * MILLISECOND)
+
+/* Lies in its own arena, with its notes. */
+struct batch {
+    struct engine_task task;
+    struct accounting_loop *loop;
+    struct arena *arena;
+    struct note *first, **end;
+    size_t count;
+};
+
+struct accounting_loop {
+    struct accounting *accounting;
+    struct accounting_loop *next;
+    struct loop *loop;
+    struct engine *engine;
+    LIST_HEAD(, connection) connections; /* the open ones */
+    struct batch *batch;                 /* NULL: there are no notes */
+    struct loop_timer flush;
+    bool is_closed;
+    atomic_uint batches_posted;
+    struct loop_task kill;
+    atomic_bool is_kill_posted;
+};
+
+/* ---- notes ---- */
+
+static void take_batch(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    struct batch *batch = CONTAINER(task, struct batch, task);
+    (void)engine;
+    for (const struct note *note = batch->first; note != NULL; note = note->next)
+        accounting_take_note(batch->loop->accounting, node, note);
+    atomic_fetch_sub(&batch->loop->batches_posted, 1);
+    arena_free(batch->arena);
+}
+
+static void flush(struct accounting_loop *loop)
+{
+    if (loop->is_closed) return;
+    loop_timer_clear(loop->loop, &loop->flush);
+    atomic_fetch_add(&loop->batches_posted, 1);
+    engine_post(loop->engine, &loop->batch->task);
+    loop->batch = NULL;
+}
+
+static void on_flush_time(struct loop *event_loop, struct loop_timer *timer)
+{
+    (void)event_loop;
+    flush(CONTAINER(timer, struct accounting_loop, flush));
+}
+
+static struct note *add_note(struct connection *connection)
+{
+    struct accounting_loop *loop = connection->loop;
+    if (loop->batch != NULL && loop->batch->count >= BATCH_NOTES) flush(loop);
+    if (loop->batch == NULL) {
+        struct arena *arena = arena_new();
+        loop->batch = arena_alloc(arena, sizeof(*loop->batch));
+        *loop->batch =
+            (struct batch){.task.run = take_batch, .loop = loop, .arena = arena, .end = &loop->batch->first};
+        if (!loop->is_closed) loop_timer_set(loop->loop, &loop->flush, loop_now(loop->loop) + BATCH_TIME);
+    }
+    struct note *note = arena_zalloc(loop->batch->arena, sizeof(*note));
+    note->connection = connection;
+    *loop->batch->end = note;
+    loop->batch->end = &note->next;
+    loop->batch->count++;
+    return note;
+}
+
+/* ---- connections ---- */
+
+static struct connection *connection_of(const struct grpc_call *call)
+{
+    struct grpc_caller *caller = grpc_call_caller(call);
+    return caller == NULL ? NULL : CONTAINER(caller, struct connection, shared);
+}
+
+static void on_unused(struct grpc_caller *caller)
+{
+    add_note(CONTAINER(caller, struct connection, shared))->is_last = true;
+}
+
+static void on_closed(struct transport_watcher *watcher)
+{
+    struct connection *connection = CONTAINER(watcher, struct connection, watcher);
+    connection->transport = NULL;
+    LIST_REMOVE(connection, link);
+    grpc_caller_unref(&connection->shared);
+}
+
+/* The clients of a unix socket have no addresses, so their connections are numbered. */
+static struct caller *names_of(struct accounting *accounting, struct transport *transport)
+{
+    const char *peer = transport_peer_address(transport), *local = transport_local_address(transport);
+    const char *port = strrchr(peer, ':'), *certificate = transport_peer_common_name(transport);
+    struct caller_names names = {.certificate =
+                                     certificate == NULL ? BYTES_EMPTY : bytes_from_string(certificate)};
+    struct buf address = {0};
+    if (port != NULL && port[1] != '\0' && strchr(peer, '/') == NULL && *peer != '@') {
+        buf_append_string(&address, peer);
+        names.host.size = (size_t)(port - peer);
+    } else {
+        buf_printf(&address, "unix:%.100s", local);
+        names.host.size = address.size;
+        buf_printf(&address, "#%" PRIu64, atomic_fetch_add(&accounting->socket_count, 1) + 1);
+    }
+    names.address = buf_bytes(&address);
+    names.host.data = address.data;
+    struct caller *caller = caller_new(&names);
+    buf_deinit(&address);
+    return caller;
+}
+
+static struct accounting_loop *find_loop(const struct accounting *accounting, const struct loop *event_loop)
+{
+    struct accounting_loop *loop = accounting->loops;
+    while (loop->loop != event_loop) loop = loop->next;
+    return loop;
+}
+
+static struct connection *connection_new(struct accounting *accounting, struct transport *transport)
+{
+    struct connection *connection = mem_zalloc(1, sizeof(*connection));
+    connection->shared = (struct grpc_caller){.references = 1, .on_unused = on_unused};
+    connection->watcher.on_closed = on_closed;
+    connection->transport = transport;
+    connection->loop = find_loop(accounting, transport_loop(transport));
+    connection->names = names_of(accounting, transport);
+    LIST_INSERT_HEAD(&connection->loop->connections, connection, link);
+    transport_set_watcher(transport, &connection->watcher);
+    return connection;
+}
+
+static void close_killed(struct loop *event_loop, struct loop_task *task)
+{
+    struct accounting_loop *loop = CONTAINER(task, struct accounting_loop, kill);
+    struct connection *connection;
+    (void)event_loop;
+    atomic_store(&loop->is_kill_posted, false);
+    LIST_FOREACH (connection, &loop->connections, link)
+        if (atomic_load(&connection->is_killed)) transport_close(connection->transport, NULL);
+}
+
+void connection_kill(struct connection *connection)
+{
+    struct accounting_loop *loop = connection->loop;
+    atomic_store(&connection->is_killed, true);
+    if (!atomic_exchange(&loop->is_kill_posted, true)) loop_post(loop->loop, &loop->kill);
+}
+
+/* ---- loops ---- */
+
+void accounting_add_loop(struct accounting *accounting, struct loop *event_loop, struct engine *engine)
+{
+    struct accounting_loop *loop = mem_zalloc(1, sizeof(*loop));
+    loop->accounting = accounting;
+    loop->loop = event_loop;
+    loop->engine = engine;
+    loop->flush.run = on_flush_time;
+    loop->kill.run = close_killed;
+    loop->next = accounting->loops;
+    accounting->loops = loop;
+}
+
+void accounting_close_loop(struct accounting *accounting, struct loop *event_loop)
+{
+    struct accounting_loop *loop = find_loop(accounting, event_loop);
+    if (loop->batch != NULL) flush(loop);
+    loop->is_closed = true;
+}
+
+void accounting_free_loops(struct accounting *accounting)
+{
+    struct accounting_loop *loop;
+    while ((loop = accounting->loops) != NULL) {
+        if (loop->batch != NULL) take_batch(NULL, NULL, &loop->batch->task);
+        accounting->loops = loop->next;
+        free(loop);
+    }
+}
+
+/* ---- calls ---- */
+
+void accounting_begin_call(struct accounting *accounting, struct grpc_call *call)
+{
+    struct transport *transport = grpc_call_transport(call);
+    if (transport == NULL || grpc_call_is_for_another(call)) return; /* then it has the caller of that one */
+    struct transport_watcher *watcher = transport_watcher(transport);
+    struct connection *connection = watcher != NULL ? CONTAINER(watcher, struct connection, watcher)
+                                                    : connection_new(accounting, transport);
+    grpc_call_set_caller(call, &connection->shared);
+}
+
+struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id method)
+{
+    return (struct node_origin){
+        .connection = connection_of(call),
+        .method = method,
+        .began = grpc_call_method(call)->kind == GRPC_UNARY ? grpc_call_started(call) : 0,
+        .agent = caller_cut(grpc_call_agent(call)),
+    };
+}
+
+void accounting_end_call(struct grpc_call *call, const struct accounting_end *end)
+{
+    struct connection *connection = connection_of(call);
+    if (connection == NULL) return;
+    if (end->identity == NULL && atomic_load(&connection->loop->batches_posted) >= BATCHES_MAX) return;
+    struct note *note = add_note(connection);
+    struct arena *arena = connection->loop->batch->arena;
+    note->end = (struct accounting_end){.method = end->method, .code = end->code};
+    note->end.text =
+        arena_copy(arena,
+                   bytes_of(end->text.data, end->text.size < NOTE_TEXT_MAX ? end->text.size : NOTE_TEXT_MAX));
+    if (end->request.size <= NOTE_REQUEST_MAX) note->end.request = arena_copy(arena, end->request);
+    note->agent = arena_copy(arena, caller_cut(grpc_call_agent(call)));
+    note->began = grpc_call_started(call);
+    note->ended = clock_monotonic();
+    grpc_call_traffic(call, &note->bytes_in, &note->bytes_out);
+    if (end->identity == NULL) return;
+    struct node_identity *identity = arena_alloc(arena, sizeof(*identity));
+    *identity =
+        (struct node_identity){.kind = end->identity->kind, .text = arena_copy(arena, end->identity->text)};
+    note->end.identity = identity;
+    flush(connection->loop); /* while its token is valid, and in order with the client's next request */
+}
+
+void accounting_write_user(const struct grpc_call *call, struct buf *out)
+{
+    const struct connection *connection = connection_of(call);
+    if (connection == NULL) return;
+    pthread_mutex_lock(&connection->loop->accounting->users);
+    buf_append(out, connection->user, connection->user_size);
+    pthread_mutex_unlock(&connection->loop->accounting->users);
+}
+
+/* ---- watch streams ---- */
+
+void accounting_stream_init(struct accounting_stream *stream, struct accounting *accounting,
+                            const struct grpc_call *call)
+{
+    *stream = (struct accounting_stream){.accounting = accounting, .connection = grpc_call_caller(call)};
+    if (stream->connection != NULL) stream->connection->references++;
+}
+
+void accounting_stream_deinit(struct accounting_stream *stream)
+{
+    assert(stream->account == NULL);
+    grpc_caller_unref(stream->connection);
+}

@@ -1,0 +1,166 @@
+#include "shell/base/survey.h"
+
+#include "shell/base/endpoints.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+
+struct call {
+    struct blocking_client *client;
+    enum client_rpc rpc;
+    const ProtobufCMessage *request;
+    struct client_call_options options;
+    struct arena *arena;
+    ProtobufCMessage *response;
+    struct client_error *error;
+    pthread_t thread;
+    bool has_thread;
+};
+
+static void *make_call(void *context)
+{
+    struct call *call = context;
+    call->error =
+        blocking_call(call->client, call->rpc, call->request, &call->options, call->arena, &call->response);
+    return NULL;
+}
+
+static void make_calls(struct shell *shell, struct call *calls, size_t count, int64_t timeout)
+{
+    for (size_t i = 0; i < count; i++) {
+        calls[i].client = shell->client;
+        calls[i].options.deadline = client_deadline_after(timeout);
+        calls[i].arena = arena_new();
+        calls[i].has_thread = pthread_create(&calls[i].thread, NULL, make_call, &calls[i]) == 0;
+        if (!calls[i].has_thread) make_call(&calls[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (calls[i].has_thread) pthread_join(calls[i].thread, NULL);
+        arena_adopt(shell->arena, calls[i].arena);
+    }
+}
+
+static Etcdserverpb__ResponseHeader header_of(const ProtobufCMessage *response)
+{
+    const Etcdserverpb__ResponseHeader *header =
+        *(void *const *)(const void *)((const char *)response + response->descriptor->fields[0].offset);
+    return header != NULL ? *header : (Etcdserverpb__ResponseHeader)ETCDSERVERPB__RESPONSE_HEADER__INIT;
+}
+
+static bool has_answered(const struct survey *survey, uint64_t member)
+{
+    for (size_t i = 0; i < survey->count; i++)
+        if (header_of(survey->responses[i]).member_id == member) return true;
+    return false;
+}
+
+static const char *without_scheme(const char *endpoint)
+{
+    const char *scheme = strstr(endpoint, "://");
+    return scheme == NULL ? endpoint : scheme + 3;
+}
+
+static bool has_failed(const struct survey *survey, const char *endpoint)
+{
+    for (size_t i = 0; i < survey->failure_count; i++)
+        if (strcmp(without_scheme(survey->failures[i].endpoint), without_scheme(endpoint)) == 0) return true;
+    return false;
+}
+
+static void *grown(const void *items, size_t count, size_t size, struct arena *arena)
+{
+    void *more = arena_alloc(arena, (count + 1) * size);
+    return count == 0 ? more : memcpy(more, items, count * size);
+}
+
+static void add_failure(struct shell *shell, struct survey *survey, struct survey_failure failure)
+{
+    survey->failures = grown(survey->failures, survey->failure_count, sizeof(failure), shell->arena);
+    survey->failures[survey->failure_count++] = failure;
+}
+
+/* `member`: who should have answered; 0: anyone. */
+static void take_result(struct shell *shell, struct survey *survey, const struct call *call, uint64_t member)
+{
+    struct survey_failure failure = {.endpoint = call->options.endpoint, .code = GRPC_UNAVAILABLE};
+    if (call->error != NULL) {
+        failure.code = call->error->code;
+        failure.text = endpoints_error_text(shell, call->error);
+        add_failure(shell, survey, failure);
+        return;
+    }
+    Etcdserverpb__ResponseHeader header = header_of(call->response);
+    if (member != 0 &&
+        (header.member_id != member || header.cluster_id != header_of(&survey->members->base).cluster_id)) {
+        failure.text =
+            arena_printf(shell->arena, "%s advertises this address, but another member answers there",
+                         survey_member_name(survey, member, shell->arena));
+        add_failure(shell, survey, failure);
+    } else if (!has_answered(survey, header.member_id)) {
+        survey->responses = grown(survey->responses, survey->count, sizeof(void *), shell->arena);
+        survey->endpoints = grown(survey->endpoints, survey->count, sizeof(void *), shell->arena);
+        survey->responses[survey->count] = call->response;
+        survey->endpoints[survey->count++] = call->options.endpoint;
+    }
+}
+
+static struct call call_of(const struct survey_question *question, const char *endpoint)
+{
+    return (struct call){.rpc = question->rpc, .request = question->request, .options.endpoint = endpoint};
+}
+
+static void ask_given(struct shell *shell, const struct survey_question *question, struct survey *survey)
+{
+    static const Etcdserverpb__MemberListRequest list = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    size_t count = blocking_endpoint_count(shell->client);
+    struct call *calls = arena_alloc(shell->arena, (count + 1) * sizeof(*calls));
+    for (size_t i = 0; i < count; i++) calls[i] = call_of(question, blocking_endpoint(shell->client, i));
+    calls[count] = (struct call){.rpc = CLIENT_MEMBER_LIST, .request = &list.base};
+    make_calls(shell, calls, count + 1, question->timeout);
+    for (size_t i = 0; i < count; i++) take_result(shell, survey, &calls[i], 0);
+    if (calls[count].error == NULL) {
+        survey->members = (const void *)calls[count].response;
+    } else if (survey->failure_count > 0 || question->only_given) {
+        client_error_free(calls[count].error);
+    } else {
+        calls[count].options.endpoint = "the other members";
+        take_result(shell, survey, &calls[count], 0);
+    }
+}
+
+static void ask_others(struct shell *shell, const struct survey_question *question, struct survey *survey)
+{
+    struct call *calls = arena_alloc(shell->arena, survey->members->n_members * sizeof(*calls));
+    uint64_t *ids = arena_alloc(shell->arena, survey->members->n_members * sizeof(*ids));
+    size_t count = 0;
+    for (size_t i = 0; i < survey->members->n_members; i++) {
+        const Etcdserverpb__Member *member = survey->members->members[i];
+        if (member->n_clienturls == 0 || has_answered(survey, member->id) ||
+            has_failed(survey, member->clienturls[0]))
+            continue;
+        ids[count] = member->id;
+        calls[count++] = call_of(question, member->clienturls[0]);
+    }
+    make_calls(shell, calls, count, question->timeout);
+    for (size_t i = 0; i < count; i++) take_result(shell, survey, &calls[i], ids[i]);
+}
+
+struct survey survey_members(struct shell *shell, const struct survey_question *question)
+{
+    struct survey survey = {0};
+    ask_given(shell, question, &survey);
+    bool is_forbidden =
+        survey.count == 0 && survey.failure_count > 0 && survey.failures[0].code == GRPC_PERMISSION_DENIED;
+    if (survey.members != NULL && !question->only_given && !is_forbidden)
+        ask_others(shell, question, &survey);
+    return survey;
+}
+
+const char *survey_member_name(const struct survey *survey, uint64_t id, struct arena *arena)
+{
+    for (size_t i = 0; survey->members != NULL && i < survey->members->n_members; i++) {
+        const Etcdserverpb__Member *member = survey->members->members[i];
+        if (member->id == id && *member->name != '\0') return member->name;
+    }
+    return arena_printf(arena, "%" PRIx64, id);
+}

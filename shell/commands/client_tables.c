@@ -1,0 +1,252 @@
+#include "shell/commands/client_tables.h"
+
+#include "accounting/summary.h"
+#include "base/duration.h"
+#include "shell/base/survey.h"
+#include "triage/load_text.h"
+
+#include <inttypes.h>
+
+enum { COLUMNS_MAX = 20 };
+
+/* Its first row has the titles. */
+struct table {
+    struct arena *arena;
+    struct buf cells; /* const char * */
+    struct buf text;  /* of the next cell */
+    size_t columns;
+    bool is_right[COLUMNS_MAX];
+};
+
+static void end_cell(struct table *table)
+{
+    struct buf visible = {0};
+    for (size_t i = 0; i < table->text.size; i++)
+        if (table->text.data[i] == '\n' || table->text.data[i] == '\t') table->text.data[i] = ' ';
+    print_visible(&visible, table->text.size > 0 ? buf_bytes(&table->text) : BYTES_LITERAL("-"));
+    const char *cell = arena_string(table->arena, buf_bytes(&visible));
+    buf_append(&table->cells, &cell, sizeof(cell));
+    buf_clear(&table->text);
+    buf_deinit(&visible);
+}
+
+static void add(struct table *table, const char *text)
+{
+    buf_append_string(&table->text, text);
+    end_cell(table);
+}
+
+static void add_measures(struct table *table, const Cetcdpb__Load *load)
+{
+    for (enum measure_id id = 0; id < MEASURES; id++) add(table, load_text(load, id).text);
+}
+
+static void add_title(struct table *table, const char *title, bool is_right)
+{
+    table->is_right[table->columns++] = is_right;
+    add(table, title);
+}
+
+/* A title that begins with ">" is aligned to the right, and "*" stands for all measures. NULL ends them. */
+static struct table table_of(const char *const *titles)
+{
+    struct table table = {.arena = arena_new()};
+    for (; *titles != NULL; titles++) {
+        for (size_t i = 0; **titles == '*' && i < MEASURES; i++) add_title(&table, measures[i].title, true);
+        if (**titles != '*') add_title(&table, *titles + (**titles == '>'), **titles == '>');
+    }
+    return table;
+}
+
+#define TABLE_OF(...) table_of((const char *const[]){__VA_ARGS__, NULL})
+
+static void write_aligned(struct buf *out, const struct table *table, const char *const *cells, size_t count)
+{
+    size_t widths[COLUMNS_MAX] = {0};
+    for (size_t i = 0; i < count; i++) {
+        size_t width = print_width(bytes_from_string(cells[i]));
+        if (width > widths[i % table->columns]) widths[i % table->columns] = width;
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t column = i % table->columns;
+        int space = (int)(widths[column] - print_width(bytes_from_string(cells[i])));
+        bool is_last = column + 1 == table->columns, is_right = table->is_right[column];
+        buf_printf(out, "%*s%s%*s%s", is_right ? space : 0, "", cells[i], is_right || is_last ? 0 : space, "",
+                   is_last ? "\n" : "  ");
+    }
+}
+
+/* Frees the table. */
+static void print(struct print_target *target, struct table *table)
+{
+    const char *const *cells = (const void *)table->cells.data;
+    size_t count = table->cells.size / sizeof(*cells);
+    if (target->style.format == OUTPUT_TABLE || target->style.expanded)
+        print_table(target, table->columns, cells, cells + table->columns, count / table->columns - 1);
+    else
+        write_aligned(target->out, table, cells, count);
+    buf_deinit(&table->cells);
+    buf_deinit(&table->text);
+    arena_free(table->arena);
+}
+
+/* ---- clients ---- */
+
+static void print_clients(struct print_target *target, const void *response, const void *detail)
+{
+    const Cetcdpb__ClientListResponse *list = response;
+    struct table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", "MOSTLY", "AGENT");
+    (void)detail;
+    for (size_t i = 0; i < list->n_clients; i++) {
+        const Cetcdpb__Client *client = list->clients[i];
+        add(&table, client->id);
+        add(&table, summary_user(client->caller));
+        add(&table, client->caller->address);
+        add(&table, units_count((double)client->connection_count).text);
+        add_measures(&table, client->load);
+        if (client->n_requests > 0) summary_write_kind(&table.text, client->requests[0], "*");
+        end_cell(&table);
+        add(&table, client->caller->agent);
+    }
+    print(target, &table);
+}
+
+static void print_connections(struct print_target *target, const void *response, const void *survey)
+{
+    const Cetcdpb__ClientListResponse *list = response;
+    struct table table = TABLE_OF("ADDRESS", "MEMBER", ">AGE", "*", "ID", "USER", "AGENT");
+    for (size_t i = 0; i < list->n_clients; i++) {
+        const Cetcdpb__Client *client = list->clients[i];
+        for (size_t k = 0; k < client->n_connections; k++) {
+            const Cetcdpb__Connection *connection = client->connections[k];
+            add(&table, connection->address);
+            add(&table, survey_member_name(survey, connection->member_id, table.arena));
+            add(&table, load_text_age(connection->age_seconds).text);
+            add_measures(&table, connection->load);
+            add(&table, client->id);
+            add(&table, summary_user(client->caller));
+            add(&table, client->caller->agent);
+        }
+    }
+    print(target, &table);
+}
+
+static void print_kinds(struct print_target *target, Cetcdpb__RequestKind *const *kinds, size_t count)
+{
+    struct table table = TABLE_OF("*", ">CALLS", "REQUEST");
+    for (size_t i = 0; i < count; i++) {
+        add_measures(&table, kinds[i]->load);
+        add(&table, units_count((double)kinds[i]->load->total->calls).text);
+        summary_write_kind(&table.text, kinds[i], "*");
+        end_cell(&table);
+    }
+    print(target, &table);
+}
+
+static void print_request_kinds(struct print_target *target, const void *response, const void *detail)
+{
+    const Cetcdpb__ClientListResponse *list = response;
+    (void)detail;
+    print_kinds(target, list->requests, list->n_requests);
+}
+
+static void print_watchers(struct print_target *target, const Cetcdpb__Client *client)
+{
+    struct table table = TABLE_OF(">BEHIND", "WATCHED KEYS");
+    for (size_t i = 0; i < client->n_watchers; i++) {
+        add(&table, units_count((double)client->watchers[i]->backlog_revisions).text);
+        summary_write_keys(&table.text, client->watchers[i]->key, client->watchers[i]->range_end, "*");
+        end_cell(&table);
+    }
+    print(target, &table);
+}
+
+static void print_leases(struct print_target *target, const Cetcdpb__Client *client)
+{
+    struct table table = TABLE_OF("LEASE");
+    for (size_t i = 0; i < client->n_leases; i++)
+        add(&table, arena_printf(table.arena, "%016" PRIx64, (uint64_t)client->leases[i]));
+    print(target, &table);
+}
+
+static void print_rest(struct buf *out, uint64_t all, size_t shown)
+{
+    if (all > shown) buf_printf(out, "and %" PRIu64 " more\n", all - shown);
+}
+
+static void print_client(struct print_target *target, const void *response, const void *survey)
+{
+    const Cetcdpb__Client *client = ((const Cetcdpb__ClientListResponse *)response)->clients[0];
+    struct buf text = {0};
+    summary_write_caller(&text, client->caller);
+    if (*client->caller->user != '\0' && *client->caller->certificate != '\0')
+        buf_printf(&text, ", certificate %s", client->caller->certificate);
+    buf_append_string(&text, "\nin all: ");
+    load_text_totals(&text, client->load);
+    buf_append_string(&text, "\n\n");
+    print_visible(target->out, buf_bytes(&text));
+    buf_deinit(&text);
+    print_kinds(target, client->requests, client->n_requests);
+    if (client->n_connections > 0) {
+        buf_append_byte(target->out, '\n');
+        print_connections(target, response, survey);
+        print_rest(target->out, client->connection_count, client->n_connections);
+    }
+    if (client->n_watchers > 0) {
+        buf_append_byte(target->out, '\n');
+        print_watchers(target, client);
+        print_rest(target->out, client->load->watchers, client->n_watchers);
+    }
+    if (client->n_leases > 0) {
+        buf_append_byte(target->out, '\n');
+        print_leases(target, client);
+        print_rest(target->out, client->load->leases, client->n_leases);
+    }
+}
+
+/* ---- the slow log ---- */
+
+static void print_slow_log(struct print_target *target, const void *response, const void *survey)
+{
+    const Cetcdpb__SlowLogResponse *log = response;
+    struct table table = TABLE_OF("ENDED", ">TOOK", "MEMBER", "REQUEST", ">IN", ">OUT", "STEPS", "CLIENT");
+    for (size_t i = 0; i < log->n_requests; i++) {
+        const Cetcdpb__SlowRequest *request = log->requests[i];
+        add(&table, units_clock(request->ended_unix_nanoseconds).text);
+        add(&table, units_seconds((double)request->nanoseconds / (double)SECOND).text);
+        add(&table, survey_member_name(survey, request->member_id, table.arena));
+        load_text_request(&table.text, request, "*");
+        end_cell(&table);
+        add(&table, units_bytes((double)request->bytes_in).text);
+        add(&table, units_bytes((double)request->bytes_out).text);
+        load_text_steps(&table.text, request);
+        end_cell(&table);
+        summary_write_caller(&table.text, request->caller);
+        end_cell(&table);
+    }
+    print(target, &table);
+}
+
+static void print_kill(struct print_target *target, const void *response, const void *detail)
+{
+    uint64_t count = ((const Cetcdpb__ClientKillResponse *)response)->connections;
+    (void)detail;
+    buf_printf(target->out, "closed %" PRIu64 " connection%s\n", count, count == 1 ? "" : "s");
+}
+
+#define PRESENTATION(print_)                                                                                 \
+    {                                                                                                        \
+        .by_format = {                                                                                       \
+            [OUTPUT_SIMPLE] = (print_),                                                                      \
+            [OUTPUT_TABLE] = (print_),                                                                       \
+            [OUTPUT_JSON] = print_message_json,                                                              \
+            [OUTPUT_PROTOBUF] = print_message_protobuf,                                                      \
+        }                                                                                                    \
+    }
+
+const struct presentation present_clients = PRESENTATION(print_clients);
+const struct presentation present_connections = PRESENTATION(print_connections);
+const struct presentation present_request_kinds = PRESENTATION(print_request_kinds);
+const struct presentation present_client = PRESENTATION(print_client);
+const struct presentation present_slow_log = PRESENTATION(print_slow_log);
+const struct presentation present_client_kill = PRESENTATION(print_kill);

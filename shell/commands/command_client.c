@@ -1,0 +1,351 @@
+/* client list, get, requests and kill, and slowlog: who uses the cluster. */
+#include "accounting/measure.h"
+#include "accounting/summary.h"
+#include "base/duration.h"
+#include "shell/base/endpoints.h"
+#include "shell/base/survey.h"
+#include "shell/commands/client_tables.h"
+#include "shell/commands/commands.h"
+
+#include <inttypes.h>
+
+/* A member sends its heaviest by any measure, of which the command then takes the first by one. */
+enum { ASKED_LEAST = 1000 };
+
+#define CLUSTER_FLAG                                                                                         \
+    {                                                                                                        \
+        "cluster", 0, FLAG_BOOL, "true", "ask all members of the cluster; false: only the endpoints", NULL   \
+    }
+#define SORT_FLAG                                                                                            \
+    {                                                                                                        \
+        "sort", 0, FLAG_STRING, "load",                                                                      \
+            "by load (the largest share of any column), calls, in, out, time, errors, watchers, backlog, "   \
+            "behind, "                                                                                       \
+            "leases or grants",                                                                              \
+            "load calls in out time errors watchers backlog behind leases grants"                            \
+    }
+
+/* ---- asking ---- */
+
+static const char *explain(const struct survey_failure *failure)
+{
+    if (failure->code == GRPC_UNIMPLEMENTED)
+        return "this server does not account for its clients: it is an original etcd, or an earlier release";
+    return failure->code == GRPC_PERMISSION_DENIED ? "etcdserver: permission denied: this needs the root role"
+                                                   : failure->text;
+}
+
+/* Fails if nobody answers. Otherwise it only says who is missing. */
+static int ask(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
+               const ProtobufCMessage *request, struct survey *survey)
+{
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    *survey =
+        survey_members(shell, &(struct survey_question){.rpc = rpc,
+                                                        .request = request,
+                                                        .timeout = shell->command_timeout,
+                                                        .only_given = !flag_bool(&line->flags, "cluster")});
+    if (survey->count == 0) return shell_fail(shell, SHELL_FAILED, "%s", explain(&survey->failures[0]));
+    for (size_t i = 0; i < survey->failure_count; i++)
+        shell_print_error(shell, "Failed to ask %s (%s)\n", survey->failures[i].endpoint,
+                          explain(&survey->failures[i]));
+    return SHELL_OK;
+}
+
+static int show(struct shell *shell, const struct presentation *presentation, const void *response,
+                const struct survey *survey)
+{
+    int status = shell_show(shell, presentation, response, survey);
+    return status == SHELL_OK && survey->failure_count > 0 ? SHELL_FAILED : status;
+}
+
+static int needs_words(struct shell *shell, const struct invocation *line, size_t count)
+{
+    if (line->words.count == count) return SHELL_OK;
+    return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s takes %s", line->path,
+                      count == 0 ? "no arguments"
+                                 : arena_printf(shell->arena, "one argument: %s", line->command->usage));
+}
+
+/* ---- lists ---- */
+
+struct order {
+    enum measure_id by; /* MEASURES: by weight */
+    uint64_t limit;
+    struct load all;
+};
+
+static int read_order(struct shell *shell, const struct invocation *line, struct order *order)
+{
+    const char *name = flag_string(&line->flags, "sort");
+    *order = (struct order){.limit = flag_uint(&line->flags, "limit")};
+    while (order->by < MEASURES && strcasecmp(measures[order->by].name, name) != 0) order->by++;
+    if (order->by == MEASURES && strcasecmp(name, "load") != 0)
+        return shell_fail(shell, SHELL_BAD_FEATURE, "cannot sort by \"%s\"; --sort takes one of: %s", name,
+                          flag_find(&line->flags, "sort")->flag->choices);
+    return needs_words(shell, line, 0);
+}
+
+static double rank_of(const struct order *order, const Cetcdpb__Load *message)
+{
+    struct load load = load_of_message(message);
+    return order->by == MEASURES ? load_weight(&load, &order->all) : measure_of(message, order->by);
+}
+
+/* Stores the first items in `list`, an array of pointers, and returns how many. */
+static size_t take_first(const struct order *order, struct weighed *items, size_t count, void *list)
+{
+    weighed_sort(items, count);
+    if (order->limit != 0 && count > order->limit) count = order->limit;
+    for (size_t i = 0; i < count; i++) ((void **)list)[i] = items[i].item;
+    return count;
+}
+
+static int ask_list(struct shell *shell, const struct invocation *line, Cetcdpb__ClientListRequest *request,
+                    struct survey *survey, Cetcdpb__ClientListResponse **sum)
+{
+    int status = ask(shell, line, CLIENT_CLIENT_LIST, &request->base, survey);
+    if (status == SHELL_OK) *sum = summary_of_clients((void *)survey->responses, survey->count, shell->arena);
+    return status;
+}
+
+static int ask_ordered(struct shell *shell, const struct invocation *line, bool connections,
+                       struct order *order, struct survey *survey, Cetcdpb__ClientListResponse **sum)
+{
+    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
+    int status = read_order(shell, line, order);
+    request.limit = order->limit == 0 ? UINT64_MAX : order->limit > ASKED_LEAST ? order->limit : ASKED_LEAST;
+    request.connections = connections;
+    if (status == SHELL_OK) status = ask_list(shell, line, &request, survey, sum);
+    if (status == SHELL_OK) order->all = load_of_message((*sum)->load);
+    return status;
+}
+
+static void sort_clients(const struct order *order, Cetcdpb__ClientListResponse *sum, struct arena *arena)
+{
+    size_t count = sum->n_clients;
+    struct weighed *items = arena_alloc(arena, count * sizeof(*items));
+    for (size_t i = 0; i < count; i++)
+        items[i] = (struct weighed){.weight = rank_of(order, sum->clients[i]->load), .item = sum->clients[i]};
+    sum->n_clients = take_first(order, items, count, sum->clients);
+    sum->clients_left_out += count - sum->n_clients;
+}
+
+/* Makes a client of each connection, so that they can be put in order. */
+static void split_clients(Cetcdpb__ClientListResponse *sum, struct arena *arena)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < sum->n_clients; i++) count += sum->clients[i]->n_connections;
+    Cetcdpb__Client **split = arena_alloc(arena, count * sizeof(void *));
+    count = 0;
+    for (size_t i = 0; i < sum->n_clients; i++) {
+        for (size_t k = 0; k < sum->clients[i]->n_connections; k++) {
+            Cetcdpb__Client *one = split[count++] = arena_alloc(arena, sizeof(*one));
+            *one = *sum->clients[i];
+            one->connections += k;
+            one->n_connections = one->connection_count = 1;
+            one->n_requests = 0;
+            one->load = one->connections[0]->load;
+        }
+    }
+    sum->clients = split;
+    sum->n_clients = count;
+}
+
+static int run_list(struct shell *shell, const struct invocation *line)
+{
+    bool connections = flag_bool(&line->flags, "connections");
+    Cetcdpb__ClientListResponse *sum = NULL;
+    struct survey survey;
+    struct order order;
+    int status = ask_ordered(shell, line, connections, &order, &survey, &sum);
+    if (status != SHELL_OK) return status;
+    if (connections) split_clients(sum, shell->arena);
+    sort_clients(&order, sum, shell->arena);
+    sum->n_requests = 0;
+    status = show(shell, connections ? &present_connections : &present_clients, sum, &survey);
+    if (sum->clients_left_out > 0 && !flag_changed(&line->flags, "limit") &&
+        shell->style.format != OUTPUT_JSON)
+        shell_print_error(shell, "(%" PRIu64 " lighter ones are left out; --limit=0 lists all)\n",
+                          sum->clients_left_out);
+    return status;
+}
+
+static int run_requests(struct shell *shell, const struct invocation *line)
+{
+    Cetcdpb__ClientListResponse *sum = NULL;
+    struct survey survey;
+    struct order order;
+    int status = ask_ordered(shell, line, false, &order, &survey, &sum);
+    if (status != SHELL_OK) return status;
+    struct weighed *items = arena_alloc(shell->arena, sum->n_requests * sizeof(*items));
+    for (size_t i = 0; i < sum->n_requests; i++)
+        items[i] =
+            (struct weighed){.weight = rank_of(&order, sum->requests[i]->load), .item = sum->requests[i]};
+    sum->n_requests = take_first(&order, items, sum->n_requests, sum->requests);
+    sum->n_clients = sum->clients_left_out = 0;
+    status = show(shell, &present_request_kinds, sum, &survey);
+    if (sum->prefixes_merged && shell->style.format != OUTPUT_JSON)
+        shell_print_error(shell,
+                          "(there are too many prefixes, so some requests count under shorter ones)\n");
+    return status;
+}
+
+static int run_get(struct shell *shell, const struct invocation *line)
+{
+    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
+    Cetcdpb__ClientListResponse *sum = NULL;
+    struct survey survey;
+    int status = needs_words(shell, line, 1);
+    if (status != SHELL_OK) return status;
+    request.id = arena_string(shell->arena, line->words.items[0]);
+    request.limit = flag_uint(&line->flags, "limit") == 0 ? UINT64_MAX : flag_uint(&line->flags, "limit");
+    status = ask_list(shell, line, &request, &survey, &sum);
+    if (status != SHELL_OK) return status;
+    if (sum->n_clients == 0 || *request.id == '\0')
+        return shell_fail(shell, SHELL_FAILED,
+                          "no member knows a client with the id \"%s\"; `client list` shows the ids",
+                          request.id);
+    sum->n_requests = 0;
+    return show(shell, &present_client, sum, &survey);
+}
+
+/* ---- kill ---- */
+
+static uint64_t connections_at(const struct survey *survey, size_t member)
+{
+    return ((const Cetcdpb__ClientKillResponse *)survey->responses[member])->connections;
+}
+
+static int run_kill(struct shell *shell, const struct invocation *line)
+{
+    Cetcdpb__ClientKillRequest request = CETCDPB__CLIENT_KILL_REQUEST__INIT;
+    Cetcdpb__ClientKillResponse sum = CETCDPB__CLIENT_KILL_RESPONSE__INIT;
+    struct survey survey;
+    uint64_t found = 0;
+    int status = needs_words(shell, line, 1);
+    if (status != SHELL_OK) return status;
+    request.target = arena_string(shell->arena, line->words.items[0]);
+    request.dry_run = true;
+    status = ask(shell, line, CLIENT_CLIENT_KILL, &request.base, &survey);
+    if (status != SHELL_OK) return status;
+    for (size_t i = 0; i < survey.count; i++) found += connections_at(&survey, i);
+    if (found == 0)
+        return shell_fail(
+            shell, SHELL_FAILED,
+            "\"%s\" is not the id or the address of a connected client; `client list` shows them",
+            request.target);
+    if (!shell_confirm(shell, "Close %" PRIu64 " connection%s of %s?", found, found == 1 ? "" : "s",
+                       request.target))
+        return SHELL_FAILED;
+    request.dry_run = false;
+    for (size_t i = 0; i < survey.count; i++) {
+        ProtobufCMessage *response;
+        if (connections_at(&survey, i) == 0) continue;
+        struct client_error *error = shell_call(shell, CLIENT_CLIENT_KILL, &request.base, SHELL_BOUNDED,
+                                                survey.endpoints[i], &response);
+        if (error == NULL)
+            sum.connections += ((const Cetcdpb__ClientKillResponse *)response)->connections;
+        else
+            status = shell_fail(shell, SHELL_FAILED, "%s: %s", survey.endpoints[i],
+                                endpoints_error_text(shell, error));
+    }
+    int shown = show(shell, &present_client_kill, &sum, &survey);
+    return status != SHELL_OK ? status : shown;
+}
+
+/* ---- slowlog ---- */
+
+static int run_slow_log(struct shell *shell, const struct invocation *line)
+{
+    Cetcdpb__SlowLogRequest request = CETCDPB__SLOW_LOG_REQUEST__INIT;
+    int64_t since = flag_int(&line->flags, "since");
+    struct survey survey;
+    if (since <= 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--since must be above zero, such as 5m");
+    request.limit = flag_uint(&line->flags, "limit");
+    request.seconds = (uint64_t)((since - 1) / SECOND + 1);
+    int status = needs_words(shell, line, 0);
+    if (status == SHELL_OK) status = ask(shell, line, CLIENT_SLOW_LOG, &request.base, &survey);
+    if (status != SHELL_OK) return status;
+    Cetcdpb__SlowLogResponse *sum =
+        summary_of_slow_logs((void *)survey.responses, survey.count, shell->arena);
+    if (request.limit != 0 && sum->n_requests > request.limit) sum->n_requests = request.limit;
+    return show(shell, &present_slow_log, sum, &survey);
+}
+
+/* ---- the table ---- */
+
+static const struct flag list_flags[] = {
+    SORT_FLAG,
+    {"limit", 0, FLAG_UINT, "1000", "list so many at most (0: all)", NULL},
+    {"connections", 0, FLAG_BOOL, "false", "list each connection by itself", NULL},
+    {0},
+};
+static const struct flag requests_flags[] = {
+    SORT_FLAG,
+    {"limit", 0, FLAG_UINT, "50", "list so many at most (0: all)", NULL},
+    {0},
+};
+static const struct flag get_flags[] = {
+    {"limit", 0, FLAG_UINT, "20", "length of each list from each member (0: all)", NULL},
+    {0},
+};
+static const struct flag client_flags[] = {CLUSTER_FLAG, {0}};
+static const struct flag slow_log_flags[] = {
+    {"limit", 0, FLAG_UINT, "20", "list so many at most (0: all)", NULL},
+    {"since", 0, FLAG_DURATION, "15m0s", "how far to look back; members remember 15 minutes", NULL},
+    CLUSTER_FLAG,
+    {0},
+};
+
+static const struct command client_list = {
+    .name = "list",
+    .usage = "[options]",
+    .summary = "Lists the clients with what they ask of the cluster, the heaviest first",
+    .description =
+        "A client is all connections with the same user, certificate, host and user agent. Rates are those\n"
+        "of the last three to four seconds. NODE is the share of one member's time, BACKLOG the events that\n"
+        "wait for the client, BEHIND the revisions that its slowest watcher lacks. Clients that have left\n"
+        "have no connections; \"others\" adds up those that the members have forgotten.",
+    .flags = list_flags,
+    .run = run_list};
+static const struct command client_get = {
+    .name = "get",
+    .usage = "<id>",
+    .summary = "Shows the requests, connections, watchers and leases of a client",
+    .flags = get_flags,
+    .run = run_get};
+static const struct command client_requests = {
+    .name = "requests",
+    .usage = "[options]",
+    .summary = "Lists what all clients ask for, by method and prefix of the keys",
+    .flags = requests_flags,
+    .run = run_requests};
+static const struct command client_kill = {
+    .name = "kill",
+    .usage = "<id | host | host:port>",
+    .summary = "Closes the connections of a client, those from a host, or a single one",
+    .description = "Its calls and watches end. Its leases stay, and nothing keeps it from connecting again.",
+    .run = run_kill};
+
+static const struct command *const client_children[] = {&client_list, &client_get, &client_requests,
+                                                        &client_kill, NULL};
+
+const struct command command_client = {
+    .name = "client",
+    .usage = "<subcommand>",
+    .summary = "Shows who uses the cluster, and disconnects them",
+    .inherited = client_flags,
+    .children = client_children,
+};
+
+const struct command command_slow_log = {
+    .name = "slowlog",
+    .usage = "[options]",
+    .summary = "Lists the slowest recent requests, with their callers and the steps that took the time",
+    .description =
+        "Each member keeps the eight slowest of every ten seconds, if they took a millisecond or more.",
+    .flags = slow_log_flags,
+    .run = run_slow_log,
+};

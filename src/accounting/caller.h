@@ -1,0 +1,48 @@
+/* caller: who has made a request. A caller never changes, and everything that names it shares it by reference. Its
+ * texts come from clients, so they may be any bytes. Only one thread at a time may use callers. */
+#ifndef ACCOUNTING_CALLER_H
+#define ACCOUNTING_CALLER_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+
+#include "clients.pb-c.h"
+
+enum {
+    CALLER_TEXT_MAX = 128, /* bytes that are kept of each text */
+    CALLER_ID_SIZE = 13,   /* of the id of a client, with its zero */
+};
+
+struct caller_names {
+    struct bytes user, certificate, agent;
+    struct bytes host;    /* "10.0.0.7" */
+    struct bytes address; /* "10.0.0.7:51234" */
+};
+
+struct caller {
+    size_t references;
+    struct caller_names names;
+    struct bytes client; /* encodes all names but the address: equal for the connections of a client */
+    uint8_t memory[];
+};
+
+static inline struct bytes caller_cut(struct bytes text)
+{
+    return bytes_of(text.data, text.size < CALLER_TEXT_MAX ? text.size : CALLER_TEXT_MAX);
+}
+
+/* Copies the names, and cuts them off. */
+struct caller *caller_new(const struct caller_names *names)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Both accept NULL. */
+struct caller *caller_ref(struct caller *caller);
+void caller_unref(struct caller *caller);
+
+/* The id of its client. */
+void caller_id(const struct caller *caller, char id[CALLER_ID_SIZE]);
+Cetcdpb__Caller *caller_to_message(const struct caller *caller, struct arena *arena)
+    __attribute__((returns_nonnull));
+/* Any bytes as the printable text that clients.proto promises. */
+char *caller_printable(struct bytes text, struct arena *arena) __attribute__((returns_nonnull));
+
+#endif

@@ -1,0 +1,63 @@
+/* kinds: a meter for each kind of request, which is a method with a prefix of keys, in bounded memory.
+ *
+ * A prefix has up to three levels: /registry/pods/default/. As a table fills up, it first refuses new prefixes of
+ * three levels, then those of two and one. Their requests count under the next shorter prefix. A table that has
+ * refused one merges its lighter rows into shorter prefixes, once a second at most, which makes room for a new heavy
+ * one. So the sum for each method is always exact, and /jobs/ gets a row even if each job has a prefix of its own.
+ */
+#ifndef ACCOUNTING_KINDS_H
+#define ACCOUNTING_KINDS_H
+
+#include "accounting/meter.h"
+#include "api/method.h"
+#include "base/list.h"
+
+enum { KIND_PREFIX_MAX = 96 };
+
+struct kind {
+    enum api_method_id method;
+    bool has_keys;
+    struct bytes prefix;
+};
+
+/* The kind of a request for these keys (api/keys.h). The prefix points into `key`. A key without levels is cut
+ * off before its first digit. */
+struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end);
+
+struct kind_row {
+    struct kind kind;
+    struct meter meter;
+    UT_hash_handle hh;
+    uint8_t name[]; /* the kind, as the key of the table */
+};
+
+/* Zero-initialised means empty. */
+struct kinds {
+    struct kind_row *rows;
+    uint64_t generation; /* changes when rows are freed */
+    int64_t merged_at;   /* second */
+    bool has_refused;    /* since then */
+    bool is_approximate; /* it has ever refused a prefix */
+};
+
+void kinds_deinit(struct kinds *kinds);
+static inline size_t kinds_count(const struct kinds *kinds)
+{
+    return HASH_COUNT(kinds->rows);
+}
+static inline bool kind_equals(const struct kind *a, const struct kind *b)
+{
+    return a->method == b->method && a->has_keys == b->has_keys && bytes_equal(a->prefix, b->prefix);
+}
+
+/* The row under which this kind counts; valid until the generation changes. Beyond `limit` rows, only the empty
+ * prefix of each method gets one. `now` is in nanoseconds. */
+struct kind_row *kinds_row(struct kinds *kinds, const struct kind *kind, size_t limit, int64_t now)
+    __attribute__((returns_nonnull));
+/* Adds all rows of `kinds` to `sum`. */
+void kinds_merge(struct kinds *sum, const struct kinds *kinds, size_t limit, int64_t now);
+/* The `limit` heaviest rows. */
+Cetcdpb__RequestKind **kinds_to_messages(const struct kinds *kinds, size_t limit, int64_t now,
+                                         struct arena *arena, size_t *count);
+
+#endif

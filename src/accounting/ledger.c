@@ -1,0 +1,302 @@
+#include "accounting/ledger_internal.h"
+
+#include "base/duration.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Each client may have many kinds of requests, until all together have too many. */
+enum { ROWS_OF_ALL = 8192, ROWS_OF_ONE = 256, ROWS_OF_ONE_AMONG_MANY = 12 };
+
+/* ---- clients ---- */
+
+static struct ledger_client *add_client(struct ledger *ledger, struct caller *caller)
+{
+    struct ledger_client *client = mem_zalloc(1, sizeof(*client));
+    client->caller = caller_ref(caller);
+    client->meter.second = ledger->second;
+    caller_id(caller, client->id);
+    HASH_ADD_KEYPTR(hh, ledger->clients, caller->client.data, (unsigned)caller->client.size, client);
+    ledger->absent_count++;
+    return client;
+}
+
+static void hold(struct ledger *ledger, struct ledger_client *client)
+{
+    if (client->holders++ == 0) ledger->absent_count--;
+}
+
+static void add_lease(struct ledger_client *client, struct ledger_lease *lease)
+{
+    lease->client = client;
+    LIST_INSERT_HEAD(&client->leases, lease, link);
+    client->meter.now.of[LOAD_LEASES] = ++client->lease_count;
+}
+
+static void take_lease(struct ledger_lease *lease)
+{
+    LIST_REMOVE(lease, link);
+    lease->client->meter.now.of[LOAD_LEASES] = --lease->client->lease_count;
+}
+
+static void free_client(struct ledger *ledger, struct ledger_client *client)
+{
+    HASH_DEL(ledger->clients, client); /* NOLINT(clang-analyzer-core.NullDereference): it is in the table */
+    ledger->row_count -= kinds_count(&client->kinds);
+    kinds_deinit(&client->kinds);
+    caller_unref(client->caller);
+    free(client);
+}
+
+static void forget(struct ledger *ledger, struct ledger_client *client)
+{
+    struct ledger_client *others = ledger->others;
+    struct ledger_lease *lease;
+    while ((lease = LIST_FIRST(&client->leases)) != NULL) {
+        take_lease(lease);
+        add_lease(others, lease);
+    }
+    meter_merge(&others->meter, &client->meter);
+    ledger->row_count -= kinds_count(&others->kinds);
+    kinds_merge(&others->kinds, &client->kinds, ROWS_OF_ONE, ledger->now);
+    ledger->row_count += kinds_count(&others->kinds);
+    free_client(ledger, client);
+    ledger->absent_count--;
+    ledger->forgotten++;
+}
+
+struct weighed *ledger_rank(const struct ledger *ledger, struct load *all)
+{
+    size_t count = HASH_COUNT(ledger->clients), i = 0;
+    struct weighed *ranked = mem_alloc(count * sizeof(*ranked));
+    struct meter sum = {0};
+    for (struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next)
+        meter_merge(&sum, &client->meter);
+    *all = meter_load(&sum, ledger->now);
+    for (struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
+        struct load load = meter_load(&client->meter, ledger->now);
+        ranked[i++] = (struct weighed){.weight = load_weight(&load, all), .item = client};
+    }
+    weighed_sort(ranked, count);
+    return ranked;
+}
+
+static void release(struct ledger *ledger, struct ledger_client *client)
+{
+    struct load all;
+    if (--client->holders > 0 || ++ledger->absent_count < LEDGER_ABSENT_MAX) return;
+    struct weighed *ranked = ledger_rank(ledger, &all);
+    for (size_t i = HASH_COUNT(ledger->clients); i > 0 && ledger->absent_count > LEDGER_ABSENT_MAX / 2; i--) {
+        struct ledger_client *light = ranked[i - 1].item;
+        if (light->holders == 0) forget(ledger, light);
+    }
+    free(ranked);
+}
+
+struct kind_row *ledger_row(struct ledger *ledger, struct ledger_client *client, const struct kind *kind)
+{
+    size_t limit = ledger->row_count < ROWS_OF_ALL ? ROWS_OF_ONE : ROWS_OF_ONE_AMONG_MANY;
+    ledger->row_count -= kinds_count(&client->kinds);
+    struct kind_row *row = kinds_row(&client->kinds, kind, limit, ledger->now);
+    ledger->row_count += kinds_count(&client->kinds);
+    return row;
+}
+
+/* ---- the ledger ---- */
+
+struct ledger *ledger_new(uint64_t member_id)
+{
+    struct ledger *ledger = mem_zalloc(1, sizeof(*ledger));
+    struct caller *nobody = caller_new(&(struct caller_names){.host = BYTES_LITERAL("(others)")});
+    ledger->member_id = member_id;
+    ledger->others = add_client(ledger, nobody);
+    snprintf(ledger->others->id, CALLER_ID_SIZE, "others");
+    hold(ledger, ledger->others);
+    caller_unref(nobody);
+    return ledger;
+}
+
+void ledger_free(struct ledger *ledger)
+{
+    if (ledger == NULL) return;
+    while (ledger->leases != NULL) ledger_lease_ended(ledger, ledger->leases->id);
+    while (ledger->clients != NULL) free_client(ledger, ledger->clients);
+    free(ledger);
+}
+
+void ledger_advance(struct ledger *ledger, int64_t now)
+{
+    if (now <= ledger->now) return;
+    if (now >= (ledger->second + 1) * SECOND) {
+        ledger_meter_streams(ledger);
+        ledger->second = now / SECOND;
+    }
+    ledger->now = now;
+}
+
+/* ---- connections ---- */
+
+static void join(struct ledger *ledger, struct ledger_connection *connection,
+                 const struct caller_names *names)
+{
+    struct caller *caller = caller_new(names);
+    struct ledger_client *client = NULL;
+    HASH_FIND(hh, ledger->clients, caller->client.data, (unsigned)caller->client.size, client);
+    if (client == NULL) client = add_client(ledger, caller);
+    hold(ledger, client);
+    LIST_INSERT_HEAD(&client->connections, connection, link);
+    client->connection_count++;
+    connection->client = client;
+    connection->caller = caller;
+    connection->row = NULL;
+}
+
+/* Returns the reference to its caller. */
+static struct caller *leave(struct ledger *ledger, struct ledger_connection *connection)
+{
+    LIST_REMOVE(connection, link);
+    connection->client->connection_count--;
+    release(ledger, connection->client);
+    return connection->caller;
+}
+
+struct ledger_connection *ledger_connect(struct ledger *ledger, const struct caller_names *names, void *owner)
+{
+    struct ledger_connection *connection = mem_zalloc(1, sizeof(*connection));
+    connection->owner = owner;
+    connection->opened_at = ledger->now;
+    join(ledger, connection, names);
+    return connection;
+}
+
+void ledger_disconnect(struct ledger *ledger, struct ledger_connection *connection)
+{
+    caller_unref(leave(ledger, connection));
+    free(connection);
+}
+
+bool ledger_identify(struct ledger *ledger, struct ledger_connection *connection, struct bytes user,
+                     struct bytes agent)
+{
+    const struct caller_names *known = &connection->caller->names;
+    if (bytes_equal(known->user, caller_cut(user)) && bytes_equal(known->agent, caller_cut(agent)))
+        return false;
+    struct caller_names names = *known;
+    names.user = user;
+    names.agent = agent;
+    struct caller *former = leave(ledger, connection);
+    join(ledger, connection, &names);
+    caller_unref(former);
+    return true;
+}
+
+struct caller *ledger_caller(const struct ledger_connection *connection)
+{
+    return connection->caller;
+}
+
+void ledger_count(struct ledger *ledger, struct ledger_connection *connection, const struct kind *kind,
+                  const struct cost *cost)
+{
+    struct ledger_client *client = connection->client;
+    if (connection->row == NULL || connection->generation != client->kinds.generation ||
+        !kind_equals(&connection->row->kind, kind)) {
+        connection->row = ledger_row(ledger, client, kind);
+        connection->generation = client->kinds.generation;
+    }
+    meter_add(&connection->row->meter, ledger->second, cost);
+    meter_add(&connection->meter, ledger->second, cost);
+    meter_add(&client->meter, ledger->second, cost);
+}
+
+/* ---- leases ---- */
+
+void ledger_lease_granted(struct ledger *ledger, const struct ledger_connection *connection, int64_t id)
+{
+    ledger_lease_ended(ledger, id);
+    if (HASH_COUNT(ledger->leases) >= LEDGER_LEASES_MAX) return;
+    struct ledger_lease *lease = mem_zalloc(1, sizeof(*lease));
+    lease->id = id;
+    HASH_ADD(hh, ledger->leases, id, sizeof(id), lease);
+    add_lease(connection->client, lease);
+}
+
+void ledger_lease_ended(struct ledger *ledger, int64_t id)
+{
+    struct ledger_lease *lease = NULL;
+    HASH_FIND(hh, ledger->leases, &id, sizeof(id), lease);
+    if (lease == NULL) return;
+    HASH_DEL(ledger->leases, lease);
+    take_lease(lease);
+    free(lease);
+}
+
+void ledger_check_leases(struct ledger *ledger, bool (*exists)(void *context, int64_t id), void *context)
+{
+    struct ledger_lease *lease, *next;
+    HASH_ITER (hh, ledger->leases, lease, next)
+        if (!exists(context, lease->id)) ledger_lease_ended(ledger, lease->id);
+}
+
+/* ---- watch streams ---- */
+
+static void meter_stream(struct ledger *ledger, struct ledger_stream *stream)
+{
+    const struct cost cost = {{[COST_BYTES_OUT] = stream->unmetered}};
+    if (stream->unmetered == 0) return;
+    meter_add(&ledger_row(ledger, stream->client, &stream->kind)->meter, ledger->second, &cost);
+    meter_add(&stream->connection->meter, ledger->second, &cost);
+    meter_add(&stream->client->meter, ledger->second, &cost);
+    stream->unmetered = 0;
+    LIST_REMOVE(stream, unmetered_link);
+}
+
+void ledger_meter_streams(struct ledger *ledger)
+{
+    while (!LIST_EMPTY(&ledger->unmetered)) meter_stream(ledger, LIST_FIRST(&ledger->unmetered));
+}
+
+struct ledger_stream *ledger_stream_open(struct ledger *ledger, struct ledger_connection *connection,
+                                         const struct watch_stream *watches)
+{
+    struct ledger_stream *stream = mem_zalloc(1, sizeof(*stream));
+    stream->client = connection->client;
+    stream->connection = connection;
+    stream->watches = watches;
+    stream->kind = (struct kind){.method = API_METHOD_WATCH, .prefix.data = stream->prefix};
+    LIST_INSERT_HEAD(&stream->client->streams, stream, link);
+    hold(ledger, stream->client);
+    return stream;
+}
+
+void ledger_stream_close(struct ledger *ledger, struct ledger_stream *stream)
+{
+    meter_stream(ledger, stream);
+    LIST_REMOVE(stream, link);
+    stream->client->meter.now = (struct gauges){{[LOAD_LEASES] = stream->client->lease_count}};
+    release(ledger, stream->client);
+    free(stream);
+}
+
+void ledger_stream_watches(struct ledger *ledger, struct ledger_stream *stream, const struct kind *kind)
+{
+    struct bytes *prefix = &stream->kind.prefix;
+    size_t shared = 0;
+    if (!stream->kind.has_keys) {
+        if (kind->prefix.size > 0) memcpy(stream->prefix, kind->prefix.data, kind->prefix.size);
+        prefix->size = kind->prefix.size;
+        stream->kind.has_keys = true;
+    }
+    while (shared < prefix->size && shared < kind->prefix.size &&
+           prefix->data[shared] == kind->prefix.data[shared])
+        shared++;
+    if (shared == prefix->size) return;
+    meter_stream(ledger, stream);
+    stream->kind = kind_of_keys(API_METHOD_WATCH, bytes_of(stream->prefix, shared), BYTES_EMPTY);
+}
+
+void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, size_t bytes)
+{
+    if (stream->unmetered == 0 && bytes > 0) LIST_INSERT_HEAD(&ledger->unmetered, stream, unmetered_link);
+    stream->unmetered += bytes;
+}

@@ -1,0 +1,79 @@
+/* ledger: what each client of a member costs.
+ *
+ *     client ─┬─ connections      A client is all connections with the same user, certificate, host and agent.
+ *             ├─ kinds.h          A connection belongs to the client of its latest request.
+ *             ├─ watch streams
+ *             └─ leases
+ *
+ * Counting a request allocates and hashes nothing, as long as the connection's caller and kind of request stay the
+ * same. Memory is bounded, apart from a fixed amount for each open connection and stream. Of the clients that have
+ * left, the lighter half is merged into "others" whenever there are LEDGER_ABSENT_MAX, so sums stay exact.
+ *
+ * The ledger reads no clock. Only the node's thread may use it.
+ */
+#ifndef ACCOUNTING_LEDGER_H
+#define ACCOUNTING_LEDGER_H
+
+#include "accounting/caller.h"
+#include "accounting/kinds.h"
+
+enum {
+    LEDGER_ABSENT_MAX = 1024,
+    LEDGER_LEASES_MAX = 200000, /* whose client is known */
+};
+
+struct ledger;
+struct ledger_connection;
+struct ledger_stream;
+struct watch_stream;
+
+struct ledger *ledger_new(uint64_t member_id) __attribute__((returns_nonnull, warn_unused_result));
+/* Close all streams and connections first. Accepts NULL. */
+void ledger_free(struct ledger *ledger);
+/* Sets the time for the calls that follow, in nanoseconds. An earlier one is ignored. */
+void ledger_advance(struct ledger *ledger, int64_t now);
+
+/* ---- connections ---- */
+
+/* The names are copied. `owner` is for ledger_match. */
+struct ledger_connection *ledger_connect(struct ledger *ledger, const struct caller_names *names, void *owner)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Close its streams first. */
+void ledger_disconnect(struct ledger *ledger, struct ledger_connection *connection);
+/* Says who makes the connection's next requests. Returns true if that is somebody else than before. */
+bool ledger_identify(struct ledger *ledger, struct ledger_connection *connection, struct bytes user,
+                     struct bytes agent);
+/* Borrowed until the next ledger_identify. */
+struct caller *ledger_caller(const struct ledger_connection *connection);
+void ledger_count(struct ledger *ledger, struct ledger_connection *connection, const struct kind *kind,
+                  const struct cost *cost);
+
+/* ---- leases ---- */
+
+void ledger_lease_granted(struct ledger *ledger, const struct ledger_connection *connection, int64_t id);
+/* The lease need not be known. */
+void ledger_lease_ended(struct ledger *ledger, int64_t id);
+/* For the case that some ends were missed. */
+void ledger_check_leases(struct ledger *ledger, bool (*exists)(void *context, int64_t id), void *context);
+
+/* ---- watch streams ---- */
+
+/* The stream stays with the connection's present client. `watches` is borrowed until it is closed. */
+struct ledger_stream *ledger_stream_open(struct ledger *ledger, struct ledger_connection *connection,
+                                         const struct watch_stream *watches)
+    __attribute__((returns_nonnull, warn_unused_result));
+void ledger_stream_close(struct ledger *ledger, struct ledger_stream *stream);
+/* A watcher was asked for. What a stream sends counts under the prefix that all its watchers have had. */
+void ledger_stream_watches(struct ledger *ledger, struct ledger_stream *stream, const struct kind *kind);
+void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, size_t bytes);
+
+/* ---- questions ---- */
+
+/* Fills in all but the header. */
+void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *request, struct arena *arena,
+                 Cetcdpb__ClientListResponse *response);
+/* Calls `visit` once with the owner of each connection that ClientKillRequest.target means. */
+void ledger_match(struct ledger *ledger, const char *target, void (*visit)(void *context, void *owner),
+                  void *context);
+
+#endif

@@ -1,0 +1,70 @@
+/* The structs of the ledger, shared by ledger.c, which counts, and ledger_list.c, which answers questions. */
+#ifndef ACCOUNTING_LEDGER_INTERNAL_H
+#define ACCOUNTING_LEDGER_INTERNAL_H
+
+#include "accounting/ledger.h"
+
+struct ledger_lease {
+    int64_t id;
+    struct ledger_client *client;
+    LIST_ENTRY(ledger_lease) link;
+    UT_hash_handle hh;
+};
+
+struct ledger_client {
+    struct meter meter;
+    struct kinds kinds;
+    struct caller *caller; /* of its first connection */
+    char id[CALLER_ID_SIZE];
+    LIST_HEAD(, ledger_connection) connections;
+    LIST_HEAD(, ledger_stream) streams;
+    LIST_HEAD(, ledger_lease) leases;
+    size_t connection_count, lease_count;
+    size_t holders;    /* its connections and streams; 0: it is absent */
+    UT_hash_handle hh; /* by caller->client */
+};
+
+struct ledger_connection {
+    struct ledger_client *client;
+    struct caller *caller;
+    struct kind_row
+        *row; /* of its latest request, if the client's kinds are still of this generation; or NULL */
+    uint64_t generation;
+    struct meter meter;
+    int64_t opened_at;
+    void *owner;
+    uint64_t matched_in; /* the last search that has found it */
+    LIST_ENTRY(ledger_connection) link;
+};
+
+/* An event may go to ten thousand streams, so their bytes reach the meters only once a second. */
+struct ledger_stream {
+    uint64_t unmetered;                       /* bytes */
+    LIST_ENTRY(ledger_stream) unmetered_link; /* while there are any */
+    struct ledger_client *client;
+    struct ledger_connection *connection;
+    const struct watch_stream *watches;
+    struct kind kind;
+    uint8_t prefix[KIND_PREFIX_MAX];
+    LIST_ENTRY(ledger_stream) link;
+};
+
+struct ledger {
+    uint64_t member_id;
+    int64_t now, second;
+    struct ledger_client *clients; /* the first one is `others` */
+    struct ledger_client *others;
+    size_t absent_count, row_count;
+    uint64_t forgotten, searches;
+    struct ledger_lease *leases;
+    LIST_HEAD(, ledger_stream) unmetered;
+};
+
+/* The row of a client under which this kind counts. */
+struct kind_row *ledger_row(struct ledger *ledger, struct ledger_client *client, const struct kind *kind)
+    __attribute__((returns_nonnull));
+void ledger_meter_streams(struct ledger *ledger);
+/* All clients, the heaviest first, and their sum. Free the result. */
+struct weighed *ledger_rank(const struct ledger *ledger, struct load *all);
+
+#endif

@@ -1,0 +1,117 @@
+#include "accounting/load.h"
+
+#include "api/message.h"
+#include "base/duration.h"
+
+#include <stdlib.h>
+
+/* A load of this size is worth half of its share. Costs are for a minute. */
+static const struct cost notable_cost = {{
+    [COST_CALLS] = 200 * UINT64_C(60),
+    [COST_BYTES_IN] = 60 << 20,
+    [COST_BYTES_OUT] = 60 << 20,
+    [COST_NODE_TIME] = 3 * SECOND,
+    [COST_ERRORS] = 10 * UINT64_C(60),
+    [COST_LEASE_GRANTS] = 5 * UINT64_C(60),
+}};
+static const struct gauges notable_gauges = {{
+    [LOAD_WATCHERS] = 5000,
+    [LOAD_SLOW_WATCHERS] = 1,
+    [LOAD_BACKLOG_BYTES] = 1 << 20,
+    [LOAD_BACKLOG_REVISIONS] = 1000,
+    [LOAD_LEASES] = 500,
+}};
+
+#define WEIGHT_OF_THE_PAST 1e-3
+
+void gauges_add(struct gauges *sum, const struct gauges *gauges)
+{
+    for (size_t i = 0; i < LOAD_GAUGES; i++) {
+        if (i != LOAD_BACKLOG_REVISIONS)
+            sum->of[i] += gauges->of[i];
+        else if (gauges->of[i] > sum->of[i])
+            sum->of[i] = gauges->of[i];
+    }
+}
+
+void load_add(struct load *sum, const struct load *load)
+{
+    cost_add(&sum->total, &load->total);
+    cost_add(&sum->per_minute, &load->per_minute);
+    gauges_add(&sum->now, &load->now);
+}
+
+static double largest_share(const uint64_t *part, const uint64_t *all, const uint64_t *notable, size_t count)
+{
+    double largest = 0;
+    for (size_t i = 0; i < count; i++) {
+        double share = (double)part[i] / ((double)all[i] + (double)notable[i]);
+        if (share > largest) largest = share;
+    }
+    return largest;
+}
+
+double load_weight(const struct load *part, const struct load *all)
+{
+    double rate = largest_share(part->per_minute.of, all->per_minute.of, notable_cost.of, COST_MEASURES);
+    double now = largest_share(part->now.of, all->now.of, notable_gauges.of, LOAD_GAUGES);
+    double past = largest_share(part->total.of, all->total.of, notable_cost.of, COST_MEASURES);
+    return (rate > now ? rate : now) * (1 - WEIGHT_OF_THE_PAST) + past * WEIGHT_OF_THE_PAST;
+}
+
+static int by_weight(const void *left, const void *right)
+{
+    const struct weighed *a = left, *b = right;
+    if (a->weight > b->weight) return -1;
+    if (a->weight < b->weight) return 1;
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+void weighed_sort(struct weighed *items, size_t count)
+{
+    for (size_t i = 0; i < count; i++) items[i].position = i;
+    if (count > 0) qsort(items, count, sizeof(*items), by_weight);
+}
+
+static struct cost cost_of_message(const Cetcdpb__Cost *message)
+{
+    if (message == NULL) return (struct cost){0};
+    return (struct cost){{message->calls, message->bytes_in, message->bytes_out, message->node_nanoseconds,
+                          message->errors, message->lease_grants}};
+}
+
+struct load load_of_message(const Cetcdpb__Load *message)
+{
+    if (message == NULL) return (struct load){0};
+    return (struct load){
+        .total = cost_of_message(message->total),
+        .per_minute = cost_of_message(message->per_minute),
+        .now = {{message->watchers, message->slow_watchers, message->backlog_bytes,
+                 message->backlog_revisions, message->leases}},
+    };
+}
+
+static Cetcdpb__Cost *cost_to_message(const struct cost *cost, struct arena *arena)
+{
+    Cetcdpb__Cost *message = (void *)message_new(&cetcdpb__cost__descriptor, arena);
+    message->calls = cost->of[COST_CALLS];
+    message->bytes_in = cost->of[COST_BYTES_IN];
+    message->bytes_out = cost->of[COST_BYTES_OUT];
+    message->node_nanoseconds = cost->of[COST_NODE_TIME];
+    message->errors = cost->of[COST_ERRORS];
+    message->lease_grants = cost->of[COST_LEASE_GRANTS];
+    return message;
+}
+
+Cetcdpb__Load *load_to_message(const struct load *load, struct arena *arena)
+{
+    Cetcdpb__Load *message = (void *)message_new(&cetcdpb__load__descriptor, arena);
+    message->total = cost_to_message(&load->total, arena);
+    message->per_minute = cost_to_message(&load->per_minute, arena);
+    message->watchers = load->now.of[LOAD_WATCHERS];
+    message->slow_watchers = load->now.of[LOAD_SLOW_WATCHERS];
+    message->backlog_bytes = load->now.of[LOAD_BACKLOG_BYTES];
+    message->backlog_revisions = load->now.of[LOAD_BACKLOG_REVISIONS];
+    message->leases = load->now.of[LOAD_LEASES];
+    return message;
+}

@@ -1,0 +1,70 @@
+/* load: what a client, a connection or a kind of request asks of a member. It is cetcdpb.Load as an array, so that
+ * adding, comparing and sorting need no code for each measure. */
+#ifndef ACCOUNTING_LOAD_H
+#define ACCOUNTING_LOAD_H
+
+#include "base/arena.h"
+
+#include "clients.pb-c.h"
+
+/* What is counted. */
+enum cost_measure {
+    COST_CALLS,
+    COST_BYTES_IN,
+    COST_BYTES_OUT,
+    COST_NODE_TIME, /* nanoseconds */
+    COST_ERRORS,
+    COST_LEASE_GRANTS,
+    COST_MEASURES,
+};
+
+struct cost {
+    uint64_t of[COST_MEASURES];
+};
+
+/* What exists at a moment. */
+enum load_gauge {
+    LOAD_WATCHERS,
+    LOAD_SLOW_WATCHERS,
+    LOAD_BACKLOG_BYTES,
+    LOAD_BACKLOG_REVISIONS, /* of the slowest watcher: it is not added up */
+    LOAD_LEASES,
+    LOAD_GAUGES,
+};
+
+struct gauges {
+    uint64_t of[LOAD_GAUGES];
+};
+
+struct load {
+    struct cost total, per_minute;
+    struct gauges now;
+};
+
+static inline void cost_add(struct cost *sum, const struct cost *cost)
+{
+    for (size_t i = 0; i < COST_MEASURES; i++) sum->of[i] += cost->of[i];
+}
+
+void gauges_add(struct gauges *sum, const struct gauges *gauges);
+void load_add(struct load *sum, const struct load *load);
+
+/* The largest share that `part` has of any measure of `all`, from 0 to 1. So the client that reads most and the one
+ * with the most leases are both heavy. Amounts that are too small to matter count little, and the past only decides
+ * between parts that are idle. */
+double load_weight(const struct load *part, const struct load *all);
+
+/* An item of a list that is put in order. */
+struct weighed {
+    double weight;
+    void *item;
+    size_t position; /* set by weighed_sort */
+};
+/* The heaviest first. Equal ones keep their order. */
+void weighed_sort(struct weighed *items, size_t count);
+
+/* A message that is NULL, or lacks parts, counts as zero. */
+struct load load_of_message(const Cetcdpb__Load *message);
+Cetcdpb__Load *load_to_message(const struct load *load, struct arena *arena) __attribute__((returns_nonnull));
+
+#endif

@@ -1,0 +1,25 @@
+#include "accounting/measure.h"
+
+#include "base/duration.h"
+
+const struct measure measures[MEASURES] = {
+    [MEASURE_CALLS] = {"calls", "CALLS/s", MEASURE_COUNT, true, COST_CALLS},
+    [MEASURE_IN] = {"in", "IN/s", MEASURE_BYTES, true, COST_BYTES_IN},
+    [MEASURE_OUT] = {"out", "OUT/s", MEASURE_BYTES, true, COST_BYTES_OUT},
+    [MEASURE_TIME] = {"time", "NODE", MEASURE_FRACTION, true, COST_NODE_TIME},
+    [MEASURE_ERRORS] = {"errors", "ERR/s", MEASURE_COUNT, true, COST_ERRORS},
+    [MEASURE_WATCHERS] = {"watchers", "WATCH", MEASURE_COUNT, false, LOAD_WATCHERS},
+    [MEASURE_BACKLOG] = {"backlog", "BACKLOG", MEASURE_BYTES, false, LOAD_BACKLOG_BYTES},
+    [MEASURE_BEHIND] = {"behind", "BEHIND", MEASURE_COUNT, false, LOAD_BACKLOG_REVISIONS},
+    [MEASURE_LEASES] = {"leases", "LEASES", MEASURE_COUNT, false, LOAD_LEASES},
+    [MEASURE_GRANTS] = {"grants", "GRANT/s", MEASURE_COUNT, true, COST_LEASE_GRANTS},
+};
+
+double measure_of(const Cetcdpb__Load *load, enum measure_id id)
+{
+    const struct measure *measure = &measures[id];
+    struct load values = load_of_message(load);
+    if (!measure->is_rate) return (double)values.now.of[measure->index];
+    return (double)values.per_minute.of[measure->index] /
+           (measure->unit == MEASURE_FRACTION ? (double)MINUTE : 60);
+}

@@ -1,0 +1,34 @@
+/* measure: the measures of a load that the tools show and sort by. */
+#ifndef ACCOUNTING_MEASURE_H
+#define ACCOUNTING_MEASURE_H
+
+#include "accounting/load.h"
+
+enum measure_id {
+    MEASURE_CALLS,
+    MEASURE_IN,
+    MEASURE_OUT,
+    MEASURE_TIME,
+    MEASURE_ERRORS,
+    MEASURE_WATCHERS,
+    MEASURE_BACKLOG,
+    MEASURE_BEHIND,
+    MEASURE_LEASES,
+    MEASURE_GRANTS,
+    MEASURES,
+};
+
+struct measure {
+    const char *name;  /* "out" */
+    const char *title; /* of a column: "OUT/s" */
+    enum measure_unit { MEASURE_COUNT, MEASURE_BYTES, MEASURE_FRACTION } unit;
+    bool is_rate;
+    size_t index; /* an enum cost_measure if it is a rate, else an enum load_gauge */
+};
+
+extern const struct measure measures[MEASURES];
+
+/* Rates are for a second; the node's time is the fraction of one node. NULL counts as zero. */
+double measure_of(const Cetcdpb__Load *load, enum measure_id id);
+
+#endif

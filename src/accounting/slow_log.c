@@ -1,0 +1,145 @@
+#include "accounting/slow_log.h"
+
+#include "accounting/load.h"
+#include "api/message.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+struct entry {
+    struct slow_request request; /* without a caller, the entry is free */
+    uint8_t key[CALLER_TEXT_MAX], range_end[CALLER_TEXT_MAX];
+};
+
+struct period {
+    int64_t number;
+    int64_t least; /* the rank of its least entry */
+    struct entry entries[SLOW_LOG_PER_PERIOD];
+};
+
+struct slow_log {
+    uint64_t member_id;
+    struct period periods[SLOW_LOG_PERIODS];
+};
+
+struct slow_log *slow_log_new(uint64_t member_id)
+{
+    struct slow_log *log = mem_zalloc(1, sizeof(*log));
+    log->member_id = member_id;
+    return log;
+}
+
+static void clear(struct period *period)
+{
+    for (size_t i = 0; i < SLOW_LOG_PER_PERIOD; i++) caller_unref(period->entries[i].request.caller);
+    *period = (struct period){0};
+}
+
+void slow_log_free(struct slow_log *log)
+{
+    if (log == NULL) return;
+    for (size_t i = 0; i < SLOW_LOG_PERIODS; i++) clear(&log->periods[i]);
+    free(log);
+}
+
+static int64_t rank_of(const struct slow_request *request)
+{
+    return request->took + request->node_time;
+}
+
+static struct entry *least_entry(struct period *period)
+{
+    struct entry *least = &period->entries[0];
+    for (size_t i = 1; i < SLOW_LOG_PER_PERIOD; i++)
+        if (rank_of(&period->entries[i].request) < rank_of(&least->request)) least = &period->entries[i];
+    return least;
+}
+
+bool slow_log_wants(const struct slow_log *log, int64_t ended, int64_t took, int64_t node_time)
+{
+    if (took < SLOW_LOG_FASTEST) return false;
+    int64_t number = ended / SLOW_LOG_PERIOD;
+    const struct period *period = &log->periods[number % SLOW_LOG_PERIODS];
+    return period->number < number || took + node_time > period->least;
+}
+
+static struct bytes keep(uint8_t memory[CALLER_TEXT_MAX], struct bytes text)
+{
+    text = caller_cut(text);
+    if (text.size > 0) memcpy(memory, text.data, text.size);
+    return bytes_of(memory, text.size);
+}
+
+void slow_log_add(struct slow_log *log, const struct slow_request *request)
+{
+    if (!slow_log_wants(log, request->ended, request->took, request->node_time)) return;
+    int64_t number = request->ended / SLOW_LOG_PERIOD;
+    struct period *period = &log->periods[number % SLOW_LOG_PERIODS];
+    if (period->number < number) {
+        clear(period);
+        period->number = number;
+    }
+    struct entry *entry = least_entry(period);
+    caller_unref(entry->request.caller);
+    entry->request = *request;
+    entry->request.caller = caller_ref(request->caller);
+    entry->request.key = keep(entry->key, request->key);
+    entry->request.range_end = keep(entry->range_end, request->range_end);
+    period->least = rank_of(&least_entry(period)->request);
+}
+
+static char *copy(const char *text, struct arena *arena)
+{
+    return arena_string(arena, bytes_from_string(text));
+}
+
+static Cetcdpb__SlowRequest *to_message(const struct slow_request *request, struct arena *arena)
+{
+    Cetcdpb__SlowRequest *message = (void *)message_new(&cetcdpb__slow_request__descriptor, arena);
+    message->nanoseconds = (uint64_t)request->took;
+    message->node_nanoseconds = (uint64_t)request->node_time;
+    message->method = copy(api_method(request->method)->name, arena);
+    message->key = caller_printable(request->key, arena);
+    message->range_end = caller_printable(request->range_end, arena);
+    message->caller = caller_to_message(request->caller, arena);
+    message->client_id = arena_alloc(arena, CALLER_ID_SIZE);
+    caller_id(request->caller, message->client_id);
+    message->bytes_in = request->bytes_in;
+    message->bytes_out = request->bytes_out;
+    if (request->error != NULL) message->error = copy(request->error, arena);
+    message->steps = arena_alloc(arena, SLOW_STEPS_MAX * sizeof(void *));
+    for (size_t i = 0; i < SLOW_STEPS_MAX; i++) {
+        if (request->steps[i].took <= 0) continue;
+        Cetcdpb__SlowStep *step = (void *)message_new(&cetcdpb__slow_step__descriptor, arena);
+        step->name = copy(request->steps[i].name, arena);
+        step->nanoseconds = (uint64_t)request->steps[i].took;
+        message->steps[message->n_steps++] = step;
+    }
+    return message;
+}
+
+void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *request, int64_t now,
+                   int64_t wall, struct arena *arena, Cetcdpb__SlowLogResponse *response)
+{
+    enum { ENTRIES = SLOW_LOG_PERIODS * SLOW_LOG_PER_PERIOD };
+    struct weighed *ranked = arena_alloc(arena, ENTRIES * sizeof(*ranked));
+    int64_t oldest = SLOW_LOG_PERIODS * SLOW_LOG_PERIOD;
+    size_t count = 0;
+    if (request->seconds != 0 && request->seconds < (uint64_t)(oldest / SECOND))
+        oldest = (int64_t)request->seconds * SECOND;
+    for (size_t i = 0; i < ENTRIES; i++) {
+        const struct slow_request *slow =
+            &log->periods[i / SLOW_LOG_PER_PERIOD].entries[i % SLOW_LOG_PER_PERIOD].request;
+        if (slow->caller == NULL || now - slow->ended > oldest) continue;
+        ranked[count++] = (struct weighed){.weight = (double)slow->took, .item = (void *)(uintptr_t)slow};
+    }
+    weighed_sort(ranked, count);
+    response->n_requests = request->limit != 0 && request->limit < count ? request->limit : count;
+    response->requests = arena_alloc(arena, response->n_requests * sizeof(void *));
+    for (size_t i = 0; i < response->n_requests; i++) {
+        const struct slow_request *slow = ranked[i].item;
+        response->requests[i] = to_message(slow, arena);
+        response->requests[i]->ended_unix_nanoseconds = wall - (now - slow->ended);
+        response->requests[i]->member_id = log->member_id;
+    }
+}

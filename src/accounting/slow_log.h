@@ -1,0 +1,47 @@
+/* slow_log: the slowest requests of the last 15 minutes.
+ *
+ * It keeps a few for every ten seconds, so a bad minute cannot push out the others, and needs no threshold that
+ * fits the machine. The node's time counts twice: a request that has held up the node is kept before the many that
+ * have waited for it. Times are nanoseconds of a monotonic clock. Only the node's thread may use it.
+ */
+#ifndef ACCOUNTING_SLOW_LOG_H
+#define ACCOUNTING_SLOW_LOG_H
+
+#include "accounting/caller.h"
+#include "api/method.h"
+#include "base/duration.h"
+
+#define SLOW_LOG_FASTEST MILLISECOND /* faster requests are never kept */
+#define SLOW_LOG_PERIOD  (10 * SECOND)
+
+enum { SLOW_LOG_PERIODS = 90, SLOW_LOG_PER_PERIOD = 8, SLOW_STEPS_MAX = 4 };
+
+struct slow_request {
+    enum api_method_id method;
+    struct bytes key, range_end;
+    struct caller *caller;
+    int64_t ended, took, node_time;
+    uint64_t bytes_in, bytes_out;
+    const char *error; /* static; NULL: none */
+    struct slow_step {
+        const char *name; /* static */
+        int64_t took;     /* 0: it is left out */
+    } steps[SLOW_STEPS_MAX];
+};
+
+struct slow_log;
+
+struct slow_log *slow_log_new(uint64_t member_id) __attribute__((returns_nonnull, warn_unused_result));
+/* Accepts NULL. */
+void slow_log_free(struct slow_log *log);
+
+/* Whether such a request would be kept. It is cheap, so ask before describing the request. */
+bool slow_log_wants(const struct slow_log *log, int64_t ended, int64_t took, int64_t node_time);
+/* Copies the keys and takes a reference to the caller, if it keeps the request. */
+void slow_log_add(struct slow_log *log, const struct slow_request *request);
+
+/* Fills in all but the header. `wall` is `now` in nanoseconds since 1970. */
+void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *request, int64_t now,
+                   int64_t wall, struct arena *arena, Cetcdpb__SlowLogResponse *response);
+
+#endif

@@ -1,0 +1,203 @@
+#include "accounting/summary.h"
+
+#include "api/keys.h"
+#include "api/message.h"
+#include "base/list.h"
+
+/* ---- adding up ---- */
+
+/* A list of messages, in which those with the same name are one. */
+struct item {
+    void *message;
+    struct load load;
+    UT_hash_handle hh;
+};
+
+struct list {
+    struct item *items;
+    struct arena *arena;
+};
+
+/* A new item has a shallow copy of the message. */
+static struct item *list_add(struct list *list, const char *name, const ProtobufCMessage *message,
+                             const Cetcdpb__Load *load, bool *is_new)
+{
+    struct item *item = NULL;
+    struct load added = load_of_message(load);
+    HASH_FIND(hh, list->items, name, (unsigned)strlen(name), item);
+    *is_new = item == NULL;
+    if (item == NULL) {
+        size_t size = message->descriptor->sizeof_message;
+        item = arena_zalloc(list->arena, sizeof(*item));
+        item->message = memcpy(arena_alloc(list->arena, size), message, size);
+        HASH_ADD_KEYPTR(hh, list->items, name, (unsigned)strlen(name), item);
+    }
+    load_add(&item->load, &added);
+    return item;
+}
+
+/* Ends the list. Returns its messages, with their sums in the field at `load_offset`. */
+static void *list_finish(struct list *list, size_t load_offset, const struct load *all, size_t *count)
+{
+    struct weighed *ranked = arena_alloc(list->arena, HASH_COUNT(list->items) * sizeof(*ranked));
+    *count = 0;
+    for (struct item *item = list->items; item != NULL; item = item->hh.next) {
+        *(Cetcdpb__Load **)(void *)((char *)item->message + load_offset) =
+            load_to_message(&item->load, list->arena);
+        ranked[(*count)++] = (struct weighed){.weight = load_weight(&item->load, all), .item = item->message};
+    }
+    HASH_CLEAR(hh, list->items);
+    weighed_sort(ranked, *count);
+    void **messages = arena_alloc(list->arena, *count * sizeof(*messages));
+    for (size_t i = 0; i < *count; i++) messages[i] = ranked[i].item;
+    return messages;
+}
+
+/* Returns both arrays as one, and adds to *count. */
+static void *joined(const void *first, size_t *count, const void *second, size_t more, size_t size,
+                    struct arena *arena)
+{
+    char *both = arena_alloc(arena, (*count + more) * size);
+    if (*count > 0) memcpy(both, first, *count * size);
+    if (more > 0) memcpy(both + *count * size, second, more * size);
+    *count += more;
+    return both;
+}
+
+#define JOIN(sum, part, field, arena)                                                                        \
+    ((sum)->field = joined((sum)->field, &(sum)->n_##field, (part)->field, (part)->n_##field,                \
+                           sizeof(__typeof__((sum)->field[0])), arena))
+
+static Cetcdpb__RequestKind **sum_kinds(Cetcdpb__RequestKind **kinds, size_t *count, const struct load *all,
+                                        struct arena *arena)
+{
+    struct list list = {.arena = arena};
+    bool is_new;
+    for (size_t i = 0; i < *count; i++)
+        list_add(&list,
+                 arena_printf(arena, "%s %d %s", kinds[i]->method, kinds[i]->has_keys, kinds[i]->prefix),
+                 &kinds[i]->base, kinds[i]->load, &is_new);
+    return list_finish(&list, offsetof(Cetcdpb__RequestKind, load), all, count);
+}
+
+static void finish_client(Cetcdpb__Client *client, const struct load *all, struct arena *arena)
+{
+    struct list list = {.arena = arena};
+    bool is_new;
+    if (client->caller == NULL) client->caller = (void *)message_new(&cetcdpb__caller__descriptor, arena);
+    for (size_t i = 0; i < client->n_connections; i++)
+        list_add(&list, arena_printf(arena, "%zu", i), &client->connections[i]->base,
+                 client->connections[i]->load, &is_new);
+    client->connections =
+        list_finish(&list, offsetof(Cetcdpb__Connection, load), all, &client->n_connections);
+    client->requests = sum_kinds(client->requests, &client->n_requests, all, arena);
+}
+
+static void add_client(struct list *list, const Cetcdpb__Client *client)
+{
+    bool is_new;
+    Cetcdpb__Client *sum = list_add(list, client->id, &client->base, client->load, &is_new)->message;
+    if (is_new) return;
+    sum->connection_count += client->connection_count;
+    if (client->idle_seconds < sum->idle_seconds) sum->idle_seconds = client->idle_seconds;
+    JOIN(sum, client, connections, list->arena);
+    JOIN(sum, client, requests, list->arena);
+    JOIN(sum, client, watchers, list->arena);
+    JOIN(sum, client, leases, list->arena);
+}
+
+Cetcdpb__ClientListResponse *summary_of_clients(Cetcdpb__ClientListResponse *const *answers, size_t count,
+                                                struct arena *arena)
+{
+    Cetcdpb__ClientListResponse *sum = (void *)message_new(&cetcdpb__client_list_response__descriptor, arena);
+    struct list clients = {.arena = arena};
+    struct load all = {0};
+    for (size_t i = 0; i < count; i++) {
+        const Cetcdpb__ClientListResponse *answer = answers[i];
+        struct load load = load_of_message(answer->load);
+        load_add(&all, &load);
+        for (size_t k = 0; k < answer->n_clients; k++) add_client(&clients, answer->clients[k]);
+        JOIN(sum, answer, requests, arena);
+        sum->clients_left_out += answer->clients_left_out;
+        sum->clients_forgotten += answer->clients_forgotten;
+        sum->prefixes_merged = sum->prefixes_merged || answer->prefixes_merged;
+    }
+    sum->load = load_to_message(&all, arena);
+    sum->clients = list_finish(&clients, offsetof(Cetcdpb__Client, load), &all, &sum->n_clients);
+    sum->requests = sum_kinds(sum->requests, &sum->n_requests, &all, arena);
+    for (size_t i = 0; i < sum->n_clients; i++) finish_client(sum->clients[i], &all, arena);
+    return sum;
+}
+
+Cetcdpb__SlowLogResponse *summary_of_slow_logs(Cetcdpb__SlowLogResponse *const *answers, size_t count,
+                                               struct arena *arena)
+{
+    Cetcdpb__SlowLogResponse *sum = (void *)message_new(&cetcdpb__slow_log_response__descriptor, arena);
+    for (size_t i = 0; i < count; i++) JOIN(sum, answers[i], requests, arena);
+    struct weighed *ranked = arena_alloc(arena, sum->n_requests * sizeof(*ranked));
+    for (size_t i = 0; i < sum->n_requests; i++) {
+        Cetcdpb__SlowRequest *request = arena_alloc(arena, sizeof(*request));
+        *request = *sum->requests[i];
+        if (request->caller == NULL)
+            request->caller = (void *)message_new(&cetcdpb__caller__descriptor, arena);
+        ranked[i] = (struct weighed){.weight = (double)request->nanoseconds, .item = request};
+    }
+    weighed_sort(ranked, sum->n_requests);
+    for (size_t i = 0; i < sum->n_requests; i++) sum->requests[i] = ranked[i].item;
+    return sum;
+}
+
+bool summary_stands_out(const Cetcdpb__Connection *connection, const Cetcdpb__Client *client,
+                        const struct load *all)
+{
+    struct load own = load_of_message(connection->load), whole = load_of_message(client->load);
+    double weight = load_weight(&own, all),
+           even = load_weight(&whole, all) / (double)client->connection_count;
+    return client->connection_count > 1 && weight >= 0.1 && weight >= 1.5 * even;
+}
+
+/* ---- words ---- */
+
+const char *summary_user(const Cetcdpb__Caller *caller)
+{
+    return *caller->user != '\0' ? caller->user : caller->certificate;
+}
+
+void summary_write_caller(struct buf *out, const Cetcdpb__Caller *caller)
+{
+    const char *user = summary_user(caller);
+    buf_printf(out, "%s%s%s", user, *user != '\0' && *caller->address != '\0' ? " at " : "", caller->address);
+    if (*caller->agent != '\0') buf_printf(out, " (%s)", caller->agent);
+}
+
+void summary_write_author(struct buf *out, const Cetcdpb__Author *author)
+{
+    if (author->lease_expired)
+        buf_append_string(out, "lease expired");
+    else if (author->caller != NULL)
+        summary_write_caller(out, author->caller);
+}
+
+void summary_write_kind(struct buf *out, const Cetcdpb__RequestKind *kind, const char *ellipsis)
+{
+    buf_append_string(out, kind->method);
+    if (kind->has_keys && *kind->prefix == '\0')
+        buf_append_string(out, " (any key)");
+    else if (kind->has_keys)
+        buf_printf(out, " %s%s", kind->prefix, ellipsis);
+}
+
+void summary_write_keys(struct buf *out, const char *key, const char *range_end, const char *ellipsis)
+{
+    static const char zero[] = "\\x00";
+    if (*range_end == '\0')
+        buf_append_string(out, key);
+    else if (strcmp(range_end, zero) == 0 && (*key == '\0' || strcmp(key, zero) == 0))
+        buf_append_string(out, "(all keys)");
+    else if (strcmp(range_end, zero) == 0)
+        buf_printf(out, "from %s", key);
+    else if (key_is_prefix_range(bytes_from_string(key), bytes_from_string(range_end)))
+        buf_printf(out, "%s%s", key, ellipsis);
+    else
+        buf_printf(out, "%s to %s", key, range_end);
+}

@@ -1,0 +1,58 @@
+/* observer: is told what the node does for whom, so that the server can account for clients and write an audit
+ * log. No decision of the node depends on it. All arguments are borrowed for the call, which is made on the node's
+ * thread and must not take long. Times are by node_config.now. */
+#ifndef NODE_OBSERVER_H
+#define NODE_OBSERVER_H
+
+#include "node/node.h"
+
+struct mvcc_change;
+
+/* A request is leaving the node, with its result. */
+struct node_outcome {
+    const struct node_request *request;
+    int64_t began; /* when the node first worked on it, after all agreement; 0: never */
+    int64_t ended;
+    int64_t worked;    /* for how long */
+    uint64_t proposal; /* the id of its entry; 0: none */
+    bool is_applied;   /* otherwise that entry may be applied later */
+    int64_t revision;  /* that it has read; 0: none */
+};
+
+/* An entry other than a change of members was applied, whichever member has proposed it. */
+struct node_effect {
+    uint64_t proposal;
+    enum node_apply_kind kind;
+    const struct node_request *request; /* NULL: nobody waits for it on this member */
+    struct bytes user;
+    struct bytes encoded; /* the message in the entry */
+    int64_t lease;        /* that was granted or revoked; 0: none */
+    enum api_error status;
+    int64_t at;
+    int64_t revision; /* of the store afterwards */
+    const struct mvcc_change *changes;
+    size_t change_count;
+};
+
+struct node_observer {
+    void (*on_outcome)(void *context, struct node *node, const struct node_outcome *outcome);
+    void (*on_effect)(void *context, struct node *node, const struct node_effect *effect);
+    /* The entry with this id revokes a lease that has expired. */
+    void (*on_expiry)(void *context, uint64_t proposal);
+    /* A WatchRequest was handled. `refusal`: NULL, or why the user may not create the watcher. */
+    void (*on_watch_request)(void *context, struct node *node, const struct node_identity *identity,
+                             const void *watch_request, const char *refusal);
+    /* A received snapshot has replaced the state: the entries in between have had no on_effect. */
+    void (*on_installed)(void *context, struct node *node);
+    /* Appends the fields after the header to the response to a NODE_ASK_OBSERVER. */
+    void (*answer)(void *context, struct node *node, const struct node_request *request,
+                   struct buf *response);
+    /* Appends who has made the request, for the log; or nothing. */
+    void (*name_caller)(void *context, struct node *node, const struct node_request *request,
+                        struct buf *out);
+    void *context;
+};
+
+bool node_has_lease(const struct node *node, int64_t id);
+
+#endif

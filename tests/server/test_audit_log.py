@@ -1,0 +1,230 @@
+"""The audit log has each change that a member was asked for once, with its caller and without its secrets."""
+import base64
+import collections
+import json
+import os
+import random
+import re
+
+import grpc
+import pytest
+from harness import users
+from harness.client import put_op, range_op, refusal, rpc
+from harness.load import Writer
+from harness.options import scale, seeds
+from harness.waiting import wait_for
+
+
+def path_of(member):
+    return member.sandbox.path(f"{member.name}-audit") / "audit.log"
+
+
+def flags_of(member, *more):
+    return f"--audit-log-path={path_of(member)}", *more
+
+
+def start(sandbox, *flags):
+    member = sandbox.member()
+    return member.start(*flags_of(member, *flags))
+
+
+def lines_of(member):
+    """Of all files, the oldest first, without a line that is still being written."""
+    text = "".join(path.read_text() for path in sorted(path_of(member).parent.iterdir()))
+    return [json.loads(line) for line in text.split("\n")[:-1]]
+
+
+def brief(line):
+    return {name: value for name, value in line.items() if name not in ("ts", "member", "address", "agent", "revision")}
+
+
+def change(operation, **fields):
+    return {"event": "change", "operation": operation, **fields}
+
+
+@pytest.mark.quick
+def test_changes_name_their_keys_and_callers_but_no_values(sandbox):
+    member = start(sandbox)
+    client = member.client
+    revision = client.put(b"/a/1", b"SECRET").header.revision
+    client.put(b"/a/\xff", b"SECRET", lease=client.grant(100, lease=0x1234).ID)
+    client.get(b"/a/1")
+    client.delete(b"/missing")
+    delete = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"/a/1"))
+    client.txn(compare=[rpc.Compare(key=b"/a/1", target=rpc.Compare.VALUE, value=b"SECRET")],
+               success=[put_op(b'/b/"\n', b"SECRET"), delete], failure=[put_op(b"/not")])
+    client.revoke(0x1234)
+    client.delete(b"/b/", range_end=b"/b0")
+    member.http("/v3/kv/put", {"key": base64.b64encode(b"/json").decode()}, {"User-Agent": "curl/8"})
+    client.compact(revision)
+    member.ctl("defrag")
+    member.stop()
+    lines, binary = lines_of(member), [base64.b64encode(b"/a/\xff").decode()]
+    assert [brief(line) for line in lines] == [
+        change("Put", keys=["/a/1"]),
+        change("LeaseGrant", lease="0000000000001234", request={"ttl": 100, "id": "1234"}),
+        change("Put", keys_base64=binary),
+        change("Txn", keys=['/b/"\n', "/a/1"], deleted=["/a/1"]),
+        change("LeaseRevoke", lease="0000000000001234", keys_base64=binary),
+        change("DeleteRange", keys=['/b/"\n'], ranges=[{"key": "/b/", "range_end": "/b0"}]),
+        change("Put", keys=["/json"]),
+        change("Compact", request={"revision": revision}),
+        change("Defragment")]
+    assert lines[0]["revision"] == revision and re.fullmatch(r"127\.0\.0\.1:\d+", lines[0]["address"])
+    assert lines[0]["agent"].startswith("grpc-python") and lines[6]["agent"] == "curl/8"
+    assert path_of(member).stat().st_mode & 0o777 == 0o600
+
+
+def test_reads_and_refusals_are_recorded_if_asked_for_and_passwords_never(sandbox):
+    member = start(sandbox, "--audit-log-events=changes, reads,refusals", "--bcrypt-cost=4")
+    root = users.enable(member, "SECRET")
+    root.add_role("reader", (0, b"/open/", b"/open0"))
+    root.add_user("alice", "SECRET", "reader")
+    alice = users.as_user(member, "alice", "SECRET")
+    alice.get(b"/open/", b"/open0")
+    alice.put(b"/closed", b"SECRET")
+    alice.get(b"/closed")
+    alice.call("Watch/Watch", {1: {1: b"/closed"}}, stream=True)
+    alice.login("mallory", "SECRET")
+    root.must("Auth/UserChangePassword", {1: "root", 2: "SECRET2"})
+    member.stop()
+    text, lines = path_of(member).read_text(), [brief(line) for line in lines_of(member)]
+    assert "SECRET" not in text and "$2" not in text and alice.metadata[0][1] not in text
+    denied, opened = "etcdserver: permission denied", [{"key": "/open/", "range_end": "/open0"}]
+    for line in (change("RoleGrantPermission", user="root", ranges=opened, request={"name": "reader"}),
+                 change("UserGrantRole", user="root", request={"name": "alice", "role": "reader"}),
+                 change("UserChangePassword", user="root", request={"name": "root"}),
+                 {"event": "read", "operation": "Authenticate", "request": {"name": "alice"}},
+                 {"event": "read", "operation": "Range", "user": "alice", "ranges": opened},
+                 {"event": "refusal", "operation": "Put", "user": "alice", "keys": ["/closed"], "error": denied},
+                 {"event": "refusal", "operation": "Range", "user": "alice", "keys": ["/closed"], "error": denied}):
+        assert lines.count(line) == 1, lines
+    assert [(line["operation"], line.get("user"), line.get("request")) for line in lines if line["event"] == "refusal"][2:] == [
+        ("Watch", "alice", None), ("Authenticate", None, {"name": "mallory"})]
+
+
+def test_the_longest_prefix_decides_which_keys_are_recorded(sandbox):
+    member = start(sandbox, "--audit-log-events=changes,reads", "--audit-log-prefixes=/r/, /r/leases/ours/",
+                   "--audit-log-exclude-prefixes=/r/leases/")
+    client = member.client
+    for key in b"/other", b"/r/pods/a", b"/r/leases/a", b"/r/leases/ours/a":
+        client.put(key)
+    client.grant(100)
+    client.txn(success=[put_op(b"/other"), put_op(b"/r/b")])
+    client.txn(success=[range_op(b"/other")])
+    client.get(b"/r/leases/a", range_end=b"/r/leases/b")
+    client.everything()
+    member.ctl("role", "add", "x")
+    member.stop()
+    assert [line.get("keys") or line["operation"] for line in lines_of(member)] == [
+        ["/r/pods/a"], ["/r/leases/ours/a"], ["/r/b"], "Range", "RoleAdd"]
+
+
+def start_cluster(sandbox):
+    cluster = sandbox.cluster()
+    for member in cluster:
+        member.flags = [*member.flags, *flags_of(member)]
+    return cluster.start()
+
+
+@pytest.mark.parametrize("seed", seeds([1]))
+def test_each_acknowledged_change_of_the_survivors_is_there_once(sandbox, seed):
+    cluster, choose = start_cluster(sandbox), random.Random(seed)
+    survivor, victims = cluster[0], cluster.others(cluster[0])
+    writers = [Writer(cluster, prefix=b"any%d/" % number, pause=0.005) for number in range(2)]
+    acknowledged = {}
+    for turn in range(scale(2, in_soak=20)):
+        victim = choose.choice(victims)
+        cluster.move_leader(victim)
+        futures = {key: survivor.client.later("put_", 3, key=key) for key in (b"kept/%d/%d" % (turn, n) for n in range(200))}
+        victim.kill()
+        acknowledged |= {key: future.result().header.revision for key, future in futures.items() if not future.exception()}
+        cluster.leader()
+        acknowledged[b"kept/%d" % turn] = cluster.change(lambda client, key=b"kept/%d" % turn: client.put(key), on=survivor).header.revision
+        victim.start()
+    for writer in writers:
+        writer.finish()
+    applied = {event.kv.mod_revision: event.kv.key for event in survivor.client.events(2, survivor.client.revision())}
+    cluster.stop()
+    own = {(line["revision"], line["keys"][0].encode()) for line in lines_of(survivor) if "keys" in line}
+    assert own >= {(revision, key) for key, revision in acknowledged.items()}
+    assert own >= {(revision, key) for revision, key in applied.items() if key.startswith(b"kept/")}
+    lines = [line for member in cluster for line in lines_of(member) if "keys" in line]
+    assert collections.Counter(line["revision"] for line in lines).most_common(1)[0][1] == 1
+    assert all(applied[line["revision"]] == line["keys"][0].encode() for line in lines)
+
+
+def test_writes_that_nobody_waits_for_are_recorded_by_one_member(sandbox):
+    """A write whose client has given up, and a lease that expires."""
+    cluster = start_cluster(sandbox)
+    leader, followers = cluster.leader(), cluster.followers()
+    followers[0].client.put(b"leased", lease=followers[0].client.grant(3).ID)
+    for follower in followers:
+        follower.freeze()
+    assert leader.client.later("put_", 0.2, key=b"late").exception().code() == grpc.StatusCode.DEADLINE_EXCEEDED
+    for follower in followers:
+        follower.thaw()
+    wait_for("the lease has expired", lambda: not cluster.leader().client.get(b"leased").kvs)
+    is_applied = bool(cluster.leader().client.get(b"late").kvs)
+    cluster.stop()
+    lines = [line for member in cluster for line in lines_of(member)]
+    assert [("address" in line, line["keys"]) for line in lines if line["operation"] == "LeaseExpire"] == [(False, ["leased"])]
+    assert ["address" in line for line in lines if line.get("keys") == ["late"]] == [True] * is_applied
+
+
+def test_a_disk_that_hangs_stops_nothing_and_the_loss_is_marked(sandbox):
+    member, count = sandbox.member(), 300
+    path_of(member).parent.mkdir()
+    os.mkfifo(path_of(member))
+    with open(os.open(path_of(member), os.O_RDONLY | os.O_NONBLOCK), "rb") as pipe:
+        member.start(*flags_of(member))
+        os.set_blocking(pipe.fileno(), True)
+        for _ in range(count):
+            member.client.put(b"k" * 100000)
+        dropped = member.metric("etcd_server_audit_dropped_lines_total")
+        assert 0 < dropped < count
+        lines = []
+        while sum(line.get("lines", 1) for line in lines) < count:
+            lines.append(json.loads(pipe.readline()))
+        assert sum(line["lines"] for line in lines if line["event"] == "dropped") == dropped
+        member.client.put(b"after")
+        assert json.loads(pipe.readline())["keys"] == ["after"]
+
+
+def test_a_disk_that_is_full_is_named_and_its_loss_counted(sandbox):
+    member = sandbox.member().start("--audit-log-path=/dev/full")
+    member.client.put(b"a")
+    member.wait_for_log("failed to write the audit log")
+    member.client.put(b"b")
+    wait_for("both are counted", lambda: member.metric("etcd_server_audit_dropped_lines_total") == 2)
+
+
+def test_rotation_and_a_torn_end_lose_no_line(sandbox):
+    member = sandbox.member()
+    path_of(member).parent.mkdir()
+    path_of(member).write_text("{}")
+    member.start(*flags_of(member, '--audit-log-rotation-config-json={"maxsize": 1}'))
+    member.client.fill((b"k" * 50000, b"") for _ in range(100))
+    member.client.fill((b"many/%d" % number, b"") for number in range(1005))
+    member.client.delete(b"many/", range_end=b"many0")
+    member.stop()
+    sizes, lines = [path.stat().st_size for path in path_of(member).parent.iterdir()], lines_of(member)
+    assert len(sizes) >= 5 and max(sizes) <= 1 << 20
+    assert [line.get("revision") for line in lines] == [None, *range(2, 1108)]
+    assert (len(lines[-1]["keys"]), lines[-1]["keys_left_out"]) == (1000, 5)
+
+
+def test_a_write_that_the_quota_refuses_is_no_change(sandbox):
+    member = start(sandbox, "--quota-backend-bytes=100000", "--audit-log-events=changes,refusals")
+    refusal(member.client.put, b"large", b"v" * 200000)
+    member.stop()
+    assert [(line["event"], line["operation"], line["keys"]) for line in lines_of(member)] == [("refusal", "Put", ["large"])]
+
+
+@pytest.mark.parametrize("flag, text", [("--audit-log-events=writes", "is none of changes, reads and refusals"),
+                                        ("--audit-log-rotation-config-json=100", "--audit-log-rotation-config-json: improperly"),
+                                        ("--audit-log-path=/dev/null/audit", "--audit-log-path: open")])
+def test_a_wrong_option_ends_the_start_before_any_data_is_written(sandbox, flag, text):
+    member = sandbox.member()
+    member.start_refused(*flags_of(member, flag))
+    assert text in member.log() and not member.db.exists()
