@@ -87,10 +87,11 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
     all.set_theme = screen_set_theme;
     all.place = runner_place;
     all.read_watch = runner_read_watch;
-    all.complete = runner_complete;
     bool read_only = options->read_only || edges->change == NULL;
     *frontend = (struct frontend){.options = options, .loop = loop};
     frontend->app = app_new(model, &all, glyphs_get(options->ascii), read_only, &options->settings);
+    if (options->settings.problem != NULL)
+        app_message(frontend->app, MODEL_WARNING, "%s", options->settings.problem);
     terminal_open(&frontend->terminal, loop, &(struct terminal_handler){frontend, on_input, draw, on_end});
     return NULL;
 }

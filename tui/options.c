@@ -114,16 +114,32 @@ static void keep_connection(struct options *options, const struct flag_set *flag
     }
 }
 
+/* The others are those of a view's table, such as raft.sort. */
+static void check_setting_names(struct settings *settings)
+{
+    for (size_t i = 0; i < settings->count; i++) {
+        const char *name = settings->items[i].name, *part = strchr(name, '.');
+        bool is_known = part == NULL ? strcmp(name, "theme") == 0 || strcmp(name, "interval") == 0
+                                     : strcmp(part, ".sort") == 0 || strcmp(part, ".columns") == 0;
+        if (!is_known) settings_complain(settings, "there is no setting %s", name);
+    }
+}
+
 /* Settings of an earlier run apply unless the command line overrides them. */
 static void take_settings(struct options *options, const struct flag_set *flags)
 {
-    settings_load(&options->settings);
-    const char *interval = settings_get(&options->settings, "interval"),
-               *theme = settings_get(&options->settings, "theme");
+    struct settings *settings = &options->settings;
+    settings_load(settings);
+    check_setting_names(settings);
+    const char *interval = settings_get(settings, "interval"), *theme = settings_get(settings, "theme");
     int64_t kept;
     bool is_good = interval != NULL && text_parse_go_duration(interval, &kept, NULL) &&
                    kept >= APP_INTERVAL_LEAST && kept <= APP_INTERVAL_MOST;
+    if (interval != NULL && !is_good)
+        settings_complain(settings, "the interval %s is not from 100ms to 1h", interval);
     if (is_good && !flag_changed(flags, "interval")) options->interval = kept;
+    if (theme != NULL && theme_find(theme) == NULL)
+        settings_complain(settings, "there is no theme %s", theme);
     if (flag_changed(flags, "theme")) theme = flag_string(flags, "theme");
     options->theme = theme == NULL ? NULL : theme_find(theme);
     if (options->theme == NULL) options->theme = &themes[0];

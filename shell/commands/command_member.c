@@ -1,4 +1,5 @@
 /* member list, add, remove, update and promote. */
+#include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
@@ -151,17 +152,68 @@ static const struct flag named_flags[] = {
     {0},
 };
 
+/* Whether the member answers within a moment. *leader is set to the one that it knows. */
+static bool answers(struct shell *shell, const Etcdserverpb__Member *member, uint64_t *leader)
+{
+    if (member->n_clienturls == 0) return false;
+    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const struct client_call_options options = {.endpoint = member->clienturls[0],
+                                                .deadline = client_deadline_after(SECOND)};
+    ProtobufCMessage *message;
+    struct client_error *error =
+        blocking_call(shell->client, CLIENT_STATUS, &request.base, &options, shell->arena, &message);
+    client_error_free(error);
+    if (error == NULL) *leader = ((const Etcdserverpb__StatusResponse *)message)->leader;
+    return error == NULL;
+}
+
+static const char *cost_of_removal(struct shell *shell, const Etcdserverpb__MemberListResponse *members,
+                                   const Etcdserverpb__Member *removed)
+{
+    if (removed->islearner) return "It is a learner, so the quorum stays as it is.";
+    size_t voters = 0, up = 0;
+    uint64_t leader = 0;
+    for (size_t i = 0; i < members->n_members; i++) {
+        if (members->members[i] == removed || members->members[i]->islearner) continue;
+        voters++;
+        up += answers(shell, members->members[i], &leader);
+    }
+    if (voters == 0) return "It is the only voter.";
+    size_t quorum = voters / 2 + 1;
+    const char *then = up < quorum    ? "NO QUORUM is left"
+                       : up == quorum ? "no other may fail"
+                                      : arena_printf(shell->arena, "%zu may fail", up - quorum);
+    return arena_printf(shell->arena, "%sAfterwards %zu of %zu %s: %s.",
+                        leader == removed->id ? "It leads, so writes wait for an election. " : "", up, voters,
+                        voters == 1 ? "voter answers" : "voters answer", then);
+}
+
+static int confirm_removal(struct shell *shell, const struct invocation *line, uint64_t id)
+{
+    int status;
+    const Etcdserverpb__MemberListResponse *members = members_read(shell, line, &status);
+    for (size_t i = 0; members != NULL && i < members->n_members; i++) {
+        const Etcdserverpb__Member *member = members->members[i];
+        if (member->id != id) continue;
+        struct buf name = {0};
+        print_visible(&name, bytes_from_string(member->name[0] != 0 ? member->name : "unstarted"));
+        if (!shell_confirm(shell,
+                           "%s It cannot come back with its data. Remove member %s (%llx) from the cluster?",
+                           cost_of_removal(shell, members, member), buf_string(&name),
+                           (unsigned long long)id))
+            status = SHELL_FAILED;
+        buf_deinit(&name);
+    }
+    return status;
+}
+
 static int run_remove(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
     int status = read_id(shell, line, &request.id);
     if (status != SHELL_OK) return status;
-    const char *typed = word_string(&line->words, 0);
-    const char *id = arena_printf(shell->arena, "%llx", (unsigned long long)request.id);
-    bool by_id = strcmp(typed, id) == 0;
-    if (!shell_confirm(shell, "Remove member %s%s%s%s from the cluster?", typed, by_id ? "" : " (",
-                       by_id ? "" : id, by_id ? "" : ")"))
-        return SHELL_FAILED;
+    if (shell->streams.confirm != NULL) status = confirm_removal(shell, line, request.id);
+    if (status != SHELL_OK) return status;
     const struct member_detail detail = {.id = request.id};
     return shell_call_and_show(shell, line, CLIENT_MEMBER_REMOVE, &request.base, SHELL_BOUNDED,
                                &present_member_remove, &detail);

@@ -243,3 +243,14 @@ struct error *replacement_write(const char *path, unsigned flags, struct bytes c
     TRY(replacement_open(&file, path, flags));
     return replacement_close(&file, replacement_put(&file, content));
 }
+
+void replacement_make_folders(const char *path)
+{
+    char *folder = mem_strdup(path);
+    for (char *slash = strchr(folder + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = 0;
+        (void)mkdir(folder, 0700);
+        *slash = '/';
+    }
+    free(folder);
+}

@@ -44,6 +44,8 @@ struct error *replacement_close(struct replacement *file, struct error *error)
 /* All three at once. */
 struct error *replacement_write(const char *path, unsigned flags, struct bytes content)
     __attribute__((warn_unused_result));
+/* Creates the missing folders of a path, for their owner alone. A failure shows when the file is written. */
+void replacement_make_folders(const char *path);
 
 /* For a file that grows under its final name, such as a recording: makes all that was written to the stream
  * durable, and the name. Fails if any write has failed. Pipes and devices are only flushed. `path` is NULL for

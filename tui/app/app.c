@@ -142,6 +142,8 @@ void app_free(struct app *app)
     free(app->filter_before);
     free(app->sought);
     buf_deinit(&app->judged);
+    buf_deinit(&app->completion.before);
+    buf_deinit(&app->completion.range_end);
     free(app);
 }
 
@@ -172,18 +174,25 @@ void app_set_place(struct app *app, const char *place, bool is_paused)
     app->is_paused = is_paused;
 }
 
+/* Besides the views, the command line makes requests. */
+enum { ASKER_COMPLETION = VIEW_COUNT, ASKERS };
+
 /* Request ids are unique across all views, so that an answer reaches its view even if another one is shown by
  * then. */
 static bool next_request_of(struct app *app, size_t which, struct key_request *request)
 {
     struct view *view = app->views[which];
     if (view->type->next_request == NULL || !view->type->next_request(view, request)) return false;
-    request->id = request->id * VIEW_COUNT + which;
+    request->id = request->id * ASKERS + which;
     return true;
 }
 
 bool app_next_request(struct app *app, struct key_request *request)
 {
+    if (app_complete_request(app, request)) {
+        request->id = request->id * ASKERS + ASKER_COMPLETION;
+        return true;
+    }
     if (next_request_of(app, index_of(app_current(app)->type), request)) return true;
     for (size_t i = 0; i < VIEW_COUNT; i++)
         if (view_types[i]->asks_while_hidden && next_request_of(app, i, request)) return true;
@@ -192,10 +201,13 @@ bool app_next_request(struct app *app, struct key_request *request)
 
 void app_answer(struct app *app, const struct key_answer *answer)
 {
-    struct view *view = app->views[answer->id % VIEW_COUNT];
+    size_t which = answer->id % ASKERS;
     struct key_answer own = *answer;
-    own.id = answer->id / VIEW_COUNT;
-    view->type->answer(view, &own);
+    own.id = answer->id / ASKERS;
+    if (which == ASKER_COMPLETION)
+        app_complete_answer(app, &own);
+    else
+        view_types[which]->answer(app->views[which], &own);
 }
 
 static void reload_views(struct app *app)

@@ -60,7 +60,6 @@ struct app_edges {
     void (*step)(void *context, long refreshes);
     void (*keep_settings)(void *context);             /* saves the settings for the next run */
     void (*picture)(void *context, const char *path); /* saves the screen as SVG */
-    void (*complete)(struct bytes before, struct buf *addition, struct buf *choices);
 };
 
 struct app;
@@ -103,6 +102,10 @@ void app_leave(struct app *app);
 void app_switch(struct app *app, const struct view_type *type);
 /* Runs an etcdctl command line as if the user had entered it. The pager shows its output. */
 void app_command(struct app *app, const char *line);
+/* Opens the command line with this text in it. */
+void app_begin_command(struct app *app, struct bytes text);
+/* Appends a word to a command line, in quotes if it needs them. */
+void app_append_word(struct buf *line, struct bytes word);
 /* Like app_command; `judge` may append what the output means. */
 void app_command_judged(struct app *app, const char *line,
                         void (*judge)(struct bytes output, struct buf *verdict));

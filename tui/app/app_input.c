@@ -68,6 +68,13 @@ void app_ask_number(struct app *app, void (*yes)(struct view *view, struct app *
 
 /* ---- Commands ---- */
 
+void app_begin_command(struct app *app, struct bytes text)
+{
+    app_start_prompt(app, USE_COMMAND, ":", text);
+    app->prompt.history = &app->commands;
+    app->prompt.history_at = app->commands.count;
+}
+
 static bool is_blank(struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++)
@@ -218,6 +225,10 @@ static void decline(struct app *app)
 static void handle_prompt(struct app *app, uint32_t key)
 {
     struct view *view = app_current(app);
+    if (key == INPUT_TAB && app->prompt_use == USE_COMMAND) {
+        app_complete(app);
+        return;
+    }
     switch (prompt_key(&app->prompt, key)) {
     case PROMPT_GOES_ON:
         break;

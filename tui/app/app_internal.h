@@ -1,5 +1,5 @@
 /* The internals of the app, shared by app.c (lifetime, views, incoming answers), app_keys.c (keys that work
- * in all views, the help page), app_input.c (dispatch, prompts, commands), app_streams.c and app_draw.c. */
+ * in all views, the help page), app_input.c (dispatch, prompts, commands), app_complete.c, app_streams.c and app_draw.c. */
 #ifndef TUI_APP_APP_INTERNAL_H
 #define TUI_APP_APP_INTERNAL_H
 
@@ -20,6 +20,15 @@ struct button {
 enum mode { MODE_VIEW, MODE_PROMPT, MODE_QUESTION };
 
 enum prompt_use { USE_COMMAND, USE_FILTER, USE_TEXT, USE_SECRET, USE_NUMBER };
+
+/* What Tab asks the cluster for. */
+struct completion {
+    bool is_due;
+    enum key_request_kind kind;
+    uint64_t id;
+    struct buf before; /* the line up to the cursor; the answer is dropped if that has changed */
+    struct buf range_end;
+};
 
 struct app {
     const struct model *model;
@@ -44,6 +53,7 @@ struct app {
     char *filter_before;
     void (*prompt_done)(struct view *view, struct app *app, struct bytes text);
     struct prompt_history commands;
+    struct completion completion;
 
     char question[MODEL_TEXT * 2];
     void (*question_yes)(struct view *view, struct app *app);
@@ -90,5 +100,10 @@ bool app_is_quit(const struct binding *binding);
 void app_tell_file_errors(struct app *app);
 
 void app_start_prompt(struct app *app, enum prompt_use use, const char *label, struct bytes initial);
+
+/* Completes the word before the cursor of the command line, now or when the cluster has answered. */
+void app_complete(struct app *app);
+bool app_complete_request(struct app *app, struct key_request *request);
+void app_complete_answer(struct app *app, const struct key_answer *answer);
 
 #endif

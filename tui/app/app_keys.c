@@ -18,10 +18,7 @@ static void run_help(struct view *view, struct app *app);
 static void run_command(struct view *view, struct app *app)
 {
     (void)view;
-    app_start_prompt(app, USE_COMMAND, ":", BYTES_EMPTY);
-    app->prompt.history = &app->commands;
-    app->prompt.history_at = app->commands.count;
-    app->prompt.complete = app->edges.complete;
+    app_begin_command(app, BYTES_EMPTY);
 }
 
 static void run_filter(struct view *view, struct app *app)

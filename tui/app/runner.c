@@ -5,8 +5,6 @@
 #include "shell/base/shell.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/watch.h"
-#include "tui/app/view.h"
-#include "tui/screen/candidates.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -369,50 +367,4 @@ const char *runner_refuses(const char *line, bool read_only)
     bool runs_program = strcmp(parsed.path, "watch") == 0 && parsed.has_separator;
     arena_free(arena);
     return refused || runs_program ? "commands that may change something are off: --read-only" : NULL;
-}
-
-/* ---- Completion ---- */
-
-static void offer_flags(struct candidates *candidates, const struct command_path *path, struct arena *arena)
-{
-    struct flag_set flags;
-    command_flags(path, arena, true, &flags);
-    for (size_t i = 0; i < flags.count; i++)
-        candidates_offer(candidates, arena_printf(arena, "--%s", flags.values[i].flag->name));
-}
-
-/* Offers the subcommands of a command. At the beginning of a line, offers the views, too, unless a command
- * begins in the same way. */
-static void offer_names(struct candidates *candidates, const struct command *command)
-{
-    for (size_t i = 0; command->children != NULL && command->children[i] != NULL; i++)
-        candidates_offer(candidates, command->children[i]->name);
-    bool offers_views = command == &command_root && candidates->count == 0;
-    for (size_t i = 0; offers_views && i < VIEW_COUNT; i++)
-        if (!view_types[i]->is_unlisted) candidates_offer(candidates, view_types[i]->name);
-}
-
-void runner_complete(struct bytes before, struct buf *addition, struct buf *choices)
-{
-    struct arena *arena = arena_new();
-    struct command_path path = {.steps = {&command_root}, .depth = 1};
-    size_t at = 0;
-    for (;;) {
-        while (at < before.size && before.data[at] == ' ') at++;
-        size_t end = at;
-        while (end < before.size && before.data[end] != ' ') end++;
-        if (end == before.size) break;
-        const struct command *child = command_child(command_of(&path), bytes_of(before.data + at, end - at));
-        if (child != NULL && path.depth < COMMAND_DEPTH_MAX) path.steps[path.depth++] = child;
-        at = end;
-    }
-    struct candidates candidates = {.partial = bytes_of(before.data + at, before.size - at),
-                                    .choices = choices};
-    const struct command *command = command_of(&path);
-    if (candidates.partial.size > 0 && candidates.partial.data[0] == '-')
-        offer_flags(&candidates, &path, arena);
-    else
-        offer_names(&candidates, command);
-    candidates_finish(&candidates, addition);
-    arena_free(arena);
 }

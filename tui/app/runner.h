@@ -36,9 +36,6 @@ void runner_answer(struct runner *runner, bool yes);
 /* Passes the line that the command has asked for. */
 void runner_give(struct runner *runner, struct bytes line);
 
-/* Completes commands and flags: what can be added after `before`, and the choices if there are several. */
-void runner_complete(struct bytes before, struct buf *addition, struct buf *choices);
-
 /* Where the line must run. */
 enum app_place runner_place(const char *line);
 

@@ -5,10 +5,9 @@
 #include "fs/replacement.h"
 #include "tui/app/plain_text.h"
 
-#include <errno.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 static size_t find(const struct settings *settings, const char *name)
@@ -56,15 +55,44 @@ static struct bytes trim(struct bytes text)
     return text;
 }
 
+void settings_complain(struct settings *settings, const char *format, ...)
+{
+    if (settings->problem != NULL) return;
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_append_string(&text, "settings: ");
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+    if (settings->path != NULL) buf_printf(&text, " (%s)", settings->path);
+    settings->problem = (char *)buf_take(&text, NULL);
+}
+
+/* Removes a comment, and the quotes that people write who know TOML or a shell. */
+static struct bytes bare_value(struct bytes value)
+{
+    bool is_quoted = value.size > 1 && (value.data[0] == '"' || value.data[0] == '\'');
+    const uint8_t *end = is_quoted ? memchr(value.data + 1, value.data[0], value.size - 1) : NULL;
+    if (end != NULL) return bytes_of(value.data + 1, (size_t)(end - value.data) - 1);
+    end = value.size == 0 ? NULL : memchr(value.data, '#', value.size);
+    return end == NULL ? value : trim(bytes_of(value.data, (size_t)(end - value.data)));
+}
+
 static void read_line(struct settings *settings, struct bytes line)
 {
-    const uint8_t *equals = line.size == 0 ? NULL : memchr(line.data, '=', line.size);
-    if (equals == NULL || line.data[0] == '#') return;
+    line = trim(line);
+    if (line.size == 0 || line.data[0] == '#' || line.data[0] == ';') return;
+    size_t size = 0;
+    while (size < line.size && line.data[size] != '=' && line.data[size] != ':') size++;
+    if (size == 0 || size == line.size) {
+        settings_complain(settings, "\"%.*s\" is not NAME = VALUE", (int)line.size, line.data);
+        return;
+    }
     struct buf name = {0}, value = {0};
-    size_t size = (size_t)(equals - line.data);
     buf_append_bytes(&name, trim(bytes_of(line.data, size)));
-    buf_append_bytes(&value, trim(bytes_of(equals + 1, line.size - size - 1)));
-    if (name.size > 0) settings_set(settings, buf_string(&name), buf_string(&value));
+    for (size_t i = 0; i < name.size; i++) name.data[i] = (uint8_t)tolower(name.data[i]);
+    buf_append_bytes(&value, bare_value(trim(bytes_of(line.data + size + 1, line.size - size - 1))));
+    settings_set(settings, buf_string(&name), buf_string(&value));
     buf_deinit(&name);
     buf_deinit(&value);
 }
@@ -92,27 +120,17 @@ void settings_load(struct settings *settings)
     settings->path = find_place();
     if (settings->path == NULL) return;
     struct buf text = {0};
-    error_free(plain_text_read(settings->path, &text)); /* What cannot be read keeps its default. */
+    struct error *error = access(settings->path, F_OK) == 0 ? plain_text_read(settings->path, &text) : NULL;
+    if (error != NULL) settings_complain(settings, "%s", error->text);
+    error_free(error);
     settings_read(settings, buf_bytes(&text));
     buf_deinit(&text);
-}
-
-/* Creates the missing folders of the path. */
-static void make_folders(const char *path)
-{
-    char *folder = mem_strdup(path);
-    for (char *slash = strchr(folder + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        *slash = 0;
-        (void)mkdir(folder, 0700); /* an error shows when the file is written */
-        *slash = '/';
-    }
-    free(folder);
 }
 
 struct error *settings_save(const struct settings *settings)
 {
     if (settings->path == NULL) return error_new(ERROR_IO, "there is no HOME to keep the settings in");
-    make_folders(settings->path);
+    replacement_make_folders(settings->path);
     struct replacement file;
     struct error *error = replacement_open(&file, settings->path, 0);
     for (size_t i = 0; error == NULL && i < settings->count; i++)
@@ -128,5 +146,6 @@ void settings_deinit(struct settings *settings)
         free(settings->items[i].value);
     }
     free(settings->path);
+    free(settings->problem);
     *settings = (struct settings){.count = 0};
 }

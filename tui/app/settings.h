@@ -1,6 +1,6 @@
 /* settings: the user's preferences, kept from one run to the next.
  *
- * The file has one setting per line: `theme = light`. It is $XDG_CONFIG_HOME/etcdtop/settings, or
+ * The file has one setting per line: `theme = light`; quotes and comments are allowed. It is $XDG_CONFIG_HOME/etcdtop/settings, or
  * ~/.config/etcdtop/settings if that variable is not set. If the file cannot be read or written, the defaults
  * are used. */
 #ifndef TUI_APP_SETTINGS_H
@@ -17,7 +17,8 @@ struct settings {
         char *name, *value;
     } items[SETTINGS_MAX];
     size_t count;
-    char *path; /* NULL: no place for the file is known */
+    char *path;    /* NULL: no place for the file is known */
+    char *problem; /* the first mistake in the file, to be shown at the start; or NULL */
 };
 
 /* Reads the file that the environment names. */
@@ -31,7 +32,10 @@ void settings_set(struct settings *settings, const char *name, const char *value
 /* Replaces the whole file. */
 struct error *settings_save(const struct settings *settings) __attribute__((warn_unused_result));
 
-/* Reads lines in the file's format. Invalid lines are ignored. */
+void settings_complain(struct settings *settings, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Reads lines in the file's format. Invalid lines are left out, with a complaint. */
 void settings_read(struct settings *settings, struct bytes text);
 
 #endif

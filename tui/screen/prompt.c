@@ -171,7 +171,7 @@ enum prompt_outcome prompt_key(struct prompt *prompt, uint32_t key)
     return PROMPT_CHANGED;
 }
 
-/* The number of bytes that fill one row; at least those of one character. */
+/* The number of bytes that fill one row, up to a blank if there is one; at least those of one character. */
 static size_t row_size(const struct canvas *canvas, struct bytes text)
 {
     size_t fits = 0;
@@ -180,7 +180,8 @@ static size_t row_size(const struct canvas *canvas, struct bytes text)
         if (fits > 0 && canvas_text_width(canvas, bytes_of(text.data, size)) > canvas->width) break;
         fits = size;
     }
-    return fits;
+    const uint8_t *blank = fits < text.size ? memrchr(text.data, ' ', fits) : NULL;
+    return blank == NULL ? fits : (size_t)(blank + 1 - text.data);
 }
 
 static void draw_above(struct canvas *canvas, int y, enum style style, struct bytes text)
@@ -201,6 +202,12 @@ int prompt_draw_label(struct canvas *canvas, int y, enum style style, const char
     if (canvas_text_width(canvas, bytes_from_string(label)) + room > canvas->width) {
         const char *mark = strrchr(label, '?');
         size_t size = mark == NULL ? strlen(label) : (size_t)(mark + 1 - label);
+        for (size_t at = 2; at < size; at++) {
+            bool begins_sentence = label[at - 2] == '.' && label[at - 1] == ' ';
+            if (begins_sentence &&
+                canvas_text_width(canvas, bytes_from_string(label + at)) + room <= canvas->width)
+                size = at;
+        }
         draw_above(canvas, y, style, bytes_of(label, size));
         label += size + strspn(label + size, " ");
     }

@@ -34,7 +34,7 @@ enum prompt_outcome prompt_key(struct prompt *prompt, uint32_t key);
 /* Inserts at the cursor. Does nothing if the line would become too long. */
 void prompt_insert(struct prompt *prompt, struct bytes text);
 /* Draws a label in row y and returns the column after it. If fewer than `room` columns would remain, the
- * label stands in the rows above, except for what follows its last question mark. */
+ * label stands in the rows above, except for the last sentences that fit, or what follows its last question mark. */
 int prompt_draw_label(struct canvas *canvas, int y, enum style style, const char *label, int room);
 void prompt_draw(const struct prompt *prompt, struct canvas *canvas, int y);
 

@@ -229,23 +229,91 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 
 /* ---- keys ---- */
 
+/* NULL: there is no row. */
+static const struct entry *selected_entry(const struct auth *auth, enum list *list)
+{
+    size_t row = 0;
+    for (*list = LIST_USERS; *list < LISTS; ++*list)
+        for (size_t i = 0; i < auth->counts[*list]; i++)
+            if (sheet_passes(&auth->sheet, auth->entries[*list][i].name) && row++ == auth->sheet.selected)
+                return &auth->entries[*list][i];
+    return NULL;
+}
+
+static void run_on(struct app *app, const char *command, struct bytes name)
+{
+    struct buf line = {0};
+    buf_printf(&line, "%s -- ", command);
+    text_go_quote(&line, name);
+    if (name.size > 0) app_command(app, buf_string(&line));
+    buf_deinit(&line);
+}
+
 /* Commands that remove something ask for confirmation themselves. */
 static void run_delete(struct view *view, struct app *app)
 {
-    static const char *const commands[LISTS] = {"user delete", "role delete"};
-    const struct auth *auth = auth_of(view);
-    size_t row = 0;
-    for (size_t list = 0; list < LISTS; list++)
-        for (size_t i = 0; i < auth->counts[list]; i++) {
-            if (!sheet_passes(&auth->sheet, auth->entries[list][i].name)) continue;
-            if (row++ != auth->sheet.selected) continue;
-            struct buf line = {0};
-            buf_printf(&line, "%s -- ", commands[list]);
-            text_go_quote(&line, bytes_from_string(auth->entries[list][i].name));
-            app_command(app, buf_string(&line));
-            buf_deinit(&line);
-            return;
-        }
+    enum list list;
+    const struct entry *entry = selected_entry(auth_of(view), &list);
+    if (entry != NULL)
+        run_on(app, list == LIST_USERS ? "user delete" : "role delete", bytes_from_string(entry->name));
+}
+
+/* The command asks for the password. */
+static void add_user(struct view *view, struct app *app, struct bytes name)
+{
+    (void)view;
+    run_on(app, "user add", name);
+}
+
+static void add_role(struct view *view, struct app *app, struct bytes name)
+{
+    (void)view;
+    run_on(app, "role add", name);
+}
+
+static void run_add_user(struct view *view, struct app *app)
+{
+    (void)view;
+    app_prompt(app, "name of the new user: ", BYTES_EMPTY, add_user);
+}
+
+static void run_add_role(struct view *view, struct app *app)
+{
+    (void)view;
+    app_prompt(app, "name of the new role: ", BYTES_EMPTY, add_role);
+}
+
+/* Begins a command line about the selected row, on which Tab completes the rest. */
+static void begin_line(struct view *view, struct app *app, const char *const commands[LISTS],
+                       const char *rest)
+{
+    enum list list;
+    const struct entry *entry = selected_entry(auth_of(view), &list);
+    if (entry == NULL) return;
+    struct buf line = {0};
+    buf_printf(&line, "%s ", commands[list]);
+    app_append_word(&line, bytes_from_string(entry->name));
+    buf_printf(&line, " %s", list == LIST_ROLES ? rest : "");
+    app_begin_command(app, buf_bytes(&line));
+    buf_deinit(&line);
+}
+
+static void run_grant(struct view *view, struct app *app)
+{
+    begin_line(view, app, (const char *const[]){"user grant-role", "role grant-permission"},
+               "--prefix read ");
+}
+
+static void run_revoke(struct view *view, struct app *app)
+{
+    begin_line(view, app, (const char *const[]){"user revoke-role", "role revoke-permission"}, "--prefix ");
+}
+
+static void run_password(struct view *view, struct app *app)
+{
+    enum list list;
+    const struct entry *entry = selected_entry(auth_of(view), &list);
+    if (entry != NULL && list == LIST_USERS) run_on(app, "user passwd", bytes_from_string(entry->name));
 }
 
 static void enable(struct view *view, struct app *app)
@@ -267,10 +335,21 @@ static const char *hint(const struct view *view, const struct model *model, cons
     const struct auth *auth = (const struct auth *)view;
     (void)model;
     if (binding->run == run_toggle) return !auth->known ? NULL : auth->enabled ? "disable" : "enable";
-    return binding->run == run_delete && auth->sheet.row_count == 0 ? NULL : binding->label;
+    enum list list;
+    bool has_row = selected_entry(auth, &list) != NULL;
+    if (binding->run == run_password) return has_row && list == LIST_USERS ? binding->label : NULL;
+    bool needs_row = binding->run == run_delete || binding->run == run_grant || binding->run == run_revoke;
+    return needs_row && !has_row ? NULL : binding->label;
 }
 
 static const struct binding bindings[] = {
+    {{'a'},
+     "a",
+     "add",
+     "add a user; asks for name and password",
+     BINDING_BOTTOM | BINDING_CHANGES,
+     run_add_user},
+    {{'A'}, "A", "add role", "add a role", BINDING_BOTTOM | BINDING_CHANGES, run_add_role},
     {{'x', INPUT_DELETE},
      "x Del",
      "delete",
@@ -278,6 +357,19 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM | BINDING_CHANGES,
      run_delete},
     {{'E'}, "E", "enable", "enable or disable authentication", BINDING_BOTTOM | BINDING_CHANGES, run_toggle},
+    {{'+'},
+     "+",
+     "grant",
+     "give the user a role, or the role a permission",
+     BINDING_BOTTOM | BINDING_CHANGES,
+     run_grant},
+    {{'-'},
+     "-",
+     "revoke",
+     "take a role from the user, or a permission from the role",
+     BINDING_BOTTOM | BINDING_CHANGES,
+     run_revoke},
+    {{'P'}, "P", "password", "change the user's password", BINDING_BOTTOM | BINDING_CHANGES, run_password},
     VIEW_SIBLINGS,
     SHEET_BINDINGS,
 };

@@ -1,5 +1,5 @@
 /* A form for a transaction: the comparisons, the operations if they hold, and the operations if they do not.
- * Lines are edited in place and checked after every key. */
+ * Lines are edited in place. What is wrong with one is shown when the cursor has left it. */
 #include "tui/app/app.h"
 #include "tui/data/txn_form.h"
 
@@ -34,7 +34,8 @@ struct transaction {
     struct place at;
     struct prompt line; /* the line under the cursor */
     size_t top, height;
-    bool is_sent; /* the form has not changed since it was sent */
+    bool is_typing; /* the line under the cursor has changed since the cursor came there */
+    bool is_sent;   /* the form has not changed since it was sent */
     /* Keys whose values are being read to fill the form. */
     struct buf wanted[FILL_MAX];
     size_t wanted_count, wanted_asked;
@@ -63,6 +64,7 @@ static void load_line(struct transaction *transaction)
     struct buf text = {0};
     if (!is_on_button(transaction) && at->line < transaction->form.counts[at->block])
         buf_append_bytes(&text, buf_bytes(&transaction->form.lines[at->block][at->line].text));
+    transaction->is_typing = false;
     prompt_start(&transaction->line, "     ", buf_bytes(&text));
     buf_clear(&transaction->choices);
     buf_deinit(&text);
@@ -73,6 +75,7 @@ static void store_line(struct transaction *transaction)
     const struct place *at = &transaction->at;
     if (is_on_button(transaction)) return;
     transaction->is_sent = false;
+    transaction->is_typing = true;
     if (at->line < transaction->form.counts[at->block])
         txn_form_set(&transaction->form, at->block, at->line, buf_bytes(&transaction->line.text));
     else
@@ -260,6 +263,7 @@ static void run_send(struct view *view, struct app *app)
 {
     struct transaction *transaction = transaction_of(view);
     const char *problem = txn_form_problem(&transaction->form);
+    transaction->is_typing = false;
     if (problem != NULL) {
         app_message(app, MODEL_WARNING, "not sent: %s", problem);
         return;
@@ -394,7 +398,8 @@ static void draw_line(const struct transaction *transaction, struct canvas *canv
     } else if (line != NULL) {
         canvas_put(canvas, INDENT, y, canvas->width - INDENT, STYLE_NORMAL, buf_bytes(&line->text));
     }
-    if (line != NULL && line->problem != NULL) canvas_text(canvas, 3, y, STYLE_BAD, canvas->glyphs->bad);
+    if (line != NULL && line->problem != NULL && !(is_here && transaction->is_typing))
+        canvas_text(canvas, 3, y, STYLE_BAD, canvas->glyphs->bad);
 }
 
 static void draw_button(const struct transaction *transaction, struct canvas *canvas)
@@ -412,7 +417,8 @@ static void draw_footer(const struct transaction *transaction, struct canvas *ca
     const struct place *at = &transaction->at;
     const char *problem = is_on_button(transaction) ? txn_form_problem(&transaction->form) : NULL;
     const char *hint = is_on_button(transaction) ? "Enter sends it" : blocks[at->block].hint;
-    if (!is_on_button(transaction) && at->line < transaction->form.counts[at->block])
+    if (!is_on_button(transaction) && !transaction->is_typing &&
+        at->line < transaction->form.counts[at->block])
         problem = transaction->form.lines[at->block][at->line].problem;
     canvas_fill(canvas, 0, y, canvas->width, STYLE_BORDER, canvas->glyphs->horizontal);
     y++;

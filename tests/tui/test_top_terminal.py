@@ -1,0 +1,129 @@
+"""etcdtop on terminals of different kinds, and the state in which it leaves them."""
+from pathlib import Path
+
+import pytest
+from harness.programs import OURS, run
+from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE, TAB, like
+
+
+def then_run(terminal, address, command, **env):
+    """etcdtop, and after it another command on the same terminal."""
+    return terminal("/bin/sh", "-c", f"{OURS.etcdtop} --endpoints {address}; {command}", **env)
+
+
+def test_the_next_program_can_read_the_terminal(terminal, dead):
+    both = then_run(terminal, dead, "echo next; head -n 1 && echo has read it")
+    both.wait("q quit")
+    both.send("q").expect("next")
+    both.send("hello", ENTER).expect("has read it")
+
+
+def test_without_a_second_screen_the_prompt_gets_an_empty_line(terminal, dead):
+    both = then_run(terminal, dead, "printf 'prompt>'; read line", TERM="vt100", LC_ALL="C")
+    both.wait("q quit")
+    both.send("q").wait(like("^prompt>$"))
+
+
+def test_direct_colours_are_those_of_the_theme(sandbox, etcdtop):
+    # xterm-direct, which is not installed everywhere
+    run("tic", "-x", "-o", sandbox.folder, "-",
+        input="direct|direct colours,\n RGB, colors#0x1000000, pairs#0x10000, ccc@, initc@,\n"
+              " setaf=\\E[38;2;%p1%{65536}%/%d;%p1%{256}%/%{255}%&%d;%p1%{255}%&%dm, use=screen-256color,\n")
+    top = etcdtop(TERM="direct", TERMINFO=sandbox.folder)
+    top.expect("HEALTHY")
+    assert b"38;2;95;175;95m" in top.raw
+
+
+def test_a_terminal_that_cannot_move_its_cursor_is_refused(etcdtop):
+    top = etcdtop(TERM="dumb")
+    top.expect("cannot move its cursor: set TERM, or use --once")
+    assert top.ended() == 2
+
+
+def test_a_large_value_is_copied_whole_or_refused(top, server):
+    server.client.fill([(b"a", b"v" * 200_000), (b"b", b"w" * 600_000)])
+    top.send("K").wait("text 195K")
+    top.send("y").wait("copied the value, 200000 bytes")
+    assert top.clipboard() == b"v" * 200_000
+    top.send(DOWN).wait("text 586K")
+    top.send("y").wait("not copied: it has 586K")
+
+
+def test_the_error_of_a_shell_that_fails_can_be_read(sandbox, terminal, server):
+    folder = Path(sandbox.folder)
+    (folder / "etcdtop").write_bytes(Path(OURS.etcdtop).read_bytes())
+    (folder / "etcdctl").write_text("#!/bin/sh\necho Error: it went wrong; exit 3\n")
+    for name in "etcdtop", "etcdctl":
+        (folder / name).chmod(0o755)
+    top = terminal(folder / "etcdtop", "--endpoints", server.address)
+    top.wait("HEALTHY")
+    top.send("!").wait("Error: it went wrong", "(exit status 3)", "Enter leads back")
+    top.send(ENTER).wait("HEALTHY")
+
+
+def test_q_leaves_a_history_and_letters_leave_an_output(top, server):
+    server.client.put(b"k", b"1")
+    top.send("K").wait("version 1")
+    top.send("h").wait(like("created rev .*history"))
+    top.send("q").wait(like(r"created rev [\d,]+$"), like("^ keys "))
+    top.send(":get k", ENTER).wait(like("^ :get k"))
+    top.send("m").wait("voters 1")
+
+
+def test_tab_completes_what_exists(top, server):
+    lease = server.client.grant(600).ID
+    server.client.fill([(b"/tab/one/a", b"1"), (b"/tab/one/b", b"1"), (b"/tab/two", b"1")])
+    top.send(":member remove ", TAB).wait(like(f"^:member remove {server.id():x}$"))
+    top.send(CLEAR, "get /tab/", TAB).wait("/tab/one/  /tab/two")
+    top.send("o", TAB).wait(like("^:get /tab/one/$"))
+    top.send(CLEAR, "theme li", TAB).wait(like("^:theme light$"))
+    top.send(ESCAPE, "l").wait(f"{lease:x}")
+    top.send(":put k v --lease=", TAB).wait(f"--lease={lease:016x}")
+
+
+def test_users_and_roles_are_made_in_their_view(etcdtop, member):
+    top = etcdtop(on=member.address)
+    top.send("u").wait("authentication is disabled")
+    top.send("a", "ann b", ENTER).wait("Password of ann b")
+    top.send("secret", ENTER).wait("again")
+    top.send("secret", ENTER).wait("User ann b created")
+    top.send("q", "A", "readers", ENTER).wait("Role readers created")
+    top.send("q").wait("ann b", "readers")
+    top.send("+", TAB).wait(':user grant-role "ann b" readers')
+    top.send(ENTER).wait("is granted")
+    top.send("q").wait(like("ann b +readers"))
+
+
+def test_large_revisions_keep_their_digits(sandbox, etcdtop, member):
+    member.client.put(b"k", b"1")
+    member.ctl("snapshot", "save", f"{sandbox.folder}/s.db")
+    member.stop()
+    run("rm", "-r", member.data)
+    run(OURS.etcdutl, "snapshot", "restore", f"{sandbox.folder}/s.db", "--data-dir", member.data, "--name", member.name,
+        "--initial-cluster", f"{member.name}={member.peer_url}", "--initial-advertise-peer-urls", member.peer_url,
+        "--bump-revision", 123_456_789_000, "--mark-compacted")
+    member.start().client.put(b"k", b"2")
+    top = etcdtop(on=member.address)
+    top.wait("rev 123,456,789,003")
+    top.send("K").wait("rev 123,456,789,003", "version 2")
+    top.send("w").wait("nothing has happened yet", absent="opening")
+    member.client.put(b"k", b"3")
+    top.wait(like(r"\d 123,456,789,004 "))
+
+
+def test_removing_a_member_says_what_it_costs(etcdtop, cluster):
+    cluster[2].kill()
+    top = etcdtop(on=cluster[0].address, width=200)
+    top.send("m").wait(like("m1 +(leader|follower)"), "answering 2")
+    top.send("g", "x").wait("Afterwards 1 of 2 voters answer: NO QUORUM is left", like(r"Remove member m\d \([0-9a-f]+\)"))
+
+
+@pytest.mark.parametrize("text, message", [('theme = "light"  # mine', None), ("Theme: 'light'", None),
+                                           ("theme = lite", "there is no theme lite"), ("them = light", "there is no setting them"),
+                                           ("interval = 5", "the interval 5 is not"), ("light", '"light" is not NAME = VALUE')])
+def test_a_setting_works_or_is_complained_about(sandbox, etcdtop, dead, text, message):
+    Path(sandbox.folder, "etcdtop").mkdir()
+    Path(sandbox.folder, "etcdtop/settings").write_text(text + "\n")
+    top = etcdtop(on=dead)
+    top.wait(message or "q quit")
+    assert (b"38;5;25m" in top.raw) == (message is None)
