@@ -55,6 +55,7 @@ include src/sim/module.am
 include src/client/module.am
 include src/source/module.am
 include src/triage/module.am
+include src/host/module.am
 include server/module.am
 include shell/module.am
 include tui/lab/module.am

@@ -13,7 +13,7 @@
 
 #include "base/arena.h"
 #include "base/text.h"
-#include "server/options/document.h"
+#include "base/yaml_document.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -37,6 +37,8 @@ for _name in list(os.environ):
         del os.environ[_name]
 _settings = tempfile.TemporaryDirectory(prefix="etcd-test-settings-")
 os.environ.update(UBSAN_OPTIONS="print_stacktrace=1", XDG_CONFIG_HOME=_settings.name)
+# Without endpoints, the tools look for a member on this host. They must not find those of the user, or of other tests.
+os.environ["HOST_ROOT"] = os.path.join(_settings.name, "no-host")
 # Between calls, grpc looks at a channel that reconnects only so often. With its default, that takes 10 s or times out.
 os.environ["GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS"] = "50"
 # Before a fork, grpc would wait for its threads, at times for ever. Our children only start a program.

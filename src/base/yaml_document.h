@@ -6,8 +6,8 @@
  * ("<<: *anchor") are resolved: merged entries count as if they stood in place of "<<". If a key occurs
  * twice, the last one wins, merged or not. Only the first document of a file is read.
  */
-#ifndef SERVER_OPTIONS_DOCUMENT_H
-#define SERVER_OPTIONS_DOCUMENT_H
+#ifndef BASE_YAML_DOCUMENT_H
+#define BASE_YAML_DOCUMENT_H
 
 #include "base/arena.h"
 #include "base/error.h"

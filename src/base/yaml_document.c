@@ -1,4 +1,4 @@
-#include "server/options/document.h"
+#include "base/yaml_document.h"
 
 #include "base/memory.h"
 #include "base/text.h"

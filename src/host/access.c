@@ -1,0 +1,196 @@
+/* Chooses a member, and the address and certificates with which to reach it. */
+#include "host/host_internal.h"
+
+#include <netdb.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Enough for a tunnel to another continent. It is only waited for if something listens and says nothing. */
+enum { PROBE_MILLISECONDS = 1000 };
+
+/* Whether HTTP/2 is answered there without TLS. */
+static bool answers_plainly(const struct host_url *url)
+{
+    enum { FRAME_TYPE = 3, SETTINGS = 4 };
+    static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
+    struct addrinfo *found;
+    if (getaddrinfo(url->name, url->port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0)
+        return false;
+    uint8_t answer[FRAME_TYPE + 1];
+    int line = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (line >= 0) (void)connect(line, found->ai_addr, found->ai_addrlen);
+    bool answers = line >= 0 &&
+                   poll(&(struct pollfd){.fd = line, .events = POLLOUT}, 1, PROBE_MILLISECONDS) == 1 &&
+                   send(line, preface, sizeof(preface) - 1, MSG_NOSIGNAL) > 0 &&
+                   poll(&(struct pollfd){.fd = line, .events = POLLIN}, 1, PROBE_MILLISECONDS) == 1 &&
+                   recv(line, answer, sizeof(answer), 0) == sizeof(answer) && answer[FRAME_TYPE] == SETTINGS;
+    if (line >= 0) close(line);
+    freeaddrinfo(found);
+    return answers;
+}
+
+/* ---- The address ---- */
+
+static struct words urls_of(const struct host_member *member, enum host_setting setting, struct arena *arena)
+{
+    return host_split(arena, bytes_from_string(member->settings[setting]), ',');
+}
+
+/* Adds the addresses of the member's container: the kernel lists each before the words "/32 host LOCAL". */
+static void add_container_names(const struct host *host, const struct host_member *member,
+                                struct arena *arena, struct words *names)
+{
+    const char *path = arena_printf(arena, "%s/proc/%d/net/fib_trie", host->root, member->pid);
+    struct words lines = host_split(arena, host_read(arena, path), '\n');
+    for (size_t i = 1; i < lines.count; i++) {
+        const char *blank = strrchr(word_string(&lines, i - 1), ' ');
+        if (blank != NULL && strcmp(word_string(&lines, i), "/32 host LOCAL") == 0)
+            words_add(names, arena, bytes_from_string(blank + 1));
+    }
+}
+
+/* The names under which a port may be reached, and which its certificate may have. */
+static struct words names_of(const struct host *host, const struct host_member *member, struct arena *arena,
+                             const struct host_url *port)
+{
+    struct words names = {0}, advertised = urls_of(member, HOST_ADVERTISE_URLS, arena);
+    bool is_wildcard = host_is_wildcard(port->name);
+    if (is_wildcard && member->has_own_network) add_container_names(host, member, arena, &names);
+    if (is_wildcard || strcmp(port->name, "localhost") == 0)
+        words_add(&names, arena, BYTES_LITERAL("127.0.0.1"));
+    if (!is_wildcard) words_add(&names, arena, bytes_from_string(port->name));
+    if (is_wildcard || strcmp(port->name, "127.0.0.1") == 0)
+        words_add(&names, arena, BYTES_LITERAL("localhost"));
+    for (size_t i = 0; i < advertised.count && (is_wildcard || !host_is_loopback(port->name)); i++) {
+        struct host_url url = host_url_parse(arena, word_string(&advertised, i));
+        if (!url.is_socket && strcmp(url.port, port->port) == 0)
+            words_add(&names, arena, bytes_from_string(url.name));
+    }
+    return names;
+}
+
+/* Finds the first address that is on this host. With `exactly`, a certificate must name it. An advertised URL
+ * may be that of a load balancer, so it is never taken unseen. */
+static bool find_url(const struct host *host, const struct host_member *member, struct arena *arena,
+                     bool exactly, struct host_url *url)
+{
+    struct words listened = urls_of(member, HOST_LISTEN_URLS, arena);
+    for (size_t i = 0; i < listened.count; i++) {
+        *url = host_url_parse(arena, word_string(&listened, i));
+        if (url->is_socket && url->name[0] == '/' && !member->is_pod) {
+            url->name = host_path(host, arena, url->name);
+            return true;
+        }
+        struct words names = url->is_socket ? (struct words){0} : names_of(host, member, arena, url);
+        for (size_t k = 0; k < names.count; k++) {
+            url->name = word_string(&names, k);
+            if (exactly && url->is_secure && !host_certificate_names(member, url->name)) continue;
+            if (member->has_own_network ? host_is_attached(url->name) : host_is_own(url->name)) return true;
+        }
+    }
+    return false;
+}
+
+/* ---- The member ---- */
+
+/* Whether the member listens at the default endpoint, with TLS or without. */
+static bool listens_at(const struct host_member *member, struct arena *arena, const struct host_url *usual,
+                       bool is_secure)
+{
+    struct words urls = urls_of(member, HOST_LISTEN_URLS, arena);
+    for (size_t i = 0; i < urls.count && !member->has_own_network; i++) {
+        struct host_url url = host_url_parse(arena, word_string(&urls, i));
+        bool is_there = host_is_wildcard(url.name) || strcmp(url.name, usual->name) == 0 ||
+                        strcmp(url.name, "localhost") == 0;
+        if (is_there && strcmp(url.port, usual->port) == 0 && url.is_secure == is_secure) return true;
+    }
+    return false;
+}
+
+/* NULL: several run, and they may belong to different clusters. Members in a network of their own count only
+ * if no other runs. */
+static const struct host_member *pick(const struct host *host, struct arena *arena,
+                                      const struct host_url *usual)
+{
+    const struct host_member *first = &host->members[0];
+    bool is_clear = true;
+    for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++) {
+        const struct host_member *member = &host->members[i];
+        if (listens_at(member, arena, usual, true) || listens_at(member, arena, usual, false)) return member;
+        if (member == first || member->has_own_network > first->has_own_network) continue;
+        const char *cluster = member->settings[HOST_INITIAL_CLUSTER];
+        bool is_nearer = member->has_own_network < first->has_own_network;
+        is_clear = is_nearer || (is_clear && cluster[0] != 0 &&
+                                 strcmp(cluster, first->settings[HOST_INITIAL_CLUSTER]) == 0);
+        if (is_nearer) first = member;
+    }
+    return is_clear ? first : NULL;
+}
+
+static const char *list_choices(const struct host *host, struct arena *arena)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++)
+        buf_printf(&text, "%s%s at %s", i > 0 ? "; " : "", host->members[i].settings[HOST_NAME],
+                   host->members[i].settings[HOST_LISTEN_URLS]);
+    const char *note = arena_printf(arena, "several members run on this host; choose with --endpoints: %s",
+                                    buf_string(&text));
+    buf_deinit(&text);
+    return note;
+}
+
+static void describe(const struct host *host, const struct host_member *member, struct arena *arena,
+                     struct host_access *access)
+{
+    const char *name = member->settings[HOST_NAME], *denied = member->denied[0] != 0 ? member->denied : NULL;
+    struct host_url url;
+    if (denied != NULL) {
+        access->note = arena_printf(arena, "the settings of the local member need sudo: %s", denied);
+        return;
+    }
+    if (!find_url(host, member, arena, true, &url) && !find_url(host, member, arena, false, &url)) {
+        access->note =
+            member->has_own_network && member->pid != 0
+                ? arena_printf(
+                      arena, "the local member %s has a network of its own: run this after nsenter -n -t %d",
+                      name, member->pid)
+                : arena_printf(arena, "the local member %s (%s) listens at no address of this host: %s", name,
+                               member->origin, member->settings[HOST_LISTEN_URLS]);
+        return;
+    }
+    access->endpoint = host_url_text(arena, &url);
+    if (url.is_secure) denied = host_find_credentials(member, arena, access);
+    bool lacks = url.is_secure && host_wants_certificate(member) && access->cert[0] == 0;
+    const char *taken = arena_printf(arena, "local member %s at %s", name, access->endpoint);
+    access->is_complete = denied == NULL && !lacks;
+    access->note = denied != NULL ? arena_printf(arena, "%s needs sudo to read %s", taken, denied)
+                   : lacks
+                       ? arena_printf(arena, "%s wants a client certificate: give --cert and --key (from %s)",
+                                      taken, member->origin)
+                       : arena_printf(arena, "%s%s%s (from %s)", taken, access->cert[0] != 0 ? " with " : "",
+                                      access->cert, member->origin);
+    access->ca = arena_printf(arena, "%s", access->ca);
+    access->cert = arena_printf(arena, "%s", access->cert);
+    access->key = arena_printf(arena, "%s", access->key);
+}
+
+bool host_choose(const struct host *host, const char *default_endpoint, bool insists, struct arena *arena,
+                 struct host_access *access)
+{
+    const struct host_url usual = host_url_parse(arena, default_endpoint);
+    *access = (struct host_access){.endpoint = "", .ca = "", .cert = "", .key = "", .note = ""};
+    if (host->count == 0 && host->denied == NULL) return false;
+    const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &usual);
+    bool is_known = member != NULL && member->pid != 0 && member->denied[0] == 0;
+    bool is_plain = is_known && listens_at(member, arena, &usual, false);
+    bool is_secure = is_known && listens_at(member, arena, &usual, true);
+    if (!insists && (is_plain || (!is_secure && answers_plainly(&usual)))) return false;
+    if (host->denied != NULL && (host->count == 0 || (member != NULL && member->pid == 0)))
+        access->note = arena_printf(arena, "the settings of the local member need sudo: %s", host->denied);
+    else if (member == NULL)
+        access->note = list_choices(host, arena);
+    else
+        describe(host, member, arena, access);
+    return true;
+}

@@ -1,0 +1,174 @@
+/* Finds the certificates with which a client on this host connects to a member.
+ *
+ * Only those are tried that are the member's own or that installers make for this purpose, never those of
+ * other users that lie beside them. One is taken only if the member would accept it. */
+#include "host/host_internal.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <unistd.h>
+
+/* The certificates of a file, which may be none. Free them with free_chain. */
+static STACK_OF(X509) * read_chain(const char *path)
+{
+    struct arena *arena = arena_new();
+    struct bytes text = host_read(arena, path);
+    STACK_OF(X509) *chain = sk_X509_new_null();
+    BIO *file = text.data == NULL ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
+    for (X509 *next; file != NULL && (next = PEM_read_bio_X509(file, NULL, NULL, NULL)) != NULL;)
+        sk_X509_push(chain, next);
+    BIO_free(file);
+    arena_free(arena);
+    ERR_clear_error();
+    return chain;
+}
+
+static void free_chain(STACK_OF(X509) * chain)
+{
+    sk_X509_pop_free(chain, X509_free);
+}
+
+enum fit { FIT_NOT, FIT_BUT_EXPIRED, FIT_WELL };
+
+static bool verifies(X509_STORE *store, STACK_OF(X509) * chain, unsigned long flags)
+{
+    X509_STORE_CTX *context = X509_STORE_CTX_new();
+    bool is_good = X509_STORE_CTX_init(context, store, sk_X509_value(chain, 0), chain) == 1;
+    if (is_good) X509_STORE_CTX_set_flags(context, flags | X509_V_FLAG_PARTIAL_CHAIN);
+    is_good = is_good && X509_verify_cert(context) == 1;
+    X509_STORE_CTX_free(context);
+    return is_good;
+}
+
+/* Whether the authorities vouch for the certificate in this use, which is one of OpenSSL's XKU_ flags. */
+static enum fit fit_of(const char *certificate, const char *authorities, uint32_t use)
+{
+    STACK_OF(X509) *chain = read_chain(certificate), *trusted = read_chain(authorities);
+    X509_STORE *store = X509_STORE_new();
+    for (int i = 0; i < sk_X509_num(trusted); i++) X509_STORE_add_cert(store, sk_X509_value(trusted, i));
+    bool is_for_it =
+        sk_X509_num(chain) > 0 && (X509_get_extended_key_usage(sk_X509_value(chain, 0)) & use) != 0;
+    enum fit fit = !is_for_it                                          ? FIT_NOT
+                   : verifies(store, chain, 0)                         ? FIT_WELL
+                   : verifies(store, chain, X509_V_FLAG_NO_CHECK_TIME) ? FIT_BUT_EXPIRED
+                                                                       : FIT_NOT;
+    X509_STORE_free(store);
+    free_chain(chain);
+    free_chain(trusted);
+    ERR_clear_error();
+    return fit;
+}
+
+static bool is_true(const char *text)
+{
+    bool value;
+    return text_parse_bool(text, &value, NULL) && value;
+}
+
+static bool is_denied(const char *path)
+{
+    return access(path, R_OK) != 0 && errno == EACCES;
+}
+
+static const char *server_certificate(const struct host_member *member)
+{
+    if (member->settings[HOST_CERT][0] != 0 || !is_true(member->settings[HOST_AUTO_TLS]))
+        return member->settings[HOST_CERT];
+    return arena_printf(member->arena, "%s/fixtures/client/cert.pem", member->settings[HOST_DATA_DIR]);
+}
+
+bool host_certificate_names(const struct host_member *member, const char *name)
+{
+    STACK_OF(X509) *chain = read_chain(server_certificate(member));
+    X509 *own = sk_X509_value(chain, 0);
+    bool names = own == NULL || X509_check_ip_asc(own, name, 0) == 1 ||
+                 X509_check_host(own, name, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+    free_chain(chain);
+    return names;
+}
+
+bool host_wants_certificate(const struct host_member *member)
+{
+    return is_true(member->settings[HOST_CERT_AUTH]) || member->settings[HOST_CA][0] != 0;
+}
+
+static const char *beside(struct arena *arena, const char *path, const char *name)
+{
+    return path[0] == 0 ? "" : arena_printf(arena, "%.*s%s", (int)(host_base_name(path) - path), path, name);
+}
+
+/* The authority that vouches for the member; "": the system's may. It need not be the one for clients. */
+static const char *find_authority(const struct host_member *member, struct arena *arena, const char **denied)
+{
+    const char *own = server_certificate(member);
+    const char *const candidates[] = {member->settings[HOST_CA], member->settings[HOST_PEER_CA],
+                                      beside(arena, own, "ca.crt"), beside(arena, own, "ca.pem"),
+                                      beside(arena, own, "server-ca.crt")};
+    if (is_denied(own) && access(candidates[0], R_OK) == 0) return candidates[0];
+    for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++)
+        if (fit_of(own, candidates[i], XKU_SSL_SERVER) != FIT_NOT) return candidates[i];
+    if (is_denied(candidates[0]) || is_denied(own)) {
+        *denied = is_denied(candidates[0]) ? candidates[0] : own;
+        return "";
+    }
+    /* Without its authority, the certificate that the member has on this disk vouches for itself. */
+    return access(own, R_OK) == 0 ? own : "";
+}
+
+struct pair {
+    const char *cert, *key;
+};
+
+enum { PAIRS_MAX = 16 };
+
+/* The certificates to try, the best first. */
+static size_t list_pairs(const struct host_member *member, struct arena *arena, struct pair pairs[PAIRS_MAX])
+{
+    /* As kubeadm, k3s and RKE2, and the guides for cfssl and openssl name them. */
+    static const struct pair names[] = {{"healthcheck-client.crt", "healthcheck-client.key"},
+                                        {"client.crt", "client.key"},
+                                        {"client.pem", "client-key.pem"},
+                                        {"client.pem", "client.key"},
+                                        {"etcd-client.crt", "etcd-client.key"},
+                                        {"etcd-client.pem", "etcd-client-key.pem"}};
+    const char *const *settings = member->settings;
+    size_t count = 0;
+    pairs[count++] = (struct pair){member->client_cert, member->client_key};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        pairs[count++] = (struct pair){beside(arena, settings[HOST_CERT], names[i].cert),
+                                       beside(arena, settings[HOST_KEY], names[i].key)};
+    pairs[count++] = (struct pair){settings[HOST_CERT], settings[HOST_KEY]};
+    pairs[count++] = (struct pair){settings[HOST_PEER_CERT], settings[HOST_PEER_KEY]};
+    pairs[count++] = (struct pair){beside(arena, settings[HOST_CERT], "../apiserver-etcd-client.crt"),
+                                   beside(arena, settings[HOST_CERT], "../apiserver-etcd-client.key")};
+    return count;
+}
+
+const char *host_find_credentials(const struct host_member *member, struct arena *arena,
+                                  struct host_access *found)
+{
+    const char *denied = NULL, *denied_key = NULL, *authority = member->settings[HOST_CA];
+    found->ca = find_authority(member, arena, &denied);
+    if (!host_wants_certificate(member)) return denied;
+    struct pair pairs[PAIRS_MAX];
+    size_t count = list_pairs(member, arena, pairs);
+    enum fit best = FIT_NOT;
+    for (size_t i = 0; i < count && best != FIT_WELL; i++) {
+        enum fit fit = fit_of(pairs[i].cert, authority, XKU_SSL_CLIENT);
+        if (fit <= best || !host_member_may_read(member, pairs[i].key)) continue;
+        if (denied_key == NULL && is_denied(pairs[i].key)) denied_key = pairs[i].key;
+        if (access(pairs[i].key, R_OK) != 0) continue;
+        best = fit;
+        found->cert = pairs[i].cert;
+        found->key = pairs[i].key;
+    }
+    if (best != FIT_NOT || denied != NULL) return denied;
+    if (denied_key != NULL) return denied_key;
+    return is_denied(authority)                     ? authority
+           : is_denied(member->settings[HOST_CERT]) ? member->settings[HOST_CERT]
+                                                    : NULL;
+}

@@ -1,0 +1,147 @@
+/* Finds the members of Kubernetes: static pods, and the one that is part of k3s. */
+#include "host/host_internal.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+static size_t list_size(const struct document_value *list)
+{
+    return list != NULL && list->kind == DOCUMENT_LIST ? list->count : 0;
+}
+
+/* Replaces $(NAME) as the kubelet does. */
+static struct bytes expand(struct arena *arena, const char *text, const struct words *variables)
+{
+    enum { EXPANDED_MAX = 64 * 1024 };
+    struct buf out = {0};
+    while (*text != 0 && out.size < EXPANDED_MAX) {
+        const char *end = host_starts_with(text, "$(") ? strchr(text, ')') : NULL;
+        const char *name =
+            end == NULL ? NULL : arena_string(arena, bytes_of(text + 2, (size_t)(end - text - 2)));
+        const char *value = name == NULL ? NULL : host_variable(variables, name);
+        size_t size = end == NULL ? 1 : (size_t)(end + 1 - text);
+        buf_append_bytes(&out, value != NULL ? bytes_from_string(value) : bytes_of(text, size));
+        text += size;
+    }
+    struct bytes expanded = bytes_of(arena_string(arena, buf_bytes(&out)), out.size);
+    buf_deinit(&out);
+    return expanded;
+}
+
+static void add_words(struct arena *arena, const struct document_value *list, const struct words *variables,
+                      struct words *words)
+{
+    for (size_t i = 0; i < list_size(list); i++)
+        if (list->items[i]->text != NULL)
+            words_add(words, arena, expand(arena, list->items[i]->text, variables));
+}
+
+static const char *volume_path(const struct document_value *spec, const char *name)
+{
+    const struct document_value *volumes = host_yaml_entry(spec, "volumes");
+    for (size_t i = 0; i < list_size(volumes); i++)
+        if (strcmp(host_yaml_text(volumes->items[i], "name"), name) == 0)
+            return host_yaml_text(host_yaml_entry(volumes->items[i], "hostPath"), "path");
+    return "";
+}
+
+static bool read_container(struct arena *arena, const struct document_value *spec,
+                           const struct document_value *container, struct launch *launch)
+{
+    const struct document_value *variables = host_yaml_entry(container, "env");
+    const struct document_value *mounts = host_yaml_entry(container, "volumeMounts");
+    *launch = (struct launch){.directory = "/", .is_contained = true};
+    for (size_t i = 0; i < list_size(variables); i++) {
+        const char *item = arena_printf(arena, "%s=%s", host_yaml_text(variables->items[i], "name"),
+                                        host_yaml_text(variables->items[i], "value"));
+        words_add(&launch->variables, arena, expand(arena, item, &launch->variables));
+    }
+    for (size_t i = 0; i < list_size(mounts); i++) {
+        const char *path = volume_path(spec, host_yaml_text(mounts->items[i], "name"));
+        const char *part = host_yaml_text(mounts->items[i], "subPath");
+        if (path[0] != 0 && part[0] != 0) path = arena_printf(arena, "%s/%s", path, part);
+        words_add(&launch->mounts, arena, bytes_from_string(host_yaml_text(mounts->items[i], "mountPath")));
+        words_add(&launch->mounts, arena, bytes_from_string(path));
+    }
+    struct words command = {0};
+    add_words(arena, host_yaml_entry(container, "command"), &launch->variables, &command);
+    if (command.count == 0) words_add(&command, arena, bytes_from_string(host_yaml_text(container, "image")));
+    add_words(arena, host_yaml_entry(container, "args"), &launch->variables, &command);
+    return launch_take_command(launch, arena, &command);
+}
+
+static void read_manifest(struct host *host, struct arena *arena, const char *path)
+{
+    const struct document_value *pod = host_read_yaml(arena, path);
+    if (pod == NULL) host_note_denied(host, path);
+    const struct document_value *spec = host_yaml_entry(pod, "spec"),
+                                *about = host_yaml_entry(pod, "metadata");
+    const struct document_value *containers = host_yaml_entry(spec, "containers");
+    const char *space = host_yaml_text(about, "namespace");
+    for (size_t i = 0; i < list_size(containers); i++) {
+        struct launch launch;
+        if (!read_container(arena, spec, containers->items[i], &launch)) continue;
+        struct host_member member = launch_new_member(path);
+        member.is_pod = true;
+        member.has_own_network = strcmp(host_yaml_text(spec, "hostNetwork"), "true") != 0;
+        /* The kubelet adds the node's name and the pod's id. */
+        member.log_pattern =
+            arena_printf(member.arena, "/var/log/pods/%s_%s-*/%s/*.log", space[0] == 0 ? "default" : space,
+                         host_yaml_text(about, "name"), host_yaml_text(containers->items[i], "name"));
+        host_add(host, &launch, &member);
+    }
+}
+
+static void read_manifests(struct host *host, struct arena *arena, const char *folder)
+{
+    const char *path = host_path(host, arena, folder);
+    if (access(path, R_OK | X_OK) != 0) host_note_denied(host, path);
+    struct words files = host_glob(host, arena, arena_printf(arena, "%s/*etcd*", folder));
+    for (size_t i = 0; i < files.count; i++) read_manifest(host, arena, word_string(&files, i));
+}
+
+/* The data directory of k3s or RKE2. */
+static const char *rancher_folder(const struct host *host, struct arena *arena, const char *product,
+                                  const struct words *arguments)
+{
+    const char *settings =
+        host_path(host, arena, arena_printf(arena, "/etc/rancher/%s/config.yaml", product));
+    const char *folder = host_yaml_text(host_read_yaml(arena, settings), "data-dir");
+    for (size_t i = 0; i < arguments->count; i++) {
+        const char *word = word_string(arguments, i);
+        if (host_starts_with(word, "--data-dir=")) folder = strchr(word, '=') + 1;
+        if ((strcmp(word, "--data-dir") == 0 || strcmp(word, "-d") == 0) && i + 1 < arguments->count)
+            folder = word_string(arguments, i + 1);
+    }
+    return folder[0] == '/' ? folder : arena_printf(arena, "/var/lib/rancher/%s", product);
+}
+
+void host_find_pods(struct host *host, struct arena *arena)
+{
+    read_manifests(host, arena, "/etc/kubernetes/manifests");
+    const char *rke2 = rancher_folder(host, arena, "rke2", &(struct words){0});
+    read_manifests(host, arena, arena_printf(arena, "%s/agent/pod-manifests", rke2));
+}
+
+void host_find_k3s(struct host *host, struct arena *arena)
+{
+    struct words arguments;
+    if (access(host_path(host, arena, "/etc/rancher"), F_OK) != 0 &&
+        access(host_path(host, arena, "/var/lib/rancher"), F_OK) != 0)
+        return;
+    int pid = host_find_program(host, arena, "k3s", "server", &arguments);
+    const char *file =
+        arena_printf(arena, "%s/server/db/etcd/config", rancher_folder(host, arena, "k3s", &arguments));
+    const char *path = host_path(host, arena, file);
+    if (access(path, R_OK) != 0) {
+        host_note_denied(host, path);
+        return;
+    }
+    struct launch launch = {.directory = "/"};
+    words_add(&launch.arguments, arena, bytes_from_string(arena_printf(arena, "--config-file=%s", file)));
+    struct host_member member = launch_new_member(path);
+    member.pid = member.last_pid = pid;
+    member.unit = "k3s.service";
+    member.program = "k3s-server";
+    host_add(host, &launch, &member);
+}

@@ -1,0 +1,264 @@
+/* Finds members in systemd's units, and in the usual files of settings. */
+#include "host/host_internal.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* An earlier folder overrides a later one. */
+static const char *const folders[] = {"/etc/systemd/system", "/run/systemd/system",
+                                      "/usr/local/lib/systemd/system", "/usr/lib/systemd/system",
+                                      "/lib/systemd/system"};
+
+enum { FOLDERS = sizeof(folders) / sizeof(folders[0]) };
+
+struct unit {
+    struct host *host;
+    struct arena *arena;
+    const char *name, *prefix, *instance; /* "etcd@a.service", "etcd", "a" */
+    const char *command, *directory, *output, *errors;
+    struct words variables, files;
+};
+
+static const char *host_name(const struct unit *unit)
+{
+    char name[HOST_NAME_MAX + 1] = "";
+    const char *path = host_path(unit->host, unit->arena, "/etc/hostname");
+    struct words lines = host_split(unit->arena, host_read(unit->arena, path), '\n');
+    if (unit->host->root[0] != 0 && lines.count > 0) return word_string(&lines, 0);
+    (void)gethostname(name, sizeof(name) - 1);
+    return arena_printf(unit->arena, "%s", name);
+}
+
+/* NULL: the letter is not known. */
+static const char *specifier(const struct unit *unit, char letter)
+{
+    const char *const fixed[][2] = {{"%", "%"},
+                                    {"n", unit->name},
+                                    {"p", unit->prefix},
+                                    {"i", unit->instance},
+                                    {"I", unit->instance},
+                                    {"S", "/var/lib"},
+                                    {"L", "/var/log"},
+                                    {"E", "/etc"},
+                                    {"t", "/run"}};
+    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
+        if (fixed[i][0][0] == letter) return fixed[i][1];
+    if (letter == 'd') return arena_printf(unit->arena, "/run/credentials/%s", unit->name);
+    if (letter != 'H' && letter != 'l' && letter != 'N') return NULL;
+    const char *text = letter == 'N' ? unit->name : host_name(unit);
+    return arena_string(unit->arena, bytes_of(text, strcspn(text, letter == 'H' ? "" : ".")));
+}
+
+static const char *replace_specifiers(const struct unit *unit, const char *text)
+{
+    struct buf out = {0};
+    for (; *text != 0; text++) {
+        const char *value = *text == '%' ? specifier(unit, text[1]) : NULL;
+        buf_append_bytes(&out, value != NULL ? bytes_from_string(value) : bytes_of(text, 1));
+        if (value != NULL) text++;
+    }
+    const char *replaced = arena_string(unit->arena, buf_bytes(&out));
+    buf_deinit(&out);
+    return replaced;
+}
+
+/* An empty value undoes what came before. */
+static void take_assignment(struct unit *unit, const char *line)
+{
+    const char *sign = strchr(line, '=');
+    if (sign == NULL) return;
+    const char *key = arena_string(unit->arena, bytes_of(line, strcspn(line, "= \t")));
+    const char *value = replace_specifiers(unit, sign + 1 + strspn(sign + 1, " \t"));
+    if (strcmp(key, "ExecStart") == 0) unit->command = value + strspn(value, "-+!:");
+    if (strcmp(key, "WorkingDirectory") == 0) unit->directory = value + strspn(value, "-");
+    if (strcmp(key, "StandardOutput") == 0) unit->output = value;
+    if (strcmp(key, "StandardError") == 0) unit->errors = value;
+    if (strcmp(key, "Environment") == 0 && value[0] == 0) unit->variables = (struct words){0};
+    if (strcmp(key, "Environment") == 0)
+        host_split_command(unit->arena, value, SYNTAX_WORDS, NULL, &unit->variables);
+    if (strcmp(key, "EnvironmentFile") == 0 && value[0] == 0) unit->files = (struct words){0};
+    if (strcmp(key, "EnvironmentFile") == 0 && value[0] != 0)
+        words_add(&unit->files, unit->arena, bytes_from_string(value + strspn(value, "-")));
+}
+
+static void read_unit_file(struct unit *unit, const char *path)
+{
+    struct bytes text = host_read(unit->arena, path);
+    if (text.data == NULL && strstr(unit->name, "etcd") != NULL) host_note_denied(unit->host, path);
+    struct words lines = host_split(unit->arena, text, '\n');
+    struct buf line = {0};
+    bool is_service = false;
+    for (size_t i = 0; i < lines.count; i++) {
+        struct bytes part = lines.items[i];
+        if (part.data[0] == '#' || part.data[0] == ';') continue;
+        buf_append_bytes(&line, part);
+        if (part.data[part.size - 1] == '\\') {
+            line.data[line.size - 1] = ' ';
+            /* An empty line, which the list lacks, ends it as well. */
+            bool is_last = i + 1 == lines.count || lines.items[i + 1].data[0] == '[';
+            if (!is_last) continue;
+        }
+        if (line.data[0] == '[')
+            is_service = host_starts_with(buf_string(&line), "[Service]");
+        else if (is_service)
+            take_assignment(unit, buf_string(&line));
+        buf_clear(&line);
+    }
+    buf_deinit(&line);
+}
+
+/* NULL: there is none. A masked unit is a link to /dev/null, and hides the others. */
+static const char *find_unit_file(const struct unit *unit, const char *name)
+{
+    struct stat status;
+    for (size_t i = 0; i < FOLDERS; i++) {
+        const char *path = arena_printf(unit->arena, "%s%s/%s", unit->host->root, folders[i], name);
+        if (stat(path, &status) == 0) return path;
+    }
+    return NULL;
+}
+
+/* Drop-ins apply in the order of their names. Of those with the same name, the first one found counts. */
+static void read_drop_ins(struct unit *unit, const char *template)
+{
+    struct words all = {0};
+    for (size_t i = 0; i < (size_t)2 * FOLDERS; i++) {
+        const char *pattern =
+            arena_printf(unit->arena, "%s/%s.d/*.conf", folders[i / 2], i % 2 == 0 ? unit->name : template);
+        struct words found = host_glob(unit->host, unit->arena, pattern);
+        for (size_t k = 0; k < found.count; k++) words_add(&all, unit->arena, found.items[k]);
+    }
+    for (const char *done = "";;) {
+        const char *next = NULL;
+        for (size_t i = 0; i < all.count; i++) {
+            const char *name = host_base_name(word_string(&all, i));
+            if (strcmp(name, done) > 0 && (next == NULL || strcmp(name, host_base_name(next)) < 0))
+                next = word_string(&all, i);
+        }
+        if (next == NULL) return;
+        read_unit_file(unit, next);
+        done = host_base_name(next);
+    }
+}
+
+/* Returns a file that this user may not read, or "". */
+static const char *read_environment_files(struct unit *unit)
+{
+    const char *denied = "";
+    for (size_t i = 0; i < unit->files.count; i++) {
+        const char *pattern = word_string(&unit->files, i),
+                   *named = host_path(unit->host, unit->arena, pattern);
+        struct words paths = host_glob(unit->host, unit->arena, pattern);
+        if (access(named, R_OK) != 0 && errno == EACCES) denied = named;
+        for (size_t k = 0; k < paths.count; k++) {
+            struct bytes text = host_read(unit->arena, word_string(&paths, k));
+            if (text.data != NULL)
+                host_read_variables(unit->arena, (const char *)text.data, &unit->variables);
+        }
+    }
+    return denied;
+}
+
+bool host_read_unit(struct host *host, struct arena *arena, const char *name, struct launch *launch,
+                    struct host_member *member)
+{
+    const char *sign = strchr(name, '@'), *ending = strrchr(name, '.');
+    if (ending == NULL || (sign != NULL && sign + 1 >= ending)) return false;
+    struct unit unit = {
+        .host = host, .arena = arena, .name = name, .command = "", .directory = "/", .output = ""};
+    unit.prefix = arena_string(arena, bytes_of(name, (size_t)((sign != NULL ? sign : ending) - name)));
+    unit.instance = sign == NULL ? "" : arena_string(arena, bytes_of(sign + 1, (size_t)(ending - sign - 1)));
+    const char *template = sign == NULL ? name : arena_printf(arena, "%s@.service", unit.prefix);
+    const char *path = find_unit_file(&unit, name);
+    if (path == NULL) path = find_unit_file(&unit, template);
+    if (path == NULL) return false;
+    read_unit_file(&unit, path);
+    read_drop_ins(&unit, template);
+    /* The files of other services are none of our business. */
+    bool is_named = strcmp(unit.prefix, "etcd") == 0 && unit.command[0] != 0;
+    if (!is_named && strstr(unit.command, "etcd") == NULL) return false;
+    const char *denied = read_environment_files(&unit);
+    struct words command = {0};
+    host_split_command(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
+    *launch = (struct launch){.variables = unit.variables, .directory = unit.directory};
+    /* A script that starts the member passes on the variables. */
+    if (!launch_take_command(launch, arena, &command) && !is_named) return false;
+    const char *errors =
+        unit.errors == NULL || strcmp(unit.errors, "inherit") == 0 ? unit.output : unit.errors;
+    if (strstr(errors, ":/") != NULL)
+        member->log_file = host_path(host, member->arena, strchr(errors, ':') + 1);
+    member->origin = arena_printf(member->arena, "%s", path);
+    member->unit = arena_printf(member->arena, "%s", name);
+    member->denied = arena_printf(member->arena, "%s", denied);
+    return true;
+}
+
+static void take_units(struct host *host, struct arena *arena, const char *pattern, struct words *seen)
+{
+    struct words paths = host_glob(host, arena, pattern);
+    for (size_t i = 0; i < paths.count; i++) {
+        char target[PATH_MAX] = "";
+        const char *name = host_base_name(word_string(&paths, i));
+        /* A link with another name is an alias. */
+        if (readlink(word_string(&paths, i), target, sizeof(target) - 1) > 0 && strchr(name, '@') == NULL)
+            name = host_base_name(target);
+        if (host_variable(seen, name) != NULL) continue;
+        words_add(seen, arena, bytes_from_string(arena_printf(arena, "%s=", name)));
+        struct launch launch;
+        struct host_member member = launch_new_member("");
+        if (host_read_unit(host, arena, name, &launch, &member))
+            host_add(host, &launch, &member);
+        else
+            arena_free(member.arena);
+    }
+}
+
+/* The administrator's own units may have any name. */
+void host_find_units(struct host *host, struct arena *arena)
+{
+    struct words seen = {0};
+    take_units(host, arena, "/etc/systemd/system/*.wants/*etcd*.service", &seen);
+    for (size_t i = 0; i < FOLDERS; i++)
+        take_units(host, arena, arena_printf(arena, "%s/%s.service", folders[i], i == 0 ? "*" : "*etcd*"),
+                   &seen);
+}
+
+/* ---- Files that nothing is known to use ---- */
+
+static void take_file(struct host *host, struct arena *arena, const char *path, bool is_yaml)
+{
+    struct launch launch = {.directory = "/"};
+    struct bytes text = host_read(arena, path);
+    if (text.data == NULL) {
+        host_note_denied(host, path);
+        return;
+    }
+    if (is_yaml) {
+        const struct document_value *file = host_read_yaml(arena, path);
+        if (host_yaml_entry(file, "listen-client-urls") == NULL && host_yaml_entry(file, "data-dir") == NULL)
+            return;
+        const char *flag = arena_printf(arena, "--config-file=%s", path + strlen(host->root));
+        words_add(&launch.arguments, arena, bytes_from_string(flag));
+    } else {
+        host_read_variables(arena, (const char *)text.data, &launch.variables);
+        if (host_variable(&launch.variables, "ETCD_LISTEN_CLIENT_URLS") == NULL) return;
+    }
+    struct host_member member = launch_new_member(path);
+    host_add(host, &launch, &member);
+}
+
+void host_find_files(struct host *host, struct arena *arena)
+{
+    static const char *const patterns[] = {"/etc/etcd/*.yml",   "/etc/etcd/*.yaml",    "/etc/etcd.y*ml",
+                                           "/etc/default/etcd", "/etc/etcd/etcd.conf", "/etc/etcd.env"};
+    const char *folder = host_path(host, arena, "/etc/etcd");
+    if (access(folder, R_OK | X_OK) != 0) host_note_denied(host, folder);
+    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++) {
+        struct words paths = host_glob(host, arena, patterns[i]);
+        for (size_t k = 0; k < paths.count; k++)
+            take_file(host, arena, word_string(&paths, k), strstr(patterns[i], ".y") != NULL);
+    }
+}

@@ -1,0 +1,98 @@
+/* host: the members of etcd that run on this host, or are set up to, and how to connect to them.
+ *
+ * They are found in the running processes, in the manifests of static pods (kubeadm, RKE2), in the files of
+ * k3s, in systemd's units with their environment files, and in etcd's own YAML files. Proxies and gateways are
+ * not members. The same member in several places counts once, and its process knows best.
+ *
+ * All paths in the results can be opened by this program: they begin with the root, and those of a container
+ * are translated. Nothing is written. A host belongs to one thread at a time. */
+#ifndef HOST_HOST_H
+#define HOST_HOST_H
+
+#include "base/arena.h"
+
+#include <sys/types.h>
+
+/* The variable that names the folder in which the host's files are mounted, as in a debugging container. */
+#define HOST_ROOT_VARIABLE "HOST_ROOT"
+
+enum { HOST_MEMBERS_MAX = 16 };
+
+/* The options of a member that matter here. host_setting_name gives their flags. */
+enum host_setting {
+    HOST_NAME,
+    HOST_DATA_DIR,
+    HOST_WAL_DIR,
+    HOST_LISTEN_URLS,
+    HOST_ADVERTISE_URLS,
+    HOST_PEER_URLS,
+    HOST_INITIAL_CLUSTER,
+    HOST_CERT,
+    HOST_KEY,
+    HOST_CA,
+    HOST_CERT_AUTH,
+    HOST_AUTO_TLS,
+    HOST_PEER_CERT,
+    HOST_PEER_KEY,
+    HOST_PEER_CA,
+    HOST_LOG_OUTPUTS,
+    HOST_CONFIG_FILE,
+    HOST_SETTINGS,
+};
+
+/* No text is NULL; "": none, or not known. */
+struct host_member {
+    struct arena *arena;
+    const char *origin; /* where it was found: "process 812", or a file */
+    const char *settings[HOST_SETTINGS];
+    const char *client_cert, *client_key; /* named for etcdctl in its environment */
+    const char *denied;                   /* a file with its settings that this user may not read */
+    const char *unit;                     /* of systemd */
+    const char *log_file;
+    const char *log_pattern; /* of a container's log files, for host_glob */
+    const char *program;     /* as the kernel names it */
+    bool is_pod;
+    int pid;      /* 0: it does not run */
+    int last_pid; /* at an earlier scan */
+    /* Anybody can start a process with any flags. Unless root, this user or systemd has started it, only
+     * files that its user may read are taken. */
+    bool is_strangers;
+    uid_t user;
+    gid_t group;
+    bool has_own_network; /* its addresses are those of a container */
+};
+
+struct host {
+    char *root;   /* "": the real one */
+    char *denied; /* a place that may describe a member, but which this user may not read; or NULL */
+    struct host_member members[HOST_MEMBERS_MAX]; /* running ones first, then those with data */
+    size_t count;
+};
+
+/* `root` may be NULL. Reads nothing yet. */
+void host_init(struct host *host, const char *root);
+void host_deinit(struct host *host);
+/* Finds the members, which takes milliseconds. A process of the last scan that has ended stays as a member
+ * that does not run. Earlier pointers into the host become invalid. */
+void host_scan(struct host *host);
+
+const char *host_setting_name(enum host_setting setting);
+/* The member that has the port of this endpoint or of this peer URL; NULL: none of this host. Either may be "".
+ * It may ask the resolver. */
+const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *peer_url);
+
+/* How to connect. Texts are in the arena; "": none. */
+struct host_access {
+    const char *endpoint; /* always an address of this host, or of a container on it */
+    const char *ca, *cert, *key;
+    const char *note; /* one line that says what was taken, or what is missing */
+    bool is_complete; /* nothing is missing */
+};
+
+/* Chooses the member that a user who names no endpoint means. Returns false if there is none or, unless it
+ * `insists`, if the default endpoint answers without TLS. To find that out it may connect there, but nowhere
+ * else. */
+bool host_choose(const struct host *host, const char *default_endpoint, bool insists, struct arena *arena,
+                 struct host_access *access);
+
+#endif

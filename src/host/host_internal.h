@@ -1,0 +1,114 @@
+/* What the files of this folder share: files.c reads below the root, launch.c turns a command line into a
+ * member, find_*.c look in one kind of place each, address.c and credentials.c serve access.c. */
+#ifndef HOST_HOST_INTERNAL_H
+#define HOST_HOST_INTERNAL_H
+
+#include "base/flag.h"
+#include "base/yaml_document.h"
+#include "host/host.h"
+
+/* ---- files.c ---- */
+
+/* The path below the root. */
+const char *host_path(const struct host *host, struct arena *arena, const char *path);
+/* The paths below the root that match the pattern, sorted. */
+struct words host_glob(const struct host *host, struct arena *arena, const char *pattern);
+/* The content of a regular file, up to a MiB, without a byte order mark. data is NULL with errno set if it
+ * cannot be read; otherwise a zero follows it. */
+struct bytes host_read(struct arena *arena, const char *path);
+/* Appends the whole lines among the last `most` bytes. Returns 0 or an errno. */
+int host_read_tail(const char *path, size_t most, struct buf *out);
+/* NULL with errno set if the file cannot be read or is no YAML. */
+const struct document_value *host_read_yaml(struct arena *arena, const char *path);
+/* Both accept NULL. NULL and "": there is no such entry. */
+const struct document_value *host_yaml_entry(const struct document_value *block, const char *key);
+const char *host_yaml_text(const struct document_value *block, const char *key);
+/* Call this after a read has failed: notes the path if errno says that root could read it. */
+void host_note_denied(struct host *host, const char *path);
+/* Appends what journalctl prints with these arguments (NULL terminated). Gives up after some seconds. */
+void host_journal(const struct host *host, const char *const *arguments, struct buf *out);
+/* The parts between the separators, without blanks around them and without empty ones. */
+struct words host_split(struct arena *arena, struct bytes text, char separator);
+const char *host_base_name(const char *path);
+bool host_starts_with(const char *text, const char *start);
+
+/* ---- command_line.c ---- */
+
+enum command_syntax {
+    SYNTAX_WORDS,   /* quotes and backslashes */
+    SYNTAX_SYSTEMD, /* and variables */
+    SYNTAX_SHELL,   /* and several commands, with the word ";" between them */
+};
+
+/* `variables` has items "NAME=value", of which the last one counts. NULL: not set. */
+const char *host_variable(const struct words *variables, const char *name);
+void host_split_command(struct arena *arena, const char *text, enum command_syntax syntax,
+                        const struct words *variables, struct words *words);
+/* Adds the assignments of an environment file. */
+void host_read_variables(struct arena *arena, const char *text, struct words *variables);
+
+/* ---- launch.c ---- */
+
+/* How a member is started. */
+struct launch {
+    struct words arguments, variables;
+    const char *directory; /* NULL: not known */
+    /* In a container: pairs of a path there and the path on the host, which may be "". */
+    bool is_contained;
+    struct words mounts;
+    const char *process_root; /* "/proc/812/root" below the root; or NULL */
+};
+
+/* Whether the file is a server of etcd, by its name. */
+bool host_is_server(const char *program);
+/* Finds the server in a command, also behind a shell, a program such as nice, or docker run. Returns false if
+ * it starts none. */
+bool launch_take_command(struct launch *launch, struct arena *arena, const struct words *command);
+/* A member with a new arena and nothing else. */
+struct host_member launch_new_member(const char *origin);
+/* Fills the settings as etcd would read them. Returns false if this is no member. */
+bool launch_describe(const struct launch *launch, const struct host *host, struct host_member *member);
+bool host_member_may_read(const struct host_member *member, const char *path);
+
+/* ---- host.c, find_*.c ---- */
+
+/* Takes the member and describes it. If it is known already, this only adds what was not known. */
+void host_add(struct host *host, const struct launch *launch, struct host_member *member);
+void host_find_processes(struct host *host, struct arena *arena);
+void host_find_pods(struct host *host, struct arena *arena);
+void host_find_k3s(struct host *host, struct arena *arena);
+void host_find_units(struct host *host, struct arena *arena);
+void host_find_files(struct host *host, struct arena *arena);
+/* Reads a unit with its drop-ins. Returns false if it starts no member. `member` gets what concerns its log. */
+bool host_read_unit(struct host *host, struct arena *arena, const char *unit, struct launch *launch,
+                    struct host_member *member);
+/* The process of root that has `name` in its name and `command` as its first argument; 0: none. */
+int host_find_program(const struct host *host, struct arena *arena, const char *name, const char *command,
+                      struct words *arguments);
+
+/* ---- address.c ---- */
+
+struct host_url {
+    const char *scheme, *name, *port; /* name: without brackets; for a socket: its path, and port is "" */
+    bool is_secure, is_socket;
+};
+
+struct host_url host_url_parse(struct arena *arena, const char *text);
+const char *host_url_text(struct arena *arena, const struct host_url *url);
+bool host_is_wildcard(const char *name);
+bool host_is_loopback(const char *name);
+/* Whether the name stands for addresses of this host only. It may ask the resolver. */
+bool host_is_own(const char *name);
+/* Whether the address is in the network of one of this host's bridges or virtual links. */
+bool host_is_attached(const char *address);
+
+/* ---- credentials.c ---- */
+
+/* Whether a client accepts the member's certificate for this name. True if the certificate cannot be read. */
+bool host_certificate_names(const struct host_member *member, const char *name);
+/* Sets ca, cert and key. Returns a file that is needed but that this user may not read, or NULL. */
+const char *host_find_credentials(const struct host_member *member, struct arena *arena,
+                                  struct host_access *access);
+bool host_wants_certificate(const struct host_member *member);
+
+#endif

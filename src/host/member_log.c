@@ -1,0 +1,360 @@
+#include "host/member_log.h"
+
+#include "base/duration.h"
+#include "host/host_internal.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    TAIL_SIZE = 512 * 1024,
+    LINE_MAX_SIZE = 64 * 1024,
+    FOLD_REACH = 12, /* different lines that may stand between two that are folded */
+    YEAR_MAX = 2200,
+};
+
+/* ---- Parts of a line ---- */
+
+/* Reads "2026-01-02T03:04:05.678+0100" and its relatives. Returns the end, or NULL. */
+static const char *read_time(const char *text, int64_t *wall)
+{
+    struct tm time = {.tm_isdst = -1};
+    const char *at = isdigit((unsigned char)text[0]) ? strptime(text, "%Y-%m-%d", &time) : NULL;
+    at = at != NULL && (*at == 'T' || *at == ' ') ? strptime(at + 1, "%H:%M:%S", &time) : NULL;
+    if (at == NULL || time.tm_year < 70 || time.tm_year > YEAR_MAX - 1900) return NULL;
+    int64_t part = 0, unit = SECOND;
+    if (*at == '.')
+        for (at++; isdigit((unsigned char)*at); at++) part += (*at - '0') * (unit /= 10);
+    const char *zone_end = *at == 'Z' || *at == '+' || *at == '-' ? strptime(at, "%z", &time) : NULL;
+    long offset = time.tm_gmtoff;
+    *wall = (zone_end != NULL ? timegm(&time) - offset : mktime(&time)) * SECOND + part;
+    return zone_end != NULL ? zone_end : at;
+}
+
+static enum log_level level_of(const char *word)
+{
+    switch (tolower((unsigned char)word[0])) {
+    case 'd':
+        return tolower((unsigned char)word[1]) == 'p' ? LOG_FATAL : LOG_DEBUG;
+    case 'w':
+        return LOG_WARN;
+    case 'e':
+        return LOG_ERROR;
+    case 'c':
+    case 'f':
+    case 'p':
+        return LOG_FATAL;
+    default:
+        return LOG_INFO;
+    }
+}
+
+static const char *copy(struct member_log *log, const char *text)
+{
+    return arena_string(log->arena, bytes_from_string(text));
+}
+
+static void add_field(struct buf *out, const char *name, const json_t *value)
+{
+    char *encoded = json_is_string(value) ? NULL : json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+    const char *text = json_is_string(value) ? json_string_value(value) : encoded;
+    if (text != NULL && text[0] != 0) buf_printf(out, "%s%s=%s", out->size > 0 ? "  " : "", name, text);
+    free(encoded);
+}
+
+static const char *text_of(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text == NULL ? "" : text;
+}
+
+static void take_fields(struct member_log *log, json_t *fields, struct member_log_line *line)
+{
+    static const char known[] = " level ts msg caller logger stacktrace error ";
+    struct buf details = {0}, word = {0};
+    const char *name;
+    json_t *value;
+    line->error = copy(log, text_of(fields, "error"));
+    add_field(&details, "error", json_object_get(fields, "error"));
+    json_object_foreach(fields, name, value)
+    {
+        buf_clear(&word);
+        buf_printf(&word, " %s ", name);
+        if (strstr(known, buf_string(&word)) == NULL) add_field(&details, name, value);
+    }
+    line->details = copy(log, buf_string(&details));
+    buf_deinit(&details);
+    buf_deinit(&word);
+}
+
+/* NULL if the text is no JSON object. Counters may be beyond the integers of jansson. */
+static json_t *read_object(const char *text)
+{
+    if (text[0] != '{') return NULL;
+    json_t *object = json_loads(text, 0, NULL);
+    return object != NULL ? object : json_loads(text, JSON_DECODE_INT_AS_REAL, NULL);
+}
+
+/* ---- Formats ---- */
+
+static bool take_json(struct member_log *log, const char *text, struct member_log_line *line)
+{
+    json_t *object = read_object(text);
+    bool fits = json_is_string(json_object_get(object, "msg"));
+    if (fits) {
+        double seconds = json_number_value(json_object_get(object, "ts"));
+        if (seconds > 0 && seconds < UINT32_MAX) line->wall = (int64_t)(seconds * 1e9);
+        (void)read_time(text_of(object, "ts"), &line->wall);
+        line->level = level_of(text_of(object, "level"));
+        line->message = copy(log, text_of(object, "msg"));
+        take_fields(log, object, line);
+    }
+    json_decref(object);
+    return fits;
+}
+
+/* After the time: "\twarn\tetcdserver/util.go:170\tMESSAGE\t{FIELDS}", or " W | etcdserver: MESSAGE". */
+static bool take_timed(struct member_log *log, const char *text, struct member_log_line *line)
+{
+    const char *rest = read_time(text, &line->wall);
+    if (rest != NULL && rest[0] == ' ' && rest[1] != 0 && host_starts_with(rest + 2, " | ")) {
+        line->level = level_of(rest + 1);
+        line->message = copy(log, rest + 5);
+        return true;
+    }
+    if (rest == NULL || rest[0] != '\t') return false;
+    struct words parts = host_split(log->arena, bytes_from_string(rest), '\t');
+    if (parts.count < 2) return false;
+    json_t *fields = parts.count > 2 ? read_object(word_string(&parts, parts.count - 1)) : NULL;
+    line->level = level_of(word_string(&parts, 0));
+    line->message = word_string(&parts, parts.count - (fields != NULL ? 2 : 1));
+    if (fields != NULL) take_fields(log, fields, line);
+    json_decref(fields);
+    return true;
+}
+
+/* time="..." level=fatal msg="MESSAGE" */
+static bool take_logrus(struct member_log *log, const char *text, struct member_log_line *line)
+{
+    const char *level = strstr(text, " level="), *message = strstr(text, " msg=");
+    if (!host_starts_with(text, "time=\"") || level == NULL || message == NULL) return false;
+    (void)read_time(text + strlen("time=\""), &line->wall);
+    line->level = level_of(level + strlen(" level="));
+    message += strlen(" msg=");
+    size_t size = strlen(message);
+    bool is_quoted = size >= 2 && message[0] == '"' && message[size - 1] == '"';
+    line->message =
+        arena_string(log->arena, is_quoted ? bytes_of(message + 1, size - 2) : bytes_of(message, size));
+    return true;
+}
+
+/* What a program prints when it dies, and what systemd says then. */
+static void take_plain(struct member_log *log, const char *text, struct member_log_line *line)
+{
+    static const char *const fatal[] = {"panic: ", "fatal error: ", "flag provided but not defined",
+                                        "invalid value ", "invalid boolean value "};
+    line->message = copy(log, text);
+    for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++)
+        if (host_starts_with(text, fatal[i])) line->level = LOG_FATAL;
+    if (strstr(text, ": Assertion ") != NULL) line->level = LOG_FATAL;
+    if (strstr(text, "Failed with result") != NULL || strstr(text, "Main process exited") != NULL ||
+        strstr(text, "Failed at step") != NULL)
+        line->level = LOG_ERROR;
+}
+
+/* Removes "TIME stderr F " of the kubelet, "TIME HOST NAME[PID]: " of the journal, or Docker's object. Returns
+ * the line itself. *is_partial: the kubelet has cut it, and the next line goes on. */
+static const char *unwrap(struct member_log *log, const char *text, int64_t *wall, bool *is_partial)
+{
+    if (host_starts_with(text, "{\"log\":")) {
+        json_t *object = read_object(text);
+        const char *inner = text_of(object, "log");
+        (void)read_time(text_of(object, "time"), wall);
+        if (object != NULL) text = arena_string(log->arena, bytes_of(inner, strcspn(inner, "\r\n")));
+        json_decref(object);
+        return text;
+    }
+    const char *rest = read_time(text, wall);
+    if (rest == NULL || rest[0] != ' ') return text;
+    if ((host_starts_with(rest, " stderr ") || host_starts_with(rest, " stdout ")) && rest[8] != 0) {
+        *is_partial = rest[8] == 'P';
+        return rest + 9 + (rest[9] == ' ');
+    }
+    const char *name = strchr(rest + 1, ' '), *end = name == NULL ? NULL : strchr(name + 1, ' ');
+    return end != NULL && end[-1] == ':' ? end + 1 : text;
+}
+
+static void take_line(struct member_log *log, const char *text, int64_t wall)
+{
+    if (text[strspn(text, " \t")] == 0) return;
+    struct member_log_line line = {.wall = wall, .level = LOG_INFO, .error = "", .details = "", .count = 1};
+    if (!take_json(log, text, &line) && !take_timed(log, text, &line) && !take_logrus(log, text, &line))
+        take_plain(log, text, &line);
+    /* A line without a time, such as one of a stack trace, belongs to the one before it. */
+    if (line.wall == 0 && log->count > 0) line.wall = log->lines[log->count - 1].wall;
+    line.first_wall = line.wall;
+    log->lines[log->count++] = line;
+}
+
+static void make_room(struct member_log *log)
+{
+    if (log->arena == NULL) log->arena = arena_new();
+    log->lines = arena_alloc(log->arena, (MEMBER_LOG_LINES_MAX + 1) * sizeof(*log->lines));
+}
+
+void member_log_parse(struct member_log *log, struct bytes text)
+{
+    struct buf framed = {0}, whole = {0};
+    make_room(log);
+    size_t at = text.size;
+    for (size_t lines = 0; at > 0; at--)
+        if (text.data[at - 1] == '\n' && at < text.size && ++lines == MEMBER_LOG_LINES_MAX) break;
+    while (at < text.size) {
+        const uint8_t *start = text.data + at, *end = memchr(start, '\n', text.size - at);
+        size_t size = end == NULL ? text.size - at : (size_t)(end - start);
+        at += size + 1;
+        /* A file that was cut while it was open begins with zeros. */
+        for (; size > 0 && *start == 0; size--) start++;
+        if (size > 0 && start[size - 1] == '\r') size--;
+        buf_clear(&framed);
+        buf_append(&framed, start, size < LINE_MAX_SIZE ? size : LINE_MAX_SIZE);
+        int64_t wall = 0;
+        bool is_partial = false;
+        buf_append_string(&whole, unwrap(log, buf_string(&framed), &wall, &is_partial));
+        if (is_partial && whole.size < LINE_MAX_SIZE && at < text.size) continue;
+        take_line(log, buf_string(&whole), wall);
+        buf_clear(&whole);
+    }
+    buf_deinit(&framed);
+    buf_deinit(&whole);
+}
+
+/* ---- Folding ---- */
+
+static bool differ_only_in_numbers(const char *a, const char *b)
+{
+    for (; *a != 0 && *b != 0; a++, b++) {
+        if (isdigit((unsigned char)*a) && isdigit((unsigned char)*b)) {
+            a += strspn(a, "0123456789.") - 1;
+            b += strspn(b, "0123456789.") - 1;
+        } else if (*a != *b) {
+            return false;
+        }
+    }
+    return *a == *b;
+}
+
+static bool is_repeat(const struct member_log_line *a, const struct member_log_line *b)
+{
+    return a->level == b->level && differ_only_in_numbers(a->message, b->message) &&
+           differ_only_in_numbers(a->error, b->error);
+}
+
+void member_log_fold(struct member_log *log)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < log->count; i++) {
+        struct member_log_line line = log->lines[i];
+        for (size_t at = kept; at > 0 && kept - at < FOLD_REACH; at--) {
+            struct member_log_line *earlier = &log->lines[at - 1];
+            if (!is_repeat(earlier, &line)) continue;
+            line.count += earlier->count;
+            line.first_wall = earlier->first_wall;
+            memmove(earlier, earlier + 1, (kept-- - at) * sizeof(line));
+            break;
+        }
+        log->lines[kept++] = line;
+    }
+    log->count = kept;
+}
+
+/* ---- Sources ---- */
+
+static void read_file(struct member_log *log, const char *path)
+{
+    int failure = host_read_tail(path, TAIL_SIZE, &log->text);
+    log->source = copy(log, path);
+    if (failure == EACCES)
+        log->problem = arena_printf(log->arena, "%s needs sudo", path);
+    else if (failure != 0)
+        log->problem = arena_printf(log->arena, "%s: %s", path, strerror(failure));
+}
+
+/* Each start of a container has a file. The one before the newest shows how the last run ended. */
+static bool read_container(struct member_log *log, const struct host *host, const char *pattern)
+{
+    struct words paths = host_glob(host, log->arena, pattern);
+    struct {
+        const char *path;
+        int64_t written;
+    } newest = {NULL, 0}, before = newest;
+    for (size_t i = 0; i < paths.count; i++) {
+        struct stat status;
+        if (stat(word_string(&paths, i), &status) != 0) continue;
+        __typeof__(newest) file = {word_string(&paths, i),
+                                   status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec};
+        if (file.written >= newest.written)
+            before = newest, newest = file;
+        else if (file.written >= before.written)
+            before = file;
+    }
+    if (before.path != NULL) (void)host_read_tail(before.path, TAIL_SIZE / 2, &log->text);
+    if (newest.path != NULL) read_file(log, newest.path);
+    return newest.path != NULL;
+}
+
+/* In the journal of k3s, most lines are those of Kubernetes. */
+static void keep_lines_of_etcd(struct member_log *log)
+{
+    static const char *const signs[] = {"{\"level\"", "etcd", "level=fatal", "systemd[", "panic: "};
+    struct words lines = host_split(log->arena, buf_bytes(&log->text), '\n');
+    buf_clear(&log->text);
+    for (size_t i = 0; i < lines.count; i++) {
+        bool fits = false;
+        for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]); k++)
+            fits |= strstr(word_string(&lines, i), signs[k]) != NULL;
+        if (fits) buf_printf(&log->text, "%s\n", word_string(&lines, i));
+    }
+}
+
+static void read_journal(struct member_log *log, const struct host *host, const struct host_member *member)
+{
+    const char *const arguments[] = {arena_printf(log->arena, "--unit=%s", member->unit),
+                                     arena_printf(log->arena, "--lines=%d", MEMBER_LOG_LINES_MAX), NULL};
+    host_journal(host, arguments, &log->text);
+    if (!host_is_server(member->program)) keep_lines_of_etcd(log);
+    log->source = arena_printf(log->arena, "journalctl -u %s", member->unit);
+    log->problem = log->text.size > 0
+                       ? NULL
+                       : arena_printf(log->arena, "%s %s", log->source,
+                                      geteuid() == 0 ? "has no lines" : "needs sudo, or has no lines");
+}
+
+void member_log_read(struct member_log *log, const struct host *host, const struct host_member *member)
+{
+    log->arena = arena_new();
+    log->source = "";
+    if (member->log_file[0] != 0) {
+        read_file(log, member->log_file);
+    } else if (member->log_pattern[0] != 0 && !read_container(log, host, member->log_pattern)) {
+        log->problem = arena_printf(log->arena, "%s%s %s", host->root, member->log_pattern,
+                                    geteuid() == 0 ? "matches no file" : "needs sudo");
+    }
+    if (log->text.size == 0 && member->unit[0] != 0) read_journal(log, host, member);
+    member_log_parse(log, buf_bytes(&log->text));
+    if (log->count == 0 && log->problem == NULL)
+        log->problem = log->source[0] != 0 ? arena_printf(log->arena, "%s is empty", log->source)
+                                           : "it logs to a terminal or a pipe, or only root can see where";
+}
+
+void member_log_deinit(struct member_log *log)
+{
+    arena_free(log->arena);
+    buf_deinit(&log->text);
+    *log = (struct member_log){0};
+}

@@ -1,0 +1,419 @@
+#include "host/postmortem.h"
+
+#include "base/duration.h"
+#include "host/host_internal.h"
+#include "host/member_log.h"
+#include "net/loop.h"
+#include "triage/units.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+enum {
+    KERNEL_LOG_MAX = 4 * 1024 * 1024,
+    KERNEL_RECORD_MAX = 8192,
+    DISK_FULL_BYTES = 64 * 1000 * 1000, /* the next segment of the log does not fit */
+};
+
+/* Clocks of the kernel and of the journal may differ a little. */
+#define CLOCK_SLACK (5 * SECOND)
+
+/* What a line of the log means. The first row of which a sign occurs counts. */
+static const struct reason {
+    const char *signs; /* separated by | */
+    const char *text, *advice;
+    bool wants_start; /* after the advice, the member is started again */
+} reasons[] = {
+    {"no space left on device|disk quota exceeded|the disk is full", "its disk was full",
+     "free space on its disk without deleting anything in the data directory", true},
+    {"permanently removed", "it was removed from the cluster",
+     "if that was not intended, run member add at another member, and start it with a new data directory",
+     false},
+    {"address already in use", "another process has its port", "find that process with ss -ltnp", true},
+    {"cannot assign requested address", "this host lacks an address that it is told to listen on",
+     "correct --listen-client-urls and --listen-peer-urls, or bring up that address", true},
+    {"read-only file system|input/output error", "its disk fails or is read-only",
+     "read dmesg, and repair or mount the file system", true},
+    {"permission denied|operation not permitted", "it may not use one of its files",
+     "give the file that the log names to the member's user", true},
+    {"too many open files", "it ran out of file descriptors", "raise LimitNOFILE or ulimit -n", true},
+    {"out of memory|cannot allocate memory|oom-kill", "it ran out of memory",
+     "raise its memory limit, or free memory on this host", true},
+    {"file already locked|is locked|in use by another", "another process uses its data directory",
+     "stop that process: fuser names it", true},
+    {"cluster ID mismatch|do not belong to its cluster|already been bootstrapped|member count is "
+     "unequal|tocommit(",
+     "its data do not fit its cluster",
+     "check that --data-dir is the right one and is mounted. If the data are lost and the others have a "
+     "quorum, "
+     "replace the member",
+     false},
+    {"crc mismatch|corrupt|checksum|invalid database|freepages|failed to recover|failed to open "
+     "WAL|walpb|wal: |"
+     "snap: |snap.db|max entry size|damaged",
+     "its data are damaged", "change nothing yet: etcdutl doctor on its data directory names the way out",
+     false},
+    {"x509|tls: |.crt|.pem|.key|cert file|key file", "one of its certificates or keys cannot be used",
+     "put right the file that the log names", true},
+    {"flag provided but not defined|invalid value|invalid boolean|failed to verify flags|conflicting "
+     "environment|"
+     "error verifying flags|URLs are not set|--initial-|yaml",
+     "its settings are wrong", "correct the setting that the log names", true},
+    {"received signal|received terminated signal|received interrupt signal", "it was told to stop",
+     "make sure that nobody is working on it", true},
+};
+
+struct inquest {
+    const struct host *host;
+    const struct host_member *member;
+    struct arena *arena;
+    struct member_log log;
+    size_t run; /* the first line of the last run */
+    struct buf evidence;
+};
+
+static void add_line(struct buf *out, const char *label, const char *text)
+{
+    buf_printf(out, "%s: ", label);
+    for (; *text != 0; text++)
+        buf_append_byte(out, (uint8_t)*text < ' ' || *text == 0x7f ? ' ' : (uint8_t)*text);
+    buf_append_byte(out, '\n');
+}
+
+static const char *ago(struct arena *arena, int64_t wall)
+{
+    return wall == 0 ? "" : arena_printf(arena, " %s ago", units_age(clock_wall() - wall).text);
+}
+
+/* ---- The log ---- */
+
+static const char *text_of(struct arena *arena, const struct member_log_line *line)
+{
+    return line->error[0] == 0 ? line->message : arena_printf(arena, "%s: %s", line->message, line->error);
+}
+
+static const struct reason *reason_of(struct arena *arena, const struct member_log_line *line)
+{
+    const char *text = text_of(arena, line);
+    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
+        for (const char *at = reasons[i].signs; *at != 0;) {
+            size_t size = strcspn(at, "|");
+            if (strcasestr(text, arena_string(arena, bytes_of(at, size))) != NULL) return &reasons[i];
+            at += size + (at[size] != 0);
+        }
+    return NULL;
+}
+
+static bool begins_run(const struct member_log_line *line)
+{
+    return host_starts_with(line->message, "Running: ") || strstr(line->message, "etcd Version: ") != NULL ||
+           strcmp(line->message, "starting an etcd server") == 0;
+}
+
+/* Warnings and errors are many in a member that goes on, so only these can be its last words. */
+static bool ends_run(const struct member_log_line *line)
+{
+    static const char *const signs[] = {
+        "permanently removed", "received signal", " signal, shutting down", "verify flags", "verifying flags",
+        "URLs are not set",    "oom-kill",        "Failed at step"};
+    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+        if (strstr(line->message, signs[i]) != NULL) return true;
+    return line->level == LOG_FATAL;
+}
+
+/* The line that tells best how the last run ended; NULL: none does. */
+static const struct member_log_line *last_words(struct inquest *inquest)
+{
+    const struct member_log_line *found = NULL;
+    for (size_t i = inquest->log.count; i-- > inquest->run;) {
+        const struct member_log_line *line = &inquest->log.lines[i];
+        if (!ends_run(line)) continue;
+        if (found != NULL && found->wall - line->wall > CLOCK_SLACK) break;
+        if (reason_of(inquest->arena, line) != NULL) return line;
+        found = line;
+    }
+    return found;
+}
+
+static void show_line(struct inquest *inquest, const char *label, const struct member_log_line *line)
+{
+    struct arena *arena = inquest->arena;
+    add_line(&inquest->evidence, "evidence",
+             arena_printf(arena, "%s%s: %s", label, ago(arena, line->wall), text_of(arena, line)));
+}
+
+/* ---- The kernel ---- */
+
+/* The kernel's last word on having killed the member. */
+struct kill {
+    const char *text; /* NULL: none */
+    int64_t wall;
+};
+
+static void take_kill(const struct inquest *inquest, const char *line, int64_t wall, struct kill *kill)
+{
+    const char *at = strstr(line, "Killed process ");
+    if (at == NULL || wall < kill->wall) return;
+    char *end;
+    long pid = strtol(at + strlen("Killed process "), &end, 10);
+    const struct host_member *member = inquest->member;
+    if (!host_starts_with(end, arena_printf(inquest->arena, " (%s)", member->program))) return;
+    if (member->last_pid != 0 && pid != member->last_pid && inquest->host->count > 1) return;
+    const char *resident = strstr(at, "anon-rss:");
+    double bytes = resident == NULL ? -1 : strtod(resident + strlen("anon-rss:"), NULL) * 1024;
+    kill->wall = wall;
+    kill->text = arena_printf(inquest->arena, "the kernel killed process %ld (%s)%s at %s: %s", pid,
+                              member->program, ago(inquest->arena, wall), units_bytes(bytes).text,
+                              strstr(line, "cgroup") != NULL ? "the memory limit of its container or unit"
+                                                             : "the host had no memory left");
+}
+
+/* Reads records "LEVEL,NUMBER,MICROSECONDS,FLAGS;TEXT". Returns false if the device cannot be opened. */
+static bool read_ring(const struct inquest *inquest, struct kill *kill)
+{
+    struct arena *arena = inquest->arena;
+    struct bytes status = host_read(arena, host_path(inquest->host, arena, "/proc/stat"));
+    const char *boot = status.data == NULL ? NULL : strstr((const char *)status.data, "btime ");
+    int device = boot == NULL
+                     ? -1
+                     : open(host_path(inquest->host, arena, "/dev/kmsg"), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (device < 0) return false;
+    struct buf text = {0};
+    for (ssize_t size = 1; size > 0 && text.size < KERNEL_LOG_MAX;) {
+        size = read(device, buf_reserve(&text, KERNEL_RECORD_MAX), KERNEL_RECORD_MAX);
+        if (size > 0) text.size += (size_t)size;
+    }
+    close(device);
+    struct words lines = host_split(arena, buf_bytes(&text), '\n');
+    buf_deinit(&text);
+    for (size_t i = 0; i < lines.count; i++) {
+        const char *line = word_string(&lines, i), *first = strchr(line, ',');
+        const char *second = first == NULL ? NULL : strchr(first + 1, ',');
+        double seconds =
+            second == NULL ? -1 : strtod(boot + strlen("btime "), NULL) + strtod(second + 1, NULL) / 1e6;
+        if (seconds >= 0 && seconds < UINT32_MAX) take_kill(inquest, line, (int64_t)(seconds * 1e9), kill);
+    }
+    return true;
+}
+
+/* A kill before the last run began is an old story. */
+static struct kill find_kill(const struct inquest *inquest)
+{
+    struct kill kill = {NULL, 0};
+    if (!read_ring(inquest, &kill)) {
+        struct buf text = {0};
+        struct member_log log = {0};
+        (void)host_read_tail(host_path(inquest->host, inquest->arena, "/var/log/kern.log"), KERNEL_LOG_MAX,
+                             &text);
+        host_journal(inquest->host, (const char *const[]){"--dmesg", "--lines=1000", NULL}, &text);
+        member_log_parse(&log, buf_bytes(&text));
+        for (size_t i = 0; i < log.count; i++)
+            take_kill(inquest, log.lines[i].message, log.lines[i].wall, &kill);
+        member_log_deinit(&log);
+        buf_deinit(&text);
+    }
+    int64_t alive = 0; /* when the member itself has last written a line */
+    for (size_t i = inquest->run; i < inquest->log.count; i++)
+        if (i == inquest->run || inquest->log.lines[i].details[0] != 0) alive = inquest->log.lines[i].wall;
+    if (alive == 0) alive = clock_wall() - HOUR;
+    return kill.wall + CLOCK_SLACK >= alive ? kill : (struct kill){NULL, 0};
+}
+
+/* ---- The disk ---- */
+
+/* Returns whether the disk is full. A directory that does not exist yet would be on that of its parent. */
+static bool describe_disk(struct arena *arena, const char *directory, const char *label, struct buf *out)
+{
+    struct statvfs disk;
+    char *path = arena_printf(arena, "%s", directory);
+    while (statvfs(path, &disk) != 0) {
+        char *slash = strrchr(path, '/');
+        if (slash == NULL || slash == path) return false;
+        *slash = 0;
+    }
+    double left = (double)disk.f_bavail * (double)disk.f_frsize;
+    bool lacks_inodes = disk.f_files > 0 && disk.f_favail == 0;
+    add_line(out, label,
+             arena_printf(arena, "disk of %s: %s free of %s%s%s", path, units_bytes(left).text,
+                          units_bytes((double)disk.f_blocks * (double)disk.f_frsize).text,
+                          lacks_inodes ? ", no inodes left" : "",
+                          (disk.f_flag & ST_RDONLY) != 0 ? ", read-only" : ""));
+    return left < DISK_FULL_BYTES || lacks_inodes;
+}
+
+/* Counts the segments of the log, and finds when one was last written. */
+static size_t count_segments(struct arena *arena, const char *directory, int64_t *written)
+{
+    size_t count = 0;
+    DIR *folder = opendir(directory);
+    if (folder == NULL) return 0;
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+        const char *ending = strrchr(entry->d_name, '.');
+        struct stat status;
+        if (ending == NULL || strcmp(ending, ".wal") != 0) continue;
+        count++;
+        bool is_there = stat(arena_printf(arena, "%s/%s", directory, entry->d_name), &status) == 0;
+        if (is_there && status.st_mtime * SECOND > *written) *written = status.st_mtime * SECOND;
+    }
+    closedir(folder);
+    return count;
+}
+
+enum data { DATA_UNKNOWN, DATA_NONE, DATA_PARTIAL, DATA_WHOLE };
+
+static enum data describe_data(struct arena *arena, const struct host_member *member, const char *label,
+                               struct buf *out)
+{
+    const char *directory = member->settings[HOST_DATA_DIR], *log = member->settings[HOST_WAL_DIR];
+    struct stat database;
+    int64_t written = 0;
+    if (directory[0] == 0) return DATA_UNKNOWN;
+    bool has_database = stat(arena_printf(arena, "%s/member/snap/db", directory), &database) == 0;
+    if (!has_database && errno == EACCES) {
+        add_line(out, label, arena_printf(arena, "data directory %s needs sudo", directory));
+        return DATA_UNKNOWN;
+    }
+    size_t segments =
+        count_segments(arena, log[0] != 0 ? log : arena_printf(arena, "%s/member/wal", directory), &written);
+    if (!has_database && segments == 0) {
+        add_line(out, label,
+                 arena_printf(arena, "data directory %s %s", directory,
+                              access(directory, F_OK) == 0 ? "has no data" : "does not exist"));
+        return DATA_NONE;
+    }
+    add_line(out, label,
+             arena_printf(arena, "data directory %s: database %s, %zu WAL %s%s%s", directory,
+                          has_database ? units_bytes((double)database.st_size).text : "MISSING", segments,
+                          segments == 1 ? "file" : "files", written != 0 ? ", written" : "",
+                          ago(arena, written)));
+    return has_database && segments > 0 ? DATA_WHOLE : DATA_PARTIAL;
+}
+
+static bool describe_disks(struct arena *arena, const struct host_member *member, const char *label,
+                           struct buf *out)
+{
+    bool is_full = describe_disk(arena, member->settings[HOST_DATA_DIR], label, out);
+    return describe_disk(arena, member->settings[HOST_WAL_DIR], label, out) || is_full;
+}
+
+void postmortem_write_facts(const struct host_member *member, struct buf *out)
+{
+    struct arena *arena = arena_new();
+    add_line(out, "found in", member->origin);
+    add_line(out, "process", member->pid == 0 ? "none" : arena_printf(arena, "%d", member->pid));
+    for (size_t i = 0; i < HOST_SETTINGS; i++)
+        if (member->settings[i][0] != 0)
+            add_line(out, host_setting_name((enum host_setting)i), member->settings[i]);
+    (void)describe_disks(arena, member, "disk", out);
+    (void)describe_data(arena, member, "data", out);
+    arena_free(arena);
+}
+
+/* ---- The whole ---- */
+
+struct verdict {
+    const char *text, *cause, *advice;
+    bool wants_start;
+};
+
+static struct verdict judge(struct inquest *inquest)
+{
+    struct arena *arena = inquest->arena;
+    const struct member_log *log = &inquest->log;
+    const struct member_log_line *words = last_words(inquest);
+    const struct reason *reason = words == NULL ? NULL : reason_of(arena, words);
+    struct kill kill =
+        words == NULL || strstr(words->message, "oom-kill") != NULL ? find_kill(inquest) : (struct kill){0};
+    if (kill.text != NULL) add_line(&inquest->evidence, "evidence", kill.text);
+    if (words != NULL) show_line(inquest, "it logged", words);
+    if (words == NULL && log->count > 0) show_line(inquest, "last line", &log->lines[log->count - 1]);
+    add_line(&inquest->evidence, "evidence",
+             arena_printf(arena, "log: %s", log->count > 0 ? log->source : log->problem));
+    bool is_full = describe_disks(arena, inquest->member, "evidence", &inquest->evidence);
+    enum data data = describe_data(arena, inquest->member, "evidence", &inquest->evidence);
+    if (kill.text != NULL)
+        return (struct verdict){"the kernel killed it when it was out of memory", kill.text,
+                                "raise its memory limit, or free memory on this host", true};
+    if (reason != NULL)
+        return (struct verdict){reason->text, text_of(arena, words), reason->advice, reason->wants_start};
+    if (words != NULL)
+        return (struct verdict){"it stopped with an error", text_of(arena, words),
+                                "put right what the log names", true};
+    if (is_full)
+        return (struct verdict){"its disk is full", "its log does not say why it ended", reasons[0].advice,
+                                true};
+    if (data == DATA_PARTIAL)
+        return (struct verdict){
+            "a part of its data directory is missing", "files were deleted, or a disk is not mounted",
+            "check the mounts. Then etcdutl doctor on its data directory names the way out", false};
+    if (data == DATA_NONE)
+        return (struct verdict){"it has no data",
+                                "it has never run, its disk is not mounted, or its data were deleted",
+                                "check the mounts. A member that has lost its data must be replaced; only a "
+                                "new one may simply be started",
+                                false};
+    if (log->count == 0)
+        return (struct verdict){"no process runs", "not known without its log", "read its log", true};
+    return (struct verdict){"it ended without a word",
+                            "it was killed (SIGKILL), it crashed, or this host went down",
+                            "look at dmesg and at uptime", true};
+}
+
+static const char *how_to_start(struct arena *arena, const struct host_member *member)
+{
+    if (member->is_pod) return "; the kubelet starts it again by itself (crictl ps -a shows the attempts)";
+    if (member->unit[0] != 0)
+        return arena_printf(arena, ", then start it: systemctl restart %s", member->unit);
+    return ", then start it again";
+}
+
+static void explain(const struct host *host, const struct host_member *member, struct buf *out)
+{
+    struct inquest inquest = {.host = host, .member = member, .arena = arena_new()};
+    struct arena *arena = inquest.arena;
+    const char *name = member->settings[HOST_NAME];
+    member_log_read(&inquest.log, host, member);
+    for (size_t i = 0; i < inquest.log.count; i++)
+        if (begins_run(&inquest.log.lines[i])) inquest.run = i;
+    struct verdict verdict = {NULL,
+                              "it is starting or stopping, or its settings have changed since its start",
+                              "wait for it, and follow its log", false};
+    if (member->pid == 0)
+        verdict = judge(&inquest);
+    else if (inquest.log.count > 0)
+        show_line(&inquest, "last line", &inquest.log.lines[inquest.log.count - 1]);
+    add_line(out, "text",
+             member->pid == 0 ? arena_printf(arena, "%s is down on this host: %s", name, verdict.text)
+                              : arena_printf(arena, "%s is down: process %d runs, but does not listen", name,
+                                             member->pid));
+    buf_append_bytes(out, buf_bytes(&inquest.evidence));
+    add_line(out, "cause", verdict.cause);
+    add_line(out, "advice",
+             arena_printf(arena, "%s%s", verdict.advice,
+                          verdict.wants_start ? how_to_start(arena, member) : ""));
+    buf_deinit(&inquest.evidence);
+    member_log_deinit(&inquest.log);
+    arena_free(arena);
+}
+
+void postmortem_write(const struct host *host, const struct postmortem_subject *subject, struct buf *out)
+{
+    const struct host_member *member = host_member_at(host, subject->endpoint, subject->peer_url);
+    bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || host->denied == NULL);
+    if (subject->is_refused && member != NULL && (is_known || subject->obstacle == NULL)) {
+        explain(host, member, out);
+    } else if (subject->obstacle != NULL) {
+        add_line(out, "text", subject->obstacle);
+        add_line(out, "cause",
+                 "no endpoint was given, and this host does not tell all that a connection needs");
+        add_line(out, "advice",
+                 strstr(subject->obstacle, "sudo") != NULL
+                     ? "run this again with sudo, or give --endpoints, --cacert, --cert and --key"
+                     : "give --endpoints, and for TLS also --cacert, --cert and --key");
+    }
+}
