@@ -135,7 +135,19 @@ static const struct row *batch_get(const struct backend_batch *batch, enum backe
     return row;
 }
 
-static struct row *put_row(struct backend *backend, enum backend_bucket bucket, struct bytes key)
+void backend_observe(struct backend *backend, const struct backend_observer *observer)
+{
+    backend->observer = observer == NULL ? (struct backend_observer){0} : *observer;
+}
+
+static void tell_observer(const struct backend *backend, enum backend_bucket bucket, struct bytes key,
+                          const struct bytes *value)
+{
+    const struct backend_observer *observer = &backend->observer;
+    if (observer->row_changed != NULL) observer->row_changed(observer->context, bucket, key, value);
+}
+
+static void put_row(struct backend *backend, enum backend_bucket bucket, struct bytes key, struct bytes value)
 {
     assert(bucket < BUCKET_COUNT);
     struct backend_batch *batch = backend->active;
@@ -145,19 +157,20 @@ static struct row *put_row(struct backend *backend, enum backend_bucket bucket, 
     batch->operations++;
     struct row *row = rows_at(rows, key, batch->arena);
     row->deleted = false;
-    return row;
+    row->value = value;
+    tell_observer(backend, bucket, key, &value);
 }
 
 void backend_put(struct backend *backend, enum backend_bucket bucket, struct bytes key, struct bytes value)
 {
-    put_row(backend, bucket, key)->value = arena_copy(backend->active->arena, value);
+    put_row(backend, bucket, key, arena_copy(backend->active->arena, value));
 }
 
 void backend_put_blob(struct backend *backend, enum backend_bucket bucket, struct bytes key,
                       struct blob *blob, size_t size)
 {
     assert(size <= blob->size);
-    put_row(backend, bucket, key)->value = bytes_of(blob->data, size);
+    put_row(backend, bucket, key, bytes_of(blob->data, size));
     batch_keep_blob(backend->active, blob);
 }
 
@@ -171,6 +184,7 @@ void backend_delete(struct backend *backend, enum backend_bucket bucket, struct 
     struct row *row = rows_at(rows, key, batch->arena);
     row->value = BYTES_EMPTY;
     row->deleted = true;
+    tell_observer(backend, bucket, key, NULL);
 }
 
 /* ---- reading ---- */
@@ -437,7 +451,8 @@ struct error *backend_start_over(struct backend *backend)
 {
     backend_batch_unref(backend->active);
     backend->active = batch_new();
-    return load(backend);
+    TRY(load(backend));
+    return backend->observer.replaced == NULL ? NULL : backend->observer.replaced(backend->observer.context);
 }
 
 struct error *backend_open(struct fs *fs, const char *path, const struct backend_options *options,
@@ -529,6 +544,8 @@ void backend_set_consistent(struct backend *backend, uint64_t index, uint64_t te
     assert(index >= backend->index);
     backend->index = index;
     backend->term = term;
+    if (backend->observer.entry_applied != NULL)
+        backend->observer.entry_applied(backend->observer.context, index);
 }
 
 size_t backend_pending_operations(const struct backend *backend)

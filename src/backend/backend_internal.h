@@ -3,6 +3,7 @@
 #define BACKEND_BACKEND_INTERNAL_H
 
 #include "backend/backend.h"
+#include "backend/observer.h"
 #include "base/arena.h"
 #include "base/blob.h"
 #include "bolt/bolt.h"
@@ -85,6 +86,7 @@ struct backend {
     struct backend_reader view; /* reads the last committed state */
     struct bolt_bucket buckets[BUCKET_COUNT];
     struct bolt_residency *residency; /* NULL: reads wait for the disk */
+    struct backend_observer observer;
     struct backend_batch *active;
     struct backend_batch *in_flight;
     /* Committed, but not freed yet: freeing its many values would delay the node. */

@@ -56,14 +56,19 @@ int64_t lessor_min_ttl(unsigned election_ticks, int64_t tick)
 
 /* ---- rows ---- */
 
+void lessor_encode_row(struct buf *value, int64_t id, int64_t ttl, int64_t remaining_ttl)
+{
+    wire_uint_field_nonzero(value, FIELD_ID, (uint64_t)id);
+    wire_uint_field_nonzero(value, FIELD_TTL, (uint64_t)ttl);
+    wire_uint_field_nonzero(value, FIELD_REMAINING_TTL, (uint64_t)remaining_ttl);
+}
+
 static void store_row(struct lessor *lessor, const struct lease *lease)
 {
     uint8_t key[8];
     be64_put(key, (uint64_t)lease->id);
     struct buf value = {0};
-    wire_uint_field_nonzero(&value, FIELD_ID, (uint64_t)lease->id);
-    wire_uint_field_nonzero(&value, FIELD_TTL, (uint64_t)lease->ttl);
-    wire_uint_field_nonzero(&value, FIELD_REMAINING_TTL, (uint64_t)lease->remaining_ttl);
+    lessor_encode_row(&value, lease->id, lease->ttl, lease->remaining_ttl);
     backend_put(lessor->backend, BUCKET_LEASE, bytes_of(key, sizeof(key)), buf_bytes(&value));
     buf_deinit(&value);
 }

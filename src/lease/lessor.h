@@ -44,6 +44,8 @@ struct lessor_options {
 
 /* The shortest TTL, in seconds, that survives an election: 3/2 of the election timeout, rounded up. */
 int64_t lessor_min_ttl(unsigned election_ticks, int64_t tick);
+/* Appends the value of a lease's row in the backend. The row's key is the id, in eight bytes, big-endian. */
+void lessor_encode_row(struct buf *value, int64_t id, int64_t ttl, int64_t remaining_ttl);
 
 /* Loads the leases from the backend, which must outlive the lessor. The lessor is not primary at first. Keys
  * are added through lessor_attach while the store is opened. */

@@ -32,10 +32,16 @@ static int64_t time_of(const char *name, const char **rest)
     return timegm(&parts);
 }
 
-static bool is_backup(const char *name)
+int64_t backup_time(const char *name)
 {
     const char *rest = NULL;
-    return time_of(name, &rest) > 0 && *rest == '\0';
+    int64_t seconds = time_of(name, &rest);
+    return seconds > 0 && *rest == '\0' ? seconds : 0;
+}
+
+static bool is_backup(const char *name)
+{
+    return backup_time(name) > 0;
 }
 
 static bool is_part(const char *name)

@@ -28,6 +28,9 @@ struct backup_place {
 
 enum { BACKUP_NAME_SIZE = sizeof("etcd-20260102T030405Z.db") };
 
+/* The time in a file's name, in seconds since 1970; 0 if it is not the name of a backup. */
+int64_t backup_time(const char *name);
+
 struct backup_made {
     char name[BACKUP_NAME_SIZE];
     int64_t at; /* seconds since 1970 */

@@ -1,0 +1,43 @@
+/* plan: chooses the series and the base from which a moment is restored, by trial replays that write nothing. */
+#ifndef ARCHIVE_PLAN_H
+#define ARCHIVE_PLAN_H
+
+#include "archive/replay.h"
+#include "archive/restore.h"
+#include "base/duration.h"
+
+/* A series that is being written lags by about a second, and "now" should be found in it. */
+#define PLAN_LAG_TOLERANCE (2 * SECOND)
+
+/* What lies in the directories. */
+struct plan_stock {
+    struct fs *fs;
+    struct arena *arena;
+    struct series *series;     /* with their files; of each directory the oldest first */
+    struct changes_mark *ends; /* for each of them */
+    size_t count;
+    struct series_file *backups; /* the full ones, oldest first, without positions */
+    size_t backup_count;
+};
+
+struct plan {
+    const struct series *series; /* NULL: the base is a full backup, and there is nothing to replay */
+    struct series_file *base;
+    struct changes_mark at; /* where the replay ends */
+    uint64_t bytes, entries;
+    bool is_partial;    /* leases, users and the compaction are those of an earlier moment */
+    bool is_beyond_end; /* the time lies just after the end of the series */
+};
+
+struct error *plan_take_stock(const struct archive_place *place, struct arena *arena,
+                              struct plan_stock *stock) __attribute__((warn_unused_result));
+/* Errors as for archive_restore. */
+struct error *plan_choose(const struct plan_stock *stock, struct archive_target target, struct plan *plan)
+    __attribute__((warn_unused_result));
+/* Whether the entry belongs to the target's past, given the position before it. */
+bool plan_includes(struct archive_target target, struct changes_position before,
+                   const struct changes_entry *entry);
+/* Later plans do without this plan's base. */
+void plan_drop_base(struct plan_stock *stock, const struct plan *plan);
+
+#endif

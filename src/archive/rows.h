@@ -1,0 +1,25 @@
+/* rows: reads from a database what the archive needs: where it stands, and the changes that a writer has missed. */
+#ifndef ARCHIVE_ROWS_H
+#define ARCHIVE_ROWS_H
+
+#include "archive/changes.h"
+#include "fs/fs.h"
+
+/* The mark of the state, without a time, and the revision up to which its history may be gone; 0: none is. */
+struct error *rows_read_mark(const struct backend_reader *reader, struct changes_mark *mark,
+                             int64_t *compacted) __attribute__((warn_unused_result));
+struct error *rows_read_file_mark(struct fs *fs, const char *path, struct changes_mark *mark)
+    __attribute__((warn_unused_result));
+/* The digest of the last row of this revision; 0 if it has none. */
+struct error *rows_read_digest(const struct backend_reader *reader, int64_t revision, uint32_t *digest)
+    __attribute__((warn_unused_result));
+
+/* Appends the operations of the revision after mark->position, and moves the mark to that partial position. The
+ * caller ends the entry. The revision must exist, and must not be compacted. */
+struct error *rows_add_revision(const struct backend_reader *reader, struct buf *entries,
+                                struct changes_mark *mark) __attribute__((warn_unused_result));
+/* Appends operations that replace everything but the keys. */
+struct error *rows_add_rest(const struct backend_reader *reader, struct buf *entries)
+    __attribute__((warn_unused_result));
+
+#endif
