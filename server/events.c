@@ -34,6 +34,8 @@ static void serve_clients(struct loop *loop, struct loop_task *task)
     (void)loop;
     check->is_published = true;
     if (check->under_way || check->error != NULL || server->is_stopping) return;
+    server->vitals.is_serving = true;
+    vitals_measure(server);
     ports_serve_clients(server);
     tell_init(server);
 }
@@ -47,6 +49,7 @@ static void on_published(void *context)
 static void begin_stop(struct server *server)
 {
     server->is_stopping = true;
+    vitals_measure(server);
     loop_stop(server->control);
 }
 
@@ -122,6 +125,7 @@ static void on_failed(void *context, const struct error *error)
         LOG_AT(server->logger, LOG_FATAL,
                "this member's data do not belong to its cluster; stopping for good",
                LOG_STRING("error", refusal->text));
+        vitals_fail(server, refusal);
         _exit(1);
     }
     if (error_is(error, ERROR_NO_SPACE))
@@ -131,6 +135,7 @@ static void on_failed(void *context, const struct error *error)
     LOG_AT(server->logger, LOG_FATAL,
            "storage failed; stopping so that no write is acknowledged that may be lost",
            LOG_STRING("error", error->text));
+    vitals_fail(server, error);
     _exit(1);
 }
 

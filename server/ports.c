@@ -54,7 +54,7 @@ static struct error *bind_address(struct server *server, struct bound *bound)
         .address = bound->address,
         .loops = for_peers ? &server->peer.loop : loops,
         .loop_count = for_peers ? 1 : server->io_count,
-        .connection_limit = connection_limit(),
+        .connection_limit = server->connection_limit,
         .reuse_port = server->options->socket_reuse_port,
         .on_accept = on_accept,
         .context = bound,
@@ -116,7 +116,8 @@ struct error *ports_bind(struct server *server)
 {
     const struct options *options = server->options;
     bool has_http = *options->listen_client_http_urls != '\0';
-    if (connection_limit() == 0)
+    server->connection_limit = connection_limit();
+    if (server->connection_limit == 0)
         return error_new(ERROR_LIMIT,
                          "file descriptor limit of etcd process is too low; please set higher (more than %d)",
                          RESERVED_DESCRIPTORS);

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/parallel.h"
 #include "config.h"
+#include "server/conditions/conditions.h"
 #include "server/login/password.h"
 #include "server/peer/discovery.h"
 #include "server/startup.h"
@@ -405,6 +406,14 @@ static struct error *make_engine(struct server *server)
     return error;
 }
 
+static struct error *open_data(struct server *server)
+{
+    struct error *error = open_member(server);
+    if (error == NULL) error = make_engine(server);
+    if (error != NULL) vitals_fail_to_start(server, error);
+    return error;
+}
+
 /* This changes the data directory, so everything that may refuse the start comes before it. */
 static struct error *start_engine(struct server *server)
 {
@@ -412,6 +421,7 @@ static struct error *start_engine(struct server *server)
     TRY(startup_defragment(server->options, server->member.backend, server->logger));
     server->member.wal = NULL;
     parallel_leave_half(); /* only the start may take all processors */
+    vitals_start(server);
     engine_start(server->engine);
     return NULL;
 }
@@ -505,8 +515,7 @@ static struct error *start(struct server *server)
     TRY(token_provider_init(&server->tokens, server->options->auth_token, server->logger));
     server->helpers = helper_pool_new(choose_helpers(), HELPER_QUEUE_MAX);
     TRY(open_audit_log(server));
-    TRY(open_member(server));
-    TRY(make_engine(server));
+    TRY(open_data(server));
     connect_metrics(server);
     trace_calls(server);
     make_io(server);
@@ -528,7 +537,7 @@ struct error *server_run(const struct options *options, const struct logger *log
 {
     struct server *server = mem_zalloc(1, sizeof(*server));
     server->options = options;
-    server->logger = logger;
+    server->logger = conditions_open(logger);
     server->memory = arena_new();
     server->was_initialized = member_initialized;
     server->wal_metrics = (struct wal_metrics)WAL_METRICS_INIT;
@@ -543,7 +552,7 @@ struct error *server_run(const struct options *options, const struct logger *log
         .engine = server->engine,
         .period = options->auto_compaction_period,
         .revisions = options->auto_compaction_revisions,
-        .logger = logger,
+        .logger = server->logger,
     });
     /* The initial check also runs the loop, and may have used up its loop_stop. */
     if (!server->is_stopping) loop_run(server->control);
@@ -554,5 +563,6 @@ struct error *server_run(const struct options *options, const struct logger *log
     security_deinit(&server->security);
     arena_free(server->memory);
     free(server);
+    conditions_close();
     return error;
 }

@@ -26,6 +26,7 @@
 #include "server/services/service.h"
 #include "server/tracing/tracer.h"
 #include "server/upkeep/auto_maintenance.h"
+#include "server/vitals.h"
 
 enum {
     IO_LOOPS_MAX = 8,
@@ -89,6 +90,8 @@ struct server {
     struct peer_io peer;
     struct bound bound[LISTENERS_MAX];
     size_t bound_count;
+    size_t connection_limit; /* for each of them */
+    struct vitals vitals;
     struct security security;
     bool was_initialized; /* the data directory contained a member at startup */
     struct http_router metrics_router;

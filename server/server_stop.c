@@ -145,6 +145,7 @@ struct error *server_stop(struct server *server)
     drain_connections(server);
     upkeep_stop(server);
     struct error *error = engine_stop(server->engine);
+    vitals_stop(server);
     halt_peers(server);
     loop_run_once(server->control, 0); /* run the last callback of the compactor */
     compactor_free(server->compactor);

@@ -1,5 +1,5 @@
 /* upkeep: regularly removes old files, releases the memory of pages that were read, and watches what the
- * member could run out of: disk space, file descriptors and locked memory. */
+ * member could run out of: file descriptors and locked memory. */
 #include "server/server_internal.h"
 
 #include "base/container.h"
@@ -8,24 +8,6 @@
 #include "server/startup.h"
 
 #define UPKEEP_INTERVAL (30 * SECOND)
-#define SPACE_LOW       (4 * WAL_SEGMENT_SIZE)
-
-/* Data directory and log may be on different disks. */
-static void watch_disks(struct server *server)
-{
-    const char *const directories[] = {server->member.directory.snap, server->member.directory.wal};
-    uint64_t least = INT64_MAX;
-    for (size_t i = 0; i < 2; i++) {
-        uint64_t space;
-        struct error *error = fs_space(fs_real(), directories[i], &space);
-        if (error == NULL && space < least) least = space;
-        if (error == NULL && space < SPACE_LOW)
-            log_warn(server->logger, "the disk is nearly full; the member stops when a write fails",
-                     LOG_STRING("path", directories[i]), LOG_UINT("available-bytes", space));
-        error_free(error);
-    }
-    metric_set(&server->metrics.disk_space, (int64_t)least);
-}
 
 /* Writes to files that are open still succeed, but no restart would find them. */
 static void check_files_exist(struct server *server)
@@ -55,7 +37,6 @@ static void upkeep_run(uv_work_t *work)
     if (clock_monotonic() < server->chores_at) return;
     server->chores_at = clock_monotonic() + UPKEEP_INTERVAL;
     backend_forget_pages(server->member.backend); /* what large ranges have read */
-    watch_disks(server);
     descriptors_check(server->logger);
     error = startup_check_locked_memory();
     if (error != NULL)

@@ -158,6 +158,7 @@ void peer_receive(struct peer *peer, struct raft_message *message)
                  LOG_HEX("local-member-id", peers->config.member_id), LOG_HEX("from", peer->id));
         return;
     }
+    peer->link_state.heard_at = loop_now(peers->config.loop);
     share_in_batch(peers, peer->id)->count++;
     raft_messages_append(&peers->batch->messages, raft_message_take(message));
     peer->receiving++;
@@ -389,6 +390,7 @@ static void stop_peer(struct peer *peer)
     peer_pipeline_stop(peer);
     peer_prober_stop(peer);
     peer_witness_stop(peer);
+    peer_conditions_stop(peer);
     peer_forward_stop(peer);
     peer_sendings_stop(peer);
     metric_set(&peer->metrics->active, 0);
@@ -661,6 +663,7 @@ void peers_close(struct peers *peers)
     loop_defer_cancel(peers->config.loop, &peers->hand_in);
     peers->closed = true;
     loop_timer_clear(peers->config.loop, &peers->alive);
+    loop_timer_clear(peers->config.loop, &peers->conditions);
     peer_forward_close(peers);
     peer_rounds_close(peers);
     while (!LIST_EMPTY(&peers->list)) stop_peer(LIST_FIRST(&peers->list));

@@ -4,6 +4,7 @@
  *   peer_stream.c     writers (their GETs to us) and readers (our GETs to them)
  *   peer_pipeline.c   POST /raft
  *   peer_prober.c     round-trip times and versions of the other members
+ *   peer_conditions.c the state of each link; exchanges reports of troubles
  *   peer_forward.c    requests that only the leader can answer
  *   peer_renewals.c   renews many leases for another member
  *   peer_round.c      sends the same request to all members
@@ -45,6 +46,7 @@ enum {
 #define PEER_MEMBERS_BODY_MAX  ((size_t)4 << 20)
 #define PEER_ORIGIN_HEADER     "x-etcd-origin-revision" /* of a response to GET /members, in hex; not in etcd */
 #define PEER_SCHEDULE_PATH     "/members/turns"         /* not in etcd, which answers 404 */
+#define PEER_CONDITIONS_PATH   "/members/conditions"    /* the same */
 #define PEER_PROMOTE_PATH      "/members/promote/"      /* followed by the ID in decimal */
 /* Not in etcd. A member that serves this path says so with the header, in the response that opens a stream. */
 #define PEER_RENEWALS_PATH   "/leases/renewals"
@@ -115,6 +117,21 @@ struct peer_prober {
     char version[PEER_VERSION_SIZE]; /* "": unknown */
 };
 
+/* What is known about the connections to a member, for reports. Times are monotonic. */
+struct peer_link {
+    int64_t begun, measured_at;
+    int64_t heard_at;                      /* when its last message or keepalive arrived */
+    char dial_error[200], send_error[100]; /* the last ones of the reader and the writer of messages */
+    struct peer_socket {
+        uint32_t packets, packets_lost; /* the kernel's counters at the last look */
+        int64_t answered_at;            /* the last look at which it was not retransmitting */
+    } sockets[PEER_STREAMS];            /* of the writers */
+    double packets, packets_lost;       /* older ones count less */
+    struct http1_client *client;        /* sends our reports */
+    bool has_failed;                    /* the last report did not arrive */
+    int64_t told_at, round_trip;        /* of the last report; 0: unknown */
+};
+
 struct peer_witness {
     struct http1_client *client; /* NULL: no question is under way */
     size_t url;
@@ -139,6 +156,7 @@ struct peer {
     struct peer_post posts[PEER_PIPELINE_POSTS];
     struct peer_prober prober;
     struct peer_witness witness;
+    struct peer_link link_state;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
     bool takes_renewals;                                        /* it serves PEER_RENEWALS_PATH */
     bool is_remote; /* a remote (see peer.h), until it appears in the member list */
@@ -190,7 +208,7 @@ struct peers {
     struct loop_deferred hand_in;
     size_t receiving_bytes;
 
-    struct loop_timer alive;
+    struct loop_timer alive, conditions;
     _Atomic(struct peer_metrics_entry *) metrics;
     bool closed;
     bool told_removed;
@@ -260,6 +278,13 @@ void peer_prober_stop(struct peer *peer);
 /* Parses the response to GET /version and appends the two versions. Returns false if it is malformed or the
  * server's version is invalid. */
 bool peer_parse_versions(struct bytes body, struct buf *server, struct buf *cluster);
+
+/* ---- peer_conditions.c ---- */
+
+extern const struct http_handler peer_conditions_handler;
+/* A link has changed: measures all soon, and from then on regularly. */
+void peer_conditions_hurry(struct peers *peers);
+void peer_conditions_stop(struct peer *peer);
 
 /* ---- peer_forward.c ---- */
 

@@ -50,6 +50,8 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
     peer_became_active(peer, stream_names[writer->stream]);
     peer_streams_hurry(peer);
     peer_prober_hurry(peer);
+    peer->link_state.sockets[writer->stream] = (struct peer_socket){.answered_at = clock_monotonic()};
+    peer_conditions_hurry(peers);
     log_info(peers->logger, "established TCP streaming connection with remote peer",
              LOG_STRING("stream-writer-type", stream_names[writer->stream]),
              LOG_STRING("local-member-id", peers->member_id_text),
@@ -61,6 +63,9 @@ static void writer_lost(struct peer_writer *writer, const char *why)
     struct peer *peer = writer->peer;
     writer_detach(writer);
     metric_add(&peer->metrics->sent_failures, 1);
+    if (writer->stream == PEER_STREAM_MESSAGE)
+        snprintf(peer->link_state.send_error, sizeof(peer->link_state.send_error), "%s", why);
+    peer_conditions_hurry(peer->peers);
     log_warn(peer->peers->logger, "lost TCP streaming connection with remote peer",
              LOG_STRING("stream-writer-type", stream_names[writer->stream]),
              LOG_STRING("local-member-id", peer->peers->member_id_text),
@@ -181,6 +186,9 @@ static void reader_attached(struct peer_reader *reader)
 {
     struct peer *peer = reader->peer;
     reader->attached = true;
+    if (reader->stream == PEER_STREAM_MESSAGE) peer->link_state.dial_error[0] = 0;
+    peer->link_state.heard_at = reader->heard_at;
+    peer_conditions_hurry(peer->peers);
     backoff_reset(&reader->backoff);
     peer_codec_init(&reader->codec, reader->stream, peer->id, peer->peers->config.member_id);
     peer_became_active(peer, stream_names[reader->stream]);
@@ -230,6 +238,7 @@ static void on_body(struct http1_client_request *request, struct bytes piece)
     struct peer *peer = reader->peer;
     reader->heard_at = loop_now(peer->peers->config.loop);
     if (!reader->attached) return; /* the text of an error response */
+    peer->link_state.heard_at = reader->heard_at;
     /* The failure of an older connection may have been noticed after these two were opened. */
     if (peer->writers[reader->stream].exchange != NULL)
         peer_became_active(peer, stream_names[reader->stream]);
@@ -239,6 +248,13 @@ static void on_body(struct http1_client_request *request, struct bytes piece)
     metric_add(&peer->metrics->received_failures, 1);
     reader_cut(reader, error->text);
     error_free(error);
+}
+
+static void note_dial_error(struct peer *peer, const char *why)
+{
+    struct peer_link *link = &peer->link_state;
+    if (link->dial_error[0] == 0) peer_conditions_hurry(peer->peers);
+    snprintf(link->dial_error, sizeof(link->dial_error), "%s", why);
 }
 
 static void on_done(struct http1_client_request *request, const struct error *error)
@@ -254,6 +270,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
                  LOG_STRING("remote-peer-id", peer->id_text), LOG_STRING("error", why));
     /* The other member ends a stream normally when it is replaced by a newer one. */
     bool orderly = reader->is_replaced || (reader->attached && error == NULL);
+    if (reader->stream == PEER_STREAM_MESSAGE && !reader->is_replaced) note_dial_error(peer, why);
     if (!orderly) peer_became_inactive(peer, why);
     if (!orderly) peer_url_failed(peer, reader->url);
     if (reader->attached) peer_codec_deinit(&reader->codec);
@@ -278,6 +295,7 @@ static void dial(struct peer_reader *reader)
     reader->url = peer->url;
     reader->client = peer_client(peer, reader->url);
     if (reader->client == NULL) {
+        note_dial_error(peer, "its peer URL cannot be used: https needs the flags for peer TLS");
         peer_url_failed(peer, reader->url);
         dial_later(reader);
         return;
@@ -342,6 +360,7 @@ void peer_streams_hurry(struct peer *peer)
 void peer_streams_start(struct peer *peer)
 {
     peer->has_streams = true;
+    peer_conditions_hurry(peer->peers);
     for (size_t i = 0; i < PEER_STREAMS; i++) dial(&peer->readers[i]);
 }
 

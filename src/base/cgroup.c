@@ -23,11 +23,18 @@ static FILE *open_in(const char *folder, const char *name)
     return file;
 }
 
-/* Whether a list with commas has the item "cpu". */
-static bool lists_cpu(const char *list)
+/* One kind of limit. `read` returns that of a group, or UINT64_MAX. */
+struct controller {
+    const char *name;
+    uint64_t (*read)(const char *folder, bool is_version_2);
+};
+
+/* Whether a list with commas has the controller's name. */
+static bool lists(const char *list, const struct controller *controller)
 {
+    size_t size = strlen(controller->name);
     for (; *list != '\0'; list += strcspn(list, ","), list += *list == ',')
-        if (strcspn(list, ",") == 3 && strncmp(list, "cpu", 3) == 0) return true;
+        if (strcspn(list, ",") == size && strncmp(list, controller->name, size) == 0) return true;
     return false;
 }
 
@@ -54,8 +61,15 @@ static uint64_t quota_in(const char *folder, bool is_version_2)
     return time[0] <= 0 || time[1] <= 0 ? UINT64_MAX : (uint64_t)((time[0] - 1) / time[1] + 1);
 }
 
+static uint64_t memory_in(const char *folder, bool is_version_2)
+{
+    long long bytes = 0;
+    read_numbers(folder, is_version_2 ? "memory.max" : "memory.limit_in_bytes", &bytes, 1);
+    return bytes <= 0 ? UINT64_MAX : (uint64_t)bytes;
+}
+
 /* The lines are "ID:CONTROLLERS:PATH", without controllers for version 2. New string; NULL: there is none. */
-static char *own_group(const char *root, bool is_version_2)
+static char *own_group(const char *root, const struct controller *controller, bool is_version_2)
 {
     char *line = NULL, *group = NULL;
     size_t size = 0;
@@ -65,7 +79,7 @@ static char *own_group(const char *root, bool is_version_2)
         char *rest = line;
         (void)strsep(&rest, ":");
         const char *controllers = strsep(&rest, ":");
-        if (rest != NULL && (is_version_2 ? *controllers == '\0' : lists_cpu(controllers)))
+        if (rest != NULL && (is_version_2 ? *controllers == '\0' : lists(controllers, controller)))
             group = mem_strdup(strsep(&rest, "\n"));
     }
     free(line);
@@ -74,12 +88,12 @@ static char *own_group(const char *root, bool is_version_2)
 }
 
 /* The smallest quota from the process's group up to the top of the mount. */
-static uint64_t quota_under(const char *root, const struct mount *mount)
+static uint64_t quota_under(const char *root, const struct controller *controller, const struct mount *mount)
 {
     bool is_version_2 = strcmp(mount->type, "cgroup2") == 0;
-    if (!is_version_2 && (strcmp(mount->type, "cgroup") != 0 || !lists_cpu(mount->options)))
+    if (!is_version_2 && (strcmp(mount->type, "cgroup") != 0 || !lists(mount->options, controller)))
         return UINT64_MAX;
-    char *group = own_group(root, is_version_2);
+    char *group = own_group(root, controller, is_version_2);
     size_t top = strcmp(mount->top, "/") == 0 ? 0 : strlen(mount->top);
     uint64_t least = UINT64_MAX;
     if (group != NULL && strncmp(group, mount->top, top) == 0 && (group[top] == '/' || group[top] == '\0')) {
@@ -87,7 +101,7 @@ static uint64_t quota_under(const char *root, const struct mount *mount)
         char *below = folder + strlen(root) + strlen(mount->point);
         for (char *end = below + strlen(below); end != NULL; end = strrchr(below, '/')) {
             *end = '\0';
-            uint64_t quota = quota_in(folder, is_version_2);
+            uint64_t quota = controller->read(folder, is_version_2);
             if (quota < least) least = quota;
         }
         free(folder);
@@ -130,7 +144,7 @@ static bool parse_mount(char *line, struct mount *mount)
     return true;
 }
 
-uint64_t cgroup_processors(const char *root)
+static uint64_t least_quota(const char *root, const struct controller *controller)
 {
     uint64_t least = UINT64_MAX;
     char *line = NULL;
@@ -139,10 +153,20 @@ uint64_t cgroup_processors(const char *root)
     if (file == NULL) return least;
     while (getline(&line, &size, file) > 0) {
         struct mount mount;
-        uint64_t quota = parse_mount(line, &mount) ? quota_under(root, &mount) : UINT64_MAX;
+        uint64_t quota = parse_mount(line, &mount) ? quota_under(root, controller, &mount) : UINT64_MAX;
         if (quota < least) least = quota;
     }
     free(line);
     (void)fclose(file);
     return least;
+}
+
+uint64_t cgroup_processors(const char *root)
+{
+    return least_quota(root, &(const struct controller){"cpu", quota_in});
+}
+
+uint64_t cgroup_memory(const char *root)
+{
+    return least_quota(root, &(const struct controller){"memory", memory_in});
 }

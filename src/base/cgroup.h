@@ -1,6 +1,6 @@
-/* cgroup: the quota of processor time that Linux's control groups, version 1 or 2, give this process.
+/* cgroup: the limits of processor time and memory that Linux's control groups, version 1 or 2, give this process.
  *
- * libuv reads it only since 1.49, and not from the groups above the process's own.
+ * libuv reads the first only since 1.49, and not from the groups above the process's own.
  */
 #ifndef BASE_CGROUP_H
 #define BASE_CGROUP_H
@@ -11,5 +11,7 @@
  * busy, rounded up. UINT64_MAX: there is no quota, or it cannot be read. `root` is put before every path: ""
  * except in tests. */
 uint64_t cgroup_processors(const char *root);
+/* The smallest limit of memory among those groups, in bytes, or UINT64_MAX. */
+uint64_t cgroup_memory(const char *root);
 
 #endif

@@ -33,13 +33,16 @@ src/triage       base api net http client accounting
 src/host         base net triage
 server/process   base
 server/log       base net
+server/conditions base api net
 server/options   base api cluster tls
 server/engine    base fs wal backend watch node member net
 server/login     base node grpc
 server/tracing   base net tls grpc
 server/accounting base api mvcc accounting node net grpc server/log server/engine
 server/services  base api mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
+                 server/conditions
 server/peer      base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
+                 server/conditions
 server/upkeep    base api fs bolt backend cluster node member net server/options server/engine server/peer
 server/http      base api wal backend node net tls http grpc server/process server/options server/engine server/services
                  server/peer server/upkeep server/accounting
@@ -47,6 +50,7 @@ server/forwarder base net server/log
 server/proxy     base api net tls http grpc client server/process server/log server/http
 server           base api fs backend cluster member net tls http grpc server/log server/options server/engine server/login server/services
                  server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process server/accounting
+                 server/conditions
 shell/present    base api
 shell/base       base api host fs net client source shell/present
 shell/transfer   base api fs client shell/base

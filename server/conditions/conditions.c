@@ -1,0 +1,324 @@
+#include "server/conditions/conditions.h"
+
+#include "api/message.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "net/loop.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define KEPT (10 * MINUTE)
+
+enum { HEARD_MAX = 16 };
+
+struct occurrences {
+    struct {
+        int64_t at, took;
+    } ring[CONDITIONS_RECENT_MAX];
+    uint64_t count;
+};
+
+/* One place in the source that logs, and one peer. */
+struct condition {
+    const char *file; /* NULL: the row is free */
+    int line;
+    uint64_t peer;
+    const struct warning *warning;
+    char message[128], detail[200];
+    struct occurrences occurrences;
+};
+
+/* A report with the memory that holds it. */
+struct kept {
+    struct arena *arena; /* NULL: there is none */
+    Cetcdpb__Report *report;
+    int64_t at;
+};
+
+static struct {
+    pthread_mutex_t mutex;
+    const struct logger *log;
+    struct logger logger;
+    int64_t opened;
+    struct condition conditions[CONDITIONS_MAX];
+    struct occurrences stalls;
+    struct kept vitals, links, heard[HEARD_MAX];
+    char *listeners;
+    char last_words[400];
+} state = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+
+uint32_t conditions_milliseconds(int64_t nanoseconds)
+{
+    int64_t milliseconds = nanoseconds / MILLISECOND;
+    return milliseconds < 0 ? 0 : milliseconds > UINT32_MAX ? UINT32_MAX : (uint32_t)milliseconds;
+}
+
+static void occur(struct occurrences *occurrences, int64_t took)
+{
+    size_t at = occurrences->count++ % CONDITIONS_RECENT_MAX;
+    occurrences->ring[at].at = clock_monotonic();
+    occurrences->ring[at].took = took;
+}
+
+static int64_t last_time(const struct occurrences *occurrences)
+{
+    return occurrences->count == 0 ? 0
+                                   : occurrences->ring[(occurrences->count - 1) % CONDITIONS_RECENT_MAX].at;
+}
+
+/* ---- From the log ---- */
+
+static const struct warning {
+    const char *text;
+    Cetcdpb__Resource resource;
+    bool is_effect, is_ignored;
+} warnings[] = {
+#define CAUSE(text_, resource_) {.text = (text_), .resource = CETCDPB__RESOURCE__##resource_},
+#define EFFECT(text_, resource_)                                                                             \
+    {.text = (text_), .resource = CETCDPB__RESOURCE__##resource_, .is_effect = true},
+#define NO_CONDITION(text_, why) {.text = (text_), .is_ignored = true},
+#include "server/conditions/warnings.def"
+    EFFECT("", UNSPECIFIED)
+#undef CAUSE
+#undef EFFECT
+#undef NO_CONDITION
+};
+
+static const struct log_field *find_field(const struct log_record *record, const char *const *keys)
+{
+    for (; *keys != NULL; keys++)
+        for (size_t i = 0; i < record->field_count; i++)
+            if (record->fields[i].kind != LOG_FIELD_ABSENT && strcmp(record->fields[i].key, *keys) == 0)
+                return &record->fields[i];
+    return NULL;
+}
+
+/* Appends the field's text, if the record has one of the keys. */
+static void append_field(char *out, size_t size, const struct log_record *record, const char *const *keys)
+{
+    const struct log_field *field = find_field(record, keys);
+    size_t used = strlen(out);
+    struct bytes text = BYTES_EMPTY;
+    if (field != NULL && field->kind == LOG_FIELD_BYTES) text = field->bytes;
+    if (field != NULL && field->kind == LOG_FIELD_STRING && field->string != NULL)
+        text = bytes_from_string(field->string);
+    if (text.size == 0) return;
+    snprintf(out + used, size - used, "%s%.*s", used > 0 ? ": " : "",
+             (int)(text.size < size ? text.size : size), (const char *)text.data);
+}
+
+static uint64_t peer_of(const struct log_record *record)
+{
+    static const char *const keys[] = {"remote-peer-id", "remote-member-id", NULL};
+    const struct log_field *field = find_field(record, keys);
+    char hex[20] = "";
+    if (field != NULL && field->kind == LOG_FIELD_HEX) return field->unsigned_integer;
+    append_field(hex, sizeof(hex), record, keys);
+    return strtoull(hex, NULL, 16);
+}
+
+static struct condition *condition_of(const struct log_record *record, uint64_t peer)
+{
+    struct condition *quietest = &state.conditions[0];
+    for (struct condition *row = state.conditions; row < state.conditions + CONDITIONS_MAX; row++) {
+        if (row->file == record->file && row->line == record->line && row->peer == peer) return row;
+        if (last_time(&row->occurrences) < last_time(&quietest->occurrences)) quietest = row;
+    }
+    *quietest = (struct condition){.file = record->file, .line = record->line, .peer = peer};
+    return quietest;
+}
+
+/* Any user may read a report, so it takes no field that can hold a key or a user's name. */
+static void raise_condition(const struct log_record *record)
+{
+    static const char *const places[] = {"remote-addr", "remote", "address", "host", NULL};
+    static const char *const reasons[] = {"error", "response type", "too-many", NULL};
+    static const char *const times[] = {"took", "time spent", "exceeded-duration", NULL};
+    const struct warning *warning = warnings;
+    while (strstr(record->message, warning->text) == NULL) warning++;
+    if (warning->is_ignored) return;
+    const struct log_field *took = find_field(record, times);
+    uint64_t peer = peer_of(record);
+    pthread_mutex_lock(&state.mutex);
+    struct condition *condition = condition_of(record, peer);
+    condition->warning = warning;
+    snprintf(condition->message, sizeof(condition->message), "%s", record->message);
+    condition->detail[0] = 0;
+    append_field(condition->detail, sizeof(condition->detail), record, places);
+    append_field(condition->detail, sizeof(condition->detail), record, reasons);
+    occur(&condition->occurrences, took != NULL && took->kind == LOG_FIELD_DURATION ? took->integer : 0);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+static void emit(void *context, const struct log_record *record)
+{
+    (void)context;
+    if (record->level >= LOG_WARN) raise_condition(record);
+    if (log_wants(state.log, record->level)) state.log->emit(state.log->context, record);
+}
+
+const struct logger *conditions_open(const struct logger *log)
+{
+    state.log = log;
+    state.opened = clock_monotonic();
+    state.logger = (struct logger){.level = log->level < LOG_WARN ? log->level : LOG_WARN,
+                                   .name = log->name,
+                                   .emit = emit};
+    return &state.logger;
+}
+
+/* ---- From measurements and other members ---- */
+
+/* `report` may be NULL. The mutex must be held. */
+static void keep(struct kept *kept, const Cetcdpb__Report *report)
+{
+    arena_free(kept->arena);
+    *kept = (struct kept){.arena = NULL};
+    if (report == NULL) return;
+    kept->arena = arena_new();
+    kept->report = (Cetcdpb__Report *)message_copy(&report->base, kept->arena);
+    kept->at = clock_monotonic();
+}
+
+void conditions_close(void)
+{
+    pthread_mutex_lock(&state.mutex);
+    keep(&state.vitals, NULL);
+    keep(&state.links, NULL);
+    for (size_t i = 0; i < HEARD_MAX; i++) keep(&state.heard[i], NULL);
+    free(state.listeners);
+    state.listeners = NULL;
+    state.stalls.count = 0;
+    state.last_words[0] = 0;
+    memset(state.conditions, 0, sizeof(state.conditions));
+    pthread_mutex_unlock(&state.mutex);
+}
+
+void conditions_add_stall(int64_t took)
+{
+    pthread_mutex_lock(&state.mutex);
+    occur(&state.stalls, took);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+void conditions_set_vitals(const Cetcdpb__Report *vitals)
+{
+    pthread_mutex_lock(&state.mutex);
+    keep(&state.vitals, vitals);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *listeners)
+{
+    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
+    report.links = links;
+    report.n_links = count;
+    pthread_mutex_lock(&state.mutex);
+    keep(&state.links, &report);
+    free(state.listeners);
+    state.listeners = mem_strdup(listeners);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+void conditions_set_last_words(const char *error)
+{
+    pthread_mutex_lock(&state.mutex);
+    snprintf(state.last_words, sizeof(state.last_words), "%s", error);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+/* NULL: there is none. */
+static struct kept *heard_from(uint64_t member_id)
+{
+    for (struct kept *kept = state.heard; kept < state.heard + HEARD_MAX; kept++)
+        if (kept->arena != NULL && kept->report->member_id == member_id) return kept;
+    return NULL;
+}
+
+void conditions_hear(const Cetcdpb__Report *report)
+{
+    pthread_mutex_lock(&state.mutex);
+    struct kept *known = heard_from(report->member_id), *oldest = state.heard;
+    for (size_t i = 1; i < HEARD_MAX; i++)
+        if (state.heard[i].at < oldest->at) oldest = &state.heard[i];
+    /* A regular report may be overtaken by the last words of its run. */
+    bool is_late = known != NULL && known->report->last_words[0] != 0 && report->last_words[0] == 0 &&
+                   known->report->started == report->started && report->uptime <= known->report->uptime;
+    if (!is_late) keep(known != NULL ? known : oldest, report);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+/* ---- Reports ---- */
+
+static Cetcdpb__Occurrence **list_occurrences(const struct occurrences *occurrences, int64_t now,
+                                              struct arena *arena, size_t *count)
+{
+    Cetcdpb__Occurrence **list = arena_alloc(arena, CONDITIONS_RECENT_MAX * sizeof(Cetcdpb__Occurrence *));
+    for (*count = 0; *count < occurrences->count && *count < CONDITIONS_RECENT_MAX; ++*count) {
+        size_t at = (occurrences->count - 1 - *count) % CONDITIONS_RECENT_MAX;
+        if (now - occurrences->ring[at].at > KEPT) break;
+        list[*count] = (Cetcdpb__Occurrence *)message_new(&cetcdpb__occurrence__descriptor, arena);
+        list[*count]->age = conditions_milliseconds(now - occurrences->ring[at].at);
+        list[*count]->took = conditions_milliseconds(occurrences->ring[at].took);
+    }
+    return list;
+}
+
+static void list_conditions(Cetcdpb__Report *report, int64_t now, struct arena *arena)
+{
+    report->conditions = arena_alloc(arena, CONDITIONS_MAX * sizeof(Cetcdpb__Condition *));
+    for (const struct condition *row = state.conditions; row < state.conditions + CONDITIONS_MAX; row++) {
+        if (row->file == NULL || now - last_time(&row->occurrences) > KEPT) continue;
+        Cetcdpb__Condition *told = (Cetcdpb__Condition *)message_new(&cetcdpb__condition__descriptor, arena);
+        told->message = arena_string(arena, bytes_from_string(row->message));
+        told->detail = arena_string(arena, bytes_from_string(row->detail));
+        told->resource = row->warning->resource;
+        told->is_effect = row->warning->is_effect;
+        told->peer = row->peer;
+        told->count = row->occurrences.count;
+        told->recent = list_occurrences(&row->occurrences, now, arena, &told->n_recent);
+        report->conditions[report->n_conditions++] = told;
+    }
+}
+
+static Cetcdpb__Report *copy_of(const struct kept *kept, struct arena *arena)
+{
+    return (Cetcdpb__Report *)(kept->arena != NULL ? message_copy(&kept->report->base, arena)
+                                                   : message_new(&cetcdpb__report__descriptor, arena));
+}
+
+Cetcdpb__Report *conditions_report(struct arena *arena)
+{
+    pthread_mutex_lock(&state.mutex);
+    int64_t now = clock_monotonic();
+    Cetcdpb__Report *report = copy_of(&state.vitals, arena), *links = copy_of(&state.links, arena);
+    report->links = links->links;
+    report->n_links = links->n_links;
+    report->uptime = (uint64_t)((now - state.opened) / MILLISECOND);
+    report->last_words = arena_string(arena, bytes_from_string(state.last_words));
+    report->stalls = list_occurrences(&state.stalls, now, arena, &report->n_stalls);
+    list_conditions(report, now, arena);
+    pthread_mutex_unlock(&state.mutex);
+    return report;
+}
+
+Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena)
+{
+    pthread_mutex_lock(&state.mutex);
+    const struct kept *kept = heard_from(member_id);
+    Cetcdpb__Report *report = kept == NULL ? NULL : copy_of(kept, arena);
+    if (report != NULL) report->age = conditions_milliseconds(clock_monotonic() - kept->at);
+    pthread_mutex_unlock(&state.mutex);
+    return report;
+}
+
+const char *conditions_listeners(struct arena *arena)
+{
+    pthread_mutex_lock(&state.mutex);
+    const char *list = arena_string(arena, bytes_from_string(state.listeners == NULL ? "" : state.listeners));
+    pthread_mutex_unlock(&state.mutex);
+    return list;
+}

@@ -1,0 +1,45 @@
+/* conditions: what this member knows about its own troubles, and what the others have told it about theirs
+ * (proto/conditions.proto). `etcdctl diagnose` and etcdtop read it, so that they need not guess what the log says.
+ *
+ * Every warning and error of the log raises a condition, unless warnings.def says why not. The rest of a report
+ * is measured by server/vitals.c and server/peer/peer_conditions.c. All of it is bounded. A process has one set
+ * of conditions, as it has one log. Any thread.
+ */
+#ifndef SERVER_CONDITIONS_CONDITIONS_H
+#define SERVER_CONDITIONS_CONDITIONS_H
+
+#include "base/arena.h"
+#include "base/log.h"
+
+#include "conditions.pb-c.h"
+
+enum {
+    CONDITIONS_MAX = 32,           /* a new one replaces the one that has been quiet for longest */
+    CONDITIONS_RECENT_MAX = 16,    /* occurrences that are kept of each */
+    CONDITIONS_REPORT_MAX = 65536, /* bytes of an encoded report */
+};
+
+/* Returns a logger that raises conditions, whatever the level of `log`, and passes records on to it. */
+const struct logger *conditions_open(const struct logger *log) __attribute__((returns_nonnull));
+/* Forgets everything. The logger stays usable. */
+void conditions_close(void);
+
+/* The process should have run during the last `took` nanoseconds, and did not. */
+void conditions_add_stall(int64_t took);
+/* Sets the fields of the report that no other function here sets. Copied. */
+void conditions_set_vitals(const Cetcdpb__Report *vitals);
+/* `listeners` are the peer URLs of the members that take reports, separated by commas. Both are copied. */
+void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *listeners);
+void conditions_set_last_words(const char *error);
+/* Keeps another member's report until its next one. Copied. */
+void conditions_hear(const Cetcdpb__Report *report);
+
+/* These return their results in `arena`. conditions_heard returns NULL if the member has told nothing. */
+Cetcdpb__Report *conditions_report(struct arena *arena) __attribute__((returns_nonnull));
+Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena);
+const char *conditions_listeners(struct arena *arena) __attribute__((returns_nonnull));
+
+/* For the fields of a report. Too long a time becomes the longest. */
+uint32_t conditions_milliseconds(int64_t nanoseconds);
+
+#endif

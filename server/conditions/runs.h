@@ -1,0 +1,38 @@
+/* runs: when this member has started lately, and how each run has ended.
+ *
+ * The file member/runs is ours alone, and only serves diagnosis: it may be missing or damaged, is not synced, and
+ * errors are ignored. Its size is fixed, so that the end of a run can be noted on a full disk. The first line is
+ * the format's version, 1. Each other line is a run, newest first:
+ *
+ *     START OOM_KILLS END ERROR
+ *
+ * START is in seconds since 1970. OOM_KILLS is how many processes the host's kernel had killed for memory by then.
+ * END is the number of a Cetcdpb__Run__End; a run is "killed" until it says otherwise.
+ */
+#ifndef SERVER_CONDITIONS_RUNS_H
+#define SERVER_CONDITIONS_RUNS_H
+
+#include "base/arena.h"
+
+#include "conditions.pb-c.h"
+
+enum { RUNS_MAX = 8 };
+
+struct runs {
+    char path[4096]; /* "": no run has begun */
+    struct run {
+        long long started, oom_kills;
+        Cetcdpb__Run__End end;
+        char error[200];
+    } rows[RUNS_MAX]; /* [0] is this one */
+    size_t count;
+};
+
+/* Reads the file in the folder, and adds this run. */
+void runs_begin(struct runs *runs, const char *folder, int64_t started, long long oom_kills);
+/* `error` is NULL after an orderly stop. */
+void runs_end(const struct runs *runs, const char *error);
+/* Adds the earlier runs to the report. */
+void runs_report(const struct runs *runs, Cetcdpb__Report *report, struct arena *arena);
+
+#endif

@@ -1,0 +1,17 @@
+#include "server/conditions/tcp_counters.h"
+
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+bool tcp_counters_read(int socket, struct tcp_counters *counters)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    if (getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
+    *counters = (struct tcp_counters){.packets = info.tcpi_data_segs_out,
+                                      .packets_lost = info.tcpi_total_retrans,
+                                      .round_trip_us = info.tcpi_rtt,
+                                      .is_retransmitting = info.tcpi_retransmits > 0};
+    return true;
+}

@@ -1,0 +1,17 @@
+/* tcp_counters: what the kernel knows about a TCP connection. Its header for this conflicts with libuv's. */
+#ifndef SERVER_CONDITIONS_TCP_COUNTERS_H
+#define SERVER_CONDITIONS_TCP_COUNTERS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct tcp_counters {
+    uint32_t packets, packets_lost; /* with data, since it was opened; lost: sent again */
+    uint32_t round_trip_us;         /* smoothed */
+    bool is_retransmitting;         /* a packet has timed out, and nothing was acknowledged since */
+};
+
+/* Returns false if the descriptor is no TCP socket. */
+bool tcp_counters_read(int socket, struct tcp_counters *counters);
+
+#endif

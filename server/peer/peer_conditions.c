@@ -1,0 +1,224 @@
+/* Measures the links to the other members, and exchanges reports with those that are ours
+ * (server/conditions/conditions.h). So a member that takes no more clients, or has stopped, is still heard. */
+#include "server/peer/peer_internal.h"
+
+#include "api/message.h"
+#include "base/container.h"
+#include "server/conditions/conditions.h"
+#include "server/conditions/tcp_counters.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define INTERVAL        SECOND
+#define CHANGE_DELAY    (20 * MILLISECOND) /* the streams of a link open and close together */
+#define TELL_TIMEOUT    (3 * SECOND)
+#define LAST_WORDS_TIME (300 * MILLISECOND)
+#define MEMORY          (10.0 * SECOND) /* of packets and losses */
+
+/* ---- Links ---- */
+
+/* The kernel's view tells the network from the other process: a host acknowledges packets for one that does not
+ * run. */
+static void read_socket(struct peer_link *link, const struct peer_writer *writer, int64_t now,
+                        Cetcdpb__Link *told)
+{
+    struct tcp_counters info;
+    struct peer_socket *last = &link->sockets[writer->stream];
+    int socket = writer->exchange == NULL ? -1 : transport_socket(http_exchange_transport(writer->exchange));
+    if (socket < 0 || !tcp_counters_read(socket, &info)) return;
+    link->packets += info.packets - last->packets;
+    link->packets_lost += info.packets_lost - last->packets_lost;
+    last->packets = info.packets;
+    last->packets_lost = info.packets_lost;
+    if (!info.is_retransmitting) last->answered_at = now;
+    uint32_t unanswered = conditions_milliseconds(now - last->answered_at);
+    if (unanswered > told->unacknowledged) told->unacknowledged = unanswered;
+    if (writer->stream == PEER_STREAM_MESSAGE) told->round_trip_us = info.round_trip_us;
+}
+
+static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *arena)
+{
+    struct peer_link *link = &peer->link_state;
+    Cetcdpb__Link *told = (Cetcdpb__Link *)message_new(&cetcdpb__link__descriptor, arena);
+    if (link->begun == 0) link->begun = link->measured_at = now;
+    double kept = MEMORY / (MEMORY + (double)(now - link->measured_at));
+    link->packets *= kept;
+    link->packets_lost *= kept;
+    link->measured_at = now;
+    for (size_t i = 0; i < PEER_STREAMS; i++) read_socket(link, &peer->writers[i], now, told);
+    /* The kernel's time includes delayed acknowledgements, and a request's the wait for the other process. */
+    int64_t request = link->round_trip != 0 ? link->round_trip : peer->prober.smoothed;
+    if (request != 0 && request / MICROSECOND < told->round_trip_us)
+        told->round_trip_us = (uint32_t)(request / MICROSECOND);
+    told->peer = peer->id;
+    told->age = conditions_milliseconds(now - link->begun);
+    told->silence =
+        conditions_milliseconds(now - (link->heard_at > link->begun ? link->heard_at : link->begun));
+    told->packets = (uint32_t)(link->packets + 0.5);
+    told->packets_lost = (uint32_t)(link->packets_lost + 0.5);
+    told->dial_error = link->dial_error;
+    if (peer->writers[PEER_STREAM_MESSAGE].exchange == NULL)
+        told->send_error =
+            arena_printf(arena, "%s", link->send_error[0] ? link->send_error : "it has not connected");
+    return told;
+}
+
+/* ---- Telling ---- */
+
+static void post_report(struct http1_client *client, const char *cluster_id, struct bytes report,
+                        int64_t deadline, const struct http1_client_handler *handler, void *context)
+{
+    const struct http_header header = {.name = BYTES_LITERAL("X-Etcd-Cluster-Id"),
+                                       .value = bytes_from_string(cluster_id)};
+    http1_client_request(client, &(const struct http1_client_options){.method = "POST",
+                                                                      .target = PEER_CONDITIONS_PATH,
+                                                                      .headers = &header,
+                                                                      .header_count = 1,
+                                                                      .body = report,
+                                                                      .deadline = deadline,
+                                                                      .handler = handler,
+                                                                      .context = context});
+}
+
+static void on_told(struct http1_client_request *request, const struct error *error)
+{
+    struct peer_link *link = http1_client_request_context(request);
+    link->has_failed = error != NULL;
+    link->round_trip = error == NULL ? clock_monotonic() - link->told_at : 0;
+}
+
+static void tell(struct peer *peer, struct bytes report, int64_t now)
+{
+    static const struct http1_client_handler handler = {.on_done = on_told};
+    struct peer_link *link = &peer->link_state;
+    if (link->client != NULL && !http1_client_is_idle(link->client)) return;
+    if (link->has_failed) peer_conditions_stop(peer); /* the member may have moved */
+    if (link->client == NULL) link->client = peer_client(peer, peer->url);
+    if (link->client == NULL) return;
+    link->told_at = now;
+    post_report(link->client, peer->peers->cluster_id_text, report, now + TELL_TIMEOUT, &handler, link);
+}
+
+static bool takes_reports(const struct peer *peer)
+{
+    return peer->takes_renewals && peer->readers[PEER_STREAM_MESSAGE].attached && peer->urls.count > 0;
+}
+
+static void on_due(struct loop *loop, struct loop_timer *timer)
+{
+    struct peers *peers = CONTAINER(timer, struct peers, conditions);
+    Cetcdpb__Link *links[CLUSTER_MEMBERS_MAX];
+    struct arena *arena = arena_new();
+    struct buf listeners = {0}, report = {0};
+    struct peer *peer;
+    size_t count = 0;
+    int64_t now = clock_monotonic();
+    LIST_FOREACH (peer, &peers->list, link) {
+        if (peer->has_streams && count < CLUSTER_MEMBERS_MAX) links[count++] = measure(peer, now, arena);
+        if (takes_reports(peer))
+            buf_printf(&listeners, "%s%s", listeners.size > 0 ? "," : "",
+                       peer->urls.items[peer->url % peer->urls.count]);
+    }
+    conditions_set_links(links, count, buf_string(&listeners));
+    if (listeners.size > 0) message_pack(&report, &conditions_report(arena)->base);
+    LIST_FOREACH (peer, &peers->list, link)
+        if (takes_reports(peer)) tell(peer, buf_bytes(&report), now);
+    buf_deinit(&report);
+    buf_deinit(&listeners);
+    arena_free(arena);
+    loop_timer_set(loop, timer, now + INTERVAL);
+}
+
+void peer_conditions_hurry(struct peers *peers)
+{
+    int64_t soon = clock_monotonic() + CHANGE_DELAY;
+    peers->conditions.run = on_due;
+    if (peers->closed || (loop_timer_is_set(&peers->conditions) && peers->conditions.at <= soon)) return;
+    loop_timer_set(peers->config.loop, &peers->conditions, soon);
+}
+
+void peer_conditions_stop(struct peer *peer)
+{
+    http1_client_free(peer->link_state.client);
+    peer->link_state.client = NULL;
+    peer->link_state.has_failed = false;
+}
+
+static void on_last_words_told(struct http1_client_request *request, const struct error *error)
+{
+    (void)error;
+    --*(size_t *)http1_client_request_context(request);
+}
+
+/* A loop cannot be made without some, and their lack may be the very error. */
+static bool has_descriptors(void)
+{
+    int spare[8];
+    size_t count = 0;
+    while (count < 8 && (spare[count] = dup(STDERR_FILENO)) >= 0) count++;
+    for (size_t i = 0; i < count; i++) close(spare[i]);
+    return count == 8;
+}
+
+/* The failure may be on the peer loop's thread, so this has a loop of its own. The process ends, so it frees
+ * nothing: a lookup that hangs must not delay that. */
+void peers_tell_last_words(const char *urls, const struct transport_security *security, uint64_t cluster_id)
+{
+    static const struct http1_client_handler handler = {.on_done = on_last_words_told};
+    if (*urls == '\0' || !has_descriptors()) return;
+    struct loop *loop = loop_new();
+    struct buf report = {0};
+    char cluster[PEER_ID_SIZE], *rest = mem_strdup(urls);
+    size_t waiting = 0;
+    int64_t deadline = clock_monotonic() + LAST_WORDS_TIME;
+    snprintf(cluster, sizeof(cluster), "%" PRIx64, cluster_id);
+    message_pack(&report, &conditions_report(arena_new())->base);
+    while (rest != NULL) {
+        struct http1_client *client = peer_client_for(loop, strsep(&rest, ","), security, LAST_WORDS_TIME);
+        if (client == NULL) continue;
+        waiting++;
+        post_report(client, cluster, buf_bytes(&report), deadline, &handler, &waiting);
+    }
+    while (waiting > 0 && clock_monotonic() < deadline) loop_run_once(loop, 10 * MILLISECOND);
+}
+
+/* ---- Hearing ---- */
+
+/* A member that cannot open its data knows no ids, only its name. */
+static uint64_t sender_of(const struct peers *peers, const Cetcdpb__Report *report, struct bytes cluster_id)
+{
+    if (report->member_id != 0)
+        return bytes_equal(cluster_id, bytes_from_string(peers->cluster_id_text)) ? report->member_id : 0;
+    for (size_t i = 0; peers->cluster != NULL && i < cluster_member_count(peers->cluster); i++) {
+        const struct cluster_member *member = cluster_member_at(peers->cluster, i);
+        if (report->last_words[0] != 0 && cluster_member_has_started(member) &&
+            strcmp(member->name, report->name) == 0)
+            return member->id;
+    }
+    return 0;
+}
+
+static void serve_report(struct http_exchange *exchange)
+{
+    const struct peers *peers = http_request(exchange)->context;
+    struct bytes cluster_id = BYTES_EMPTY;
+    http_request_header(exchange, "x-etcd-cluster-id", &cluster_id);
+    Cetcdpb__Report *report =
+        (Cetcdpb__Report *)message_unpack(&cetcdpb__report__descriptor, http_body(exchange),
+                                          http_exchange_arena(exchange), NULL);
+    if (report != NULL) report->member_id = sender_of(peers, report, cluster_id);
+    if (report == NULL || !http_method_is(exchange, "POST")) {
+        http_error(exchange, 400, "error unmarshalling request");
+    } else if (peers_find(peers, report->member_id) == NULL) {
+        http_error(exchange, 404, "error sender not found");
+    } else {
+        conditions_hear(report);
+        http_respond(exchange, 204, NULL, BYTES_EMPTY);
+    }
+}
+
+const struct http_handler peer_conditions_handler = {.on_end = serve_report,
+                                                     .body_limit = CONDITIONS_REPORT_MAX};

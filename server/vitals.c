@@ -1,0 +1,230 @@
+#include "server/vitals.h"
+
+#include "api/message.h"
+#include "base/cgroup.h"
+#include "base/container.h"
+#include "base/duration.h"
+#include "server/conditions/conditions.h"
+#include "server/process/descriptors.h"
+#include "server/server_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#define PULSE            (100 * MILLISECOND)
+#define STALL_LEAST      (50 * MILLISECOND)
+#define MEASURE_INTERVAL SECOND
+#define WARN_INTERVAL    (30 * SECOND)
+#define SPACE_LOW        (4 * WAL_SEGMENT_SIZE)
+
+/* The number behind `name` at the start of a line of a file in /proc; 0: there is none. */
+static long long read_named_number(const char *path, const char *name)
+{
+    char line[256];
+    long long number = 0;
+    FILE *file = fopen(path, "re");
+    if (file == NULL) return 0;
+    while (number == 0 && fgets(line, sizeof(line), file) != NULL)
+        if (strncmp(line, name, strlen(name)) == 0) number = strtoll(line + strlen(name), NULL, 10);
+    (void)fclose(file);
+    return number;
+}
+
+/* ---- Disks ---- */
+
+/* The log, the snapshots and the database, which may be a link, can each be on a volume of their own. */
+static void look_at_disks(uv_work_t *work)
+{
+    struct server *server = work->data;
+    const struct datadir *directory = &server->member.directory;
+    const char *const paths[] = {directory->snap, directory->wal, directory->database};
+    uint64_t least = INT64_MAX;
+    const char *fullest = NULL;
+    int64_t now = clock_monotonic();
+    bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        uint64_t space = UINT64_MAX;
+        struct error *error = fs_space(fs_real(), paths[i], &space);
+        if (error != NULL && may_warn) {
+            log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
+            server->vitals.warned_at = now;
+        }
+        error_free(error);
+        if (space >= least) continue;
+        least = space;
+        fullest = paths[i];
+    }
+    metric_set(&server->metrics.disk_space, (int64_t)least);
+    if (least >= SPACE_LOW || !may_warn) return;
+    log_warn(server->logger, "the disk is nearly full; the member stops when a write fails",
+             LOG_STRING("path", fullest), LOG_UINT("available-bytes", least));
+    server->vitals.warned_at = now;
+}
+
+static void looked_at_disks(uv_work_t *work, int status)
+{
+    (void)status;
+    ((struct server *)work->data)->vitals.is_at_disks = false;
+}
+
+/* ---- The report ---- */
+
+static void report_settings(const struct options *options, Cetcdpb__Report *report, struct arena *arena)
+{
+    const struct {
+        const char *name;
+        uint64_t value;
+    } rows[] = {
+        {"election-timeout", options->election_timeout},
+        {"heartbeat-interval", options->heartbeat_interval},
+        {"quota-backend-bytes", options_quota(options)},
+        {"max-request-bytes", options->max_request_bytes},
+        {"max-txn-ops", options->max_txn_ops},
+        {"max-range-keys", options->max_range_keys},
+        {"max-range-bytes", options->max_range_bytes},
+        {"max-client-bytes-per-second", options->max_client_bytes_per_second},
+    };
+    const size_t count = sizeof(rows) / sizeof(rows[0]);
+    report->settings = arena_alloc(arena, (count + 2) * sizeof(Cetcdpb__Setting *));
+    for (size_t i = 0; i < count + 2; i++) {
+        Cetcdpb__Setting *setting = (Cetcdpb__Setting *)message_new(&cetcdpb__setting__descriptor, arena);
+        const char *token = options->auth_token; /* its kind, without the names of files */
+        setting->name = arena_printf(arena, "%s",
+                                     i < count    ? rows[i].name
+                                     : i == count ? "pre-vote"
+                                                  : "auth-token");
+        setting->value = i < count    ? arena_printf(arena, "%" PRIu64, rows[i].value)
+                         : i == count ? arena_printf(arena, "%s", options->pre_vote ? "true" : "false")
+                                      : arena_printf(arena, "%.*s", (int)strcspn(token, ","), token);
+        report->settings[report->n_settings++] = setting;
+    }
+}
+
+/* Reports the limit instead, if the process is closer to it. */
+static void consider_limit(Cetcdpb__Report *report, unsigned resource, const char *row)
+{
+    struct rlimit limit;
+    if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return;
+    uint64_t used = (uint64_t)read_named_number("/proc/self/status", row) * 1024;
+    if ((double)used * (double)report->memory_limit <= (double)report->memory_used * (double)limit.rlim_cur)
+        return;
+    report->memory_used = used;
+    report->memory_limit = limit.rlim_cur;
+}
+
+static void report_memory(struct vitals *vitals, Cetcdpb__Report *report, int64_t now)
+{
+    struct rusage usage = {.ru_majflt = 0};
+    getrusage(RUSAGE_SELF, &usage);
+    report->memory_used = (uint64_t)read_named_number("/proc/self/status", "RssAnon:") * 1024;
+    report->memory_limit = vitals->memory_limit;
+    consider_limit(report, RLIMIT_DATA, "VmData:");
+    consider_limit(report, RLIMIT_AS, "VmSize:");
+    if (vitals->measured_at != 0 && now - vitals->measured_at >= MEASURE_INTERVAL)
+        report->page_faults =
+            (uint32_t)((usage.ru_majflt - vitals->page_faults) * SECOND / (now - vitals->measured_at));
+    vitals->page_faults = usage.ru_majflt;
+}
+
+static void report_descriptors(const struct server *server, Cetcdpb__Report *report)
+{
+    report->descriptors_limit = descriptors_limit();
+    report->descriptors_used = descriptors_used();
+    report->connection_limit = server->connection_limit;
+    for (size_t i = 0; i < server->bound_count && !server->is_stopping; i++) {
+        size_t open = listener_connections(server->bound[i].listener);
+        if (server->bound[i].traffic != TRAFFIC_PEER && open > report->connections)
+            report->connections = open;
+    }
+}
+
+void vitals_measure(struct server *server)
+{
+    struct vitals *vitals = &server->vitals;
+    struct arena *arena = arena_new();
+    int64_t now = clock_monotonic(), space = metric_gauge_read(&server->metrics.disk_space);
+    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
+    report.member_id = server->member.id;
+    report.name = arena_printf(arena, "%s", server->options->name);
+    report.started = server->metrics.started_at / SECOND;
+    report.is_serving = vitals->is_serving;
+    report.is_stopping = server->is_stopping;
+    report.disk_available = space < 0 ? UINT64_MAX : (uint64_t)space;
+    report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
+    runs_report(&vitals->runs, &report, arena);
+    report_settings(server->options, &report, arena);
+    report_memory(vitals, &report, now);
+    report_descriptors(server, &report);
+    conditions_set_vitals(&report);
+    arena_free(arena);
+    vitals->measured_at = now;
+    if (vitals->is_at_disks || server->is_stopping) return;
+    vitals->disk_work.data = server;
+    vitals->is_at_disks =
+        uv_queue_work(loop_uv(server->control), &vitals->disk_work, look_at_disks, looked_at_disks) == 0;
+}
+
+static void on_pulse(struct loop *loop, struct loop_timer *timer)
+{
+    struct server *server = CONTAINER(timer, struct server, vitals.pulse);
+    struct vitals *vitals = &server->vitals;
+    int64_t now = clock_monotonic();
+    if (now - vitals->pulse_due >= STALL_LEAST) conditions_add_stall(now - vitals->pulse_due);
+    if (now - vitals->measured_at >= MEASURE_INTERVAL) vitals_measure(server);
+    vitals->pulse_due = clock_monotonic() + PULSE;
+    loop_timer_set(loop, timer, vitals->pulse_due);
+}
+
+/* ---- Start and end ---- */
+
+void vitals_start(struct server *server)
+{
+    struct vitals *vitals = &server->vitals;
+    uint64_t group = cgroup_memory(""), host = uv_get_total_memory();
+    vitals->memory_limit = group < host ? group : host;
+    runs_begin(&vitals->runs, server->member.directory.member, server->metrics.started_at / SECOND,
+               read_named_number("/proc/vmstat", "oom_kill "));
+    vitals_measure(server);
+    vitals->pulse.run = on_pulse;
+    vitals->pulse_due = clock_monotonic() + PULSE;
+    loop_timer_set(server->control, &vitals->pulse, vitals->pulse_due);
+}
+
+void vitals_stop(struct server *server)
+{
+    loop_timer_clear(server->control, &server->vitals.pulse);
+    while (server->vitals.is_at_disks) loop_run_once(server->control, 10 * MILLISECOND);
+    runs_end(&server->vitals.runs, NULL);
+}
+
+void vitals_fail(struct server *server, const struct error *error)
+{
+    struct arena *arena = arena_new();
+    conditions_set_last_words(error->text);
+    peers_tell_last_words(conditions_listeners(arena), tls_security(server->security.dial),
+                          server->member.cluster_id);
+    runs_end(&server->vitals.runs, error->text);
+    arena_free(arena);
+}
+
+void vitals_fail_to_start(struct server *server, const struct error *error)
+{
+    struct cluster_initial initial = {0};
+    struct buf urls = {0};
+    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
+    report.name = (char *)(uintptr_t)server->options->name;
+    conditions_set_vitals(&report);
+    conditions_set_last_words(error->text);
+    error_free(cluster_initial_parse(server->options->initial_cluster, &initial));
+    for (size_t i = 0; i < initial.count; i++) {
+        const struct cluster_initial_member *other = &initial.items[i];
+        if (strcmp(other->name, report.name) != 0 && other->peer_urls.count > 0)
+            buf_printf(&urls, "%s%s", urls.size > 0 ? "," : "", other->peer_urls.items[0]);
+    }
+    peers_tell_last_words(buf_string(&urls), tls_security(server->security.dial), 0);
+    buf_deinit(&urls);
+    cluster_initial_deinit(&initial);
+}

@@ -1,0 +1,34 @@
+/* vitals: measures what the member can run out of, for its report (server/conditions/conditions.h): processor time,
+ * disk space, memory and descriptors. It also notes how a run ends. On the control loop, unless noted. */
+#ifndef SERVER_VITALS_H
+#define SERVER_VITALS_H
+
+#include "base/error.h"
+#include "net/loop.h"
+#include "server/conditions/runs.h"
+
+struct server;
+
+struct vitals {
+    struct loop_timer pulse; /* how late it is shows how long the process did not run */
+    int64_t pulse_due, measured_at, warned_at;
+    long page_faults;
+    uint64_t memory_limit;
+    struct runs runs;
+    uv_work_t disk_work; /* a disk may hang, so the pool looks at it */
+    bool is_at_disks;
+    bool is_serving;
+};
+
+/* Call it once the data directory may be changed. */
+void vitals_start(struct server *server);
+/* Measures at once, since the member has begun to serve clients, or to stop. */
+void vitals_measure(struct server *server);
+/* After an orderly stop. Waits for the pool. */
+void vitals_stop(struct server *server);
+/* The process is about to end on this error: tells the other members and the next run. Any thread. */
+void vitals_fail(struct server *server, const struct error *error);
+/* The same if the member cannot open its data, and so knows the others only from --initial-cluster. */
+void vitals_fail_to_start(struct server *server, const struct error *error);
+
+#endif
