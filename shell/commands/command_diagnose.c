@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "shell/base/archive.h"
+#include "shell/base/environment.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "triage/examine.h"
@@ -26,6 +27,7 @@ static struct report_program program_of(struct shell *shell, const struct invoca
         struct buf value = {0};
         const struct flag_value *flag = flag_find(&line->flags, repeated[i]);
         if (flag == NULL || !flag->changed) continue;
+        if (getenv(environment_name(flag->flag, shell->arena)) != NULL) continue; /* that still applies */
         flag_value_text(&value, flag);
         size_t size = strcmp(repeated[i], "user") == 0 ? strcspn(buf_string(&value), ":") : value.size;
         buf_printf(&name, " --%s=%.*s", repeated[i], (int)size, buf_string(&value));
@@ -77,7 +79,7 @@ const struct command command_diagnose = {
     .usage = "",
     .summary = "Tells what is wrong with the cluster, and what to do",
     .description =
-        "Looks at all members for about a second, by their status and metrics, and changes nothing.\n"
+        "Watches what clients experience at each member, for one to ten seconds, and changes nothing.\n"
         "Each finding is one cause: what shows it, what is likely behind it, the next command, and how to "
         "see\n"
         "that it worked. Ends with 0 when the cluster is healthy, else with 1. -w json is for scripts.",

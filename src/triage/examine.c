@@ -3,8 +3,12 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "http/http1.h"
+#include "triage/findings.h"
 
 #include <stdlib.h>
+
+#define READ_INTERVAL (150 * MILLISECOND)
+#define WATCH_LONGEST (9 * SECOND) /* no further round begins after this */
 
 struct examination {
     struct loop *loop;
@@ -73,16 +77,31 @@ static void finish_round(struct examination *examination)
     model_refresh(examination->model, clock_monotonic(), clock_wall());
 }
 
+/* Reads go on between rounds: a few would miss a member that fails only some. */
+static void pause_between_rounds(struct examination *examination)
+{
+    int64_t now = clock_monotonic(), end = now + examination->interval, read_at = now + READ_INTERVAL;
+    for (; now < end; now = clock_monotonic()) {
+        if (now >= read_at) {
+            collector_read(examination->collector);
+            read_at = now + READ_INTERVAL;
+        }
+        loop_run_once(examination->loop, (read_at < end ? read_at : end) - now);
+    }
+}
+
 void examine_look(struct examination *examination)
 {
-    collector_round(examination->collector);
-    finish_round(examination);
-    if (examination->model->members_up == 0) return;
-    int64_t end = clock_monotonic() + examination->interval;
-    for (int64_t now = clock_monotonic(); now < end; now = clock_monotonic())
-        loop_run_once(examination->loop, end - now);
-    collector_round(examination->collector);
-    finish_round(examination);
+    const struct model *model = examination->model;
+    int64_t begun = clock_monotonic();
+    for (unsigned pauses = 0;; pauses++) {
+        collector_round(examination->collector);
+        finish_round(examination);
+        unsigned patience = findings_patience(model);
+        if (pauses >= patience || (patience == 1 && model->members_up == 0)) break;
+        if (pauses > 0 && clock_monotonic() - begun + examination->interval > WATCH_LONGEST) break;
+        pause_between_rounds(examination);
+    }
 }
 
 /* ---- Pages ---- */

@@ -1,6 +1,6 @@
-/* examine: one look at a cluster, for commands without a screen. It collects two rounds, one interval apart,
- * since rates need two samples; then the model has the findings. Blocks the calling thread and uses its own
- * loop. */
+/* examine: one look at a cluster, for commands without a screen. It collects rounds, one interval apart: two, since
+ * rates need them, and more while the findings are not settled (findings_patience). Blocks the calling thread and
+ * uses its own loop. */
 #ifndef TRIAGE_EXAMINE_H
 #define TRIAGE_EXAMINE_H
 

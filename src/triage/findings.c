@@ -1,60 +1,89 @@
 #include "triage/findings.h"
 
+#include "base/duration.h"
+#include "triage/links.h"
 #include "triage/rules.h"
+#include "triage/units.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-/* Sorted by importance within one severity. A rule that explains a symptom must come before the rules that
- * would report the symptom again. */
+#define EPISODE_KEPT  (3 * MINUTE) /* after a finding was last seen */
+#define EPISODE_SHOWN MINUTE
+
+enum { EPISODES_MANY = 3, PATIENCE_SOME = 3, PATIENCE_MOST = 8 };
+
+/* Sorted by importance within one severity. A cause must come before the rules that would report its effects: a
+ * process without CPU also has a slow disk and silent links. The columns are the id, the function, the resource
+ * unless the function knows better, and whether such a fault can make clients suffer. */
 static const struct {
     const char *id;
     rule_fn *look;
+    Cetcdpb__Resource resource;
+    bool can_explain;
 } rules[] = {
-    {"two-clusters", rule_two_clusters},
-    {"login-needed", rule_login_needed},
-    {"certificate-expired", rule_certificate_expired},
-    {"certificate-refused", rule_certificate_refused},
-    {"quorum-lost", rule_quorum_lost},
-    {"nothing-reachable", rule_nothing_reachable},
-    {"corrupt", rule_corrupt},
-    {"hashes-differ", rule_hashes_differ},
-    {"alarm-left", rule_alarm_left},
-    {"no-space", rule_no_space},
-    {"client-url-wrong", rule_client_url_wrong},
-    {"partition", rule_partition},
-    {"peer-url-wrong", rule_peer_url_wrong},
-    {"no-leader", rule_no_leader},
-    {"member-unstarted", rule_member_unstarted},
-    {"member-hangs", rule_member_hangs},
-    {"member-down", rule_member_down},
-    {"member-unreachable", rule_member_unreachable},
-    {"endpoint-dead", rule_endpoint_dead},
-    {"disk-full", rule_disk_full},
-    {"disk-hangs", rule_disk_hangs},
-    {"quota-high", rule_quota_high},
-    {"leader-flaps", rule_leader_flaps},
-    {"disks-slow", rule_disks_slow},
-    {"disk-slow", rule_disk_slow},
-    {"behind", rule_behind},
-    {"hot-key", rule_hot_key},
-    {"reads-everything", rule_reads_everything},
-    {"slow-watchers", rule_slow_watchers},
-    {"lease-storm", rule_lease_storm},
-    {"certificate-expires", rule_certificate_expires},
-    {"clock-off", rule_clock_off},
-    {"no-compaction", rule_no_compaction},
-    {"errors-reported", rule_errors_reported},
-    {"learner-ready", rule_learner_ready},
-    {"even-voters", rule_even_voters},
-    {"versions-mixed", rule_versions_mixed},
-    {"version-held-back", rule_version_held_back},
-    {"backup-late", rule_backup_late},
-    {"fragmented", rule_fragmented},
-    {"metrics-unread", rule_metrics_unread},
-    {"members-dropped", rule_members_dropped},
+    {"two-clusters", rule_two_clusters, RESOURCE(SETTINGS), false},
+    {"login-needed", rule_login_needed, RESOURCE(UNSPECIFIED), false},
+    {"login-slow", rule_login_slow, RESOURCE(UNSPECIFIED), false},
+    {"certificate-expired", rule_certificate_expired, RESOURCE(CERTIFICATES), false},
+    {"certificate-refused", rule_certificate_refused, RESOURCE(CERTIFICATES), false},
+    {"quorum-lost", rule_quorum_lost, RESOURCE(PROCESS), true},
+    {"nothing-reachable", rule_nothing_reachable, RESOURCE(UNSPECIFIED), false},
+    {"corrupt", rule_corrupt, RESOURCE(DATA), true},
+    {"hashes-differ", rule_hashes_differ, RESOURCE(DATA), false},
+    {"alarm-left", rule_alarm_left, RESOURCE(CLIENTS), true},
+    {"no-space", rule_no_space, RESOURCE(CLIENTS), true},
+    {"member-failed", rule_member_failed, RESOURCE(UNSPECIFIED), true},
+    {"restarts", rule_restarts, RESOURCE(PROCESS), true},
+    {"descriptors-short", rule_descriptors_short, RESOURCE(DESCRIPTORS), true},
+    {"memory-short", rule_memory_short, RESOURCE(MEMORY), true},
+    {"processor-short", rule_processor_short, RESOURCE(PROCESSOR), true},
+    {"disk-hangs", rule_disk_hangs, RESOURCE(DISK), true},
+    {"member-joining", rule_member_joining, RESOURCE(UNSPECIFIED), true},
+    {"other-cluster", rule_other_cluster, RESOURCE(DATA), true},
+    {"peer-certificate", rule_peer_certificate, RESOURCE(CERTIFICATES), true},
+    {"peer-name", rule_peer_name, RESOURCE(NAMES), true},
+    {"partition", rule_partition, RESOURCE(LINK), true},
+    {"peer-url-wrong", rule_peer_url_wrong, RESOURCE(LINK), true},
+    {"link-lossy", rule_link_lossy, RESOURCE(LINK), true},
+    {"link-slow", rule_link_slow, RESOURCE(LINK), true},
+    {"client-url-wrong", rule_client_url_wrong, RESOURCE(SETTINGS), false},
+    {"member-unstarted", rule_member_unstarted, RESOURCE(PROCESS), false},
+    {"client-path", rule_client_path, RESOURCE(LINK), true},
+    {"member-unreachable", rule_member_unreachable, RESOURCE(LINK), true},
+    {"member-hangs", rule_member_hangs, RESOURCE(UNSPECIFIED), true},
+    {"member-down", rule_member_down, RESOURCE(PROCESS), true},
+    {"no-leader", rule_no_leader, RESOURCE(UNSPECIFIED), true},
+    {"endpoint-dead", rule_endpoint_dead, RESOURCE(SETTINGS), false},
+    {"settings-differ", rule_settings_differ, RESOURCE(SETTINGS), true},
+    {"disk-full", rule_disk_full, RESOURCE(DISK), false},
+    {"quota-high", rule_quota_high, RESOURCE(CLIENTS), false},
+    {"disks-slow", rule_disks_slow, RESOURCE(DISK), true},
+    {"disk-slow", rule_disk_slow, RESOURCE(DISK), true},
+    {"hot-key", rule_hot_key, RESOURCE(CLIENTS), true},
+    {"reads-everything", rule_reads_everything, RESOURCE(CLIENTS), true},
+    {"slow-watchers", rule_slow_watchers, RESOURCE(CLIENTS), false},
+    {"lease-storm", rule_lease_storm, RESOURCE(CLIENTS), true},
+    {"slow-requests", rule_slow_requests, RESOURCE(CLIENTS), true},
+    {"calls-refused", rule_calls_refused, RESOURCE(CLIENTS), true},
+    {"leader-flaps", rule_leader_flaps, RESOURCE(UNSPECIFIED), false},
+    {"behind", rule_behind, RESOURCE(UNSPECIFIED), true},
+    {"certificate-expires", rule_certificate_expires, RESOURCE(CERTIFICATES), false},
+    {"clock-off", rule_clock_off, RESOURCE(CLOCK), false},
+    {"no-compaction", rule_no_compaction, RESOURCE(SETTINGS), false},
+    {"errors-reported", rule_errors_reported, RESOURCE(UNSPECIFIED), false},
+    {"learner-ready", rule_learner_ready, RESOURCE(UNSPECIFIED), false},
+    {"even-voters", rule_even_voters, RESOURCE(UNSPECIFIED), false},
+    {"versions-mixed", rule_versions_mixed, RESOURCE(UNSPECIFIED), false},
+    {"version-held-back", rule_version_held_back, RESOURCE(UNSPECIFIED), false},
+    {"backup-late", rule_backup_late, RESOURCE(UNSPECIFIED), false},
+    {"fragmented", rule_fragmented, RESOURCE(UNSPECIFIED), false},
+    {"metrics-unread", rule_metrics_unread, RESOURCE(UNSPECIFIED), false},
+    {"members-dropped", rule_members_dropped, RESOURCE(UNSPECIFIED), false},
+    {"unexplained", rule_unexplained, RESOURCE(UNSPECIFIED), false},
 };
 
 enum { RULES = sizeof(rules) / sizeof(rules[0]) };
@@ -68,6 +97,14 @@ const char *findings_severity_name(enum model_severity severity)
 {
     static const char *const names[] = {"note", "warning", "critical"};
     return names[severity];
+}
+
+const char *findings_resource_name(Cetcdpb__Resource resource)
+{
+    static const char *const names[] = {NULL,          "link",    "disk",   "processor",    "memory",
+                                        "descriptors", "clock",   "names",  "certificates", "settings",
+                                        "data",        "process", "clients"};
+    return (size_t)resource < sizeof(names) / sizeof(names[0]) ? names[resource] : NULL;
 }
 
 /* ---- Helpers for the rules ---- */
@@ -87,10 +124,14 @@ struct model_finding *triage_add(struct triage *triage, enum model_severity seve
     /* When the table is full, the last entry is overwritten: the most important come first. */
     if (triage->count == MODEL_FINDINGS_MAX) triage->count--;
     struct model_finding *finding = &triage->found[triage->count++];
-    *finding = (struct model_finding){.id = triage->id,
-                                      .severity = severity,
-                                      .subject = subject,
-                                      .since = triage->model->wall};
+    *finding =
+        (struct model_finding){.id = triage->id,
+                               .severity = severity,
+                               .resource = triage->resource,
+                               .can_explain = triage->can_explain,
+                               .member = model_member_by_serial(triage->model, subject) != NULL ? subject : 0,
+                               .subject = subject,
+                               .since = triage->model->wall};
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(finding->text, sizeof(finding->text), format, arguments);
@@ -112,6 +153,47 @@ void triage_name(struct triage_names *names, const struct model_member *member)
     size_t used = strlen(names->text);
     snprintf(names->text + used, sizeof(names->text) - used, "%s%s", names->count++ > 0 ? ", " : "",
              model_member_label(member).text);
+}
+
+Cetcdpb__Resource triage_resource_of(const char *error)
+{
+    static const struct {
+        const char *part;
+        Cetcdpb__Resource resource;
+    } signs[] = {
+        {"cluster ID mismatch", RESOURCE(DATA)}, {"status 412", RESOURCE(DATA)},
+        {"x509", RESOURCE(CERTIFICATES)},        {"tls", RESOURCE(CERTIFICATES)},
+        {"certificate", RESOURCE(CERTIFICATES)}, {"lookup ", RESOURCE(NAMES)},
+        {"no such host", RESOURCE(NAMES)},       {"no space", RESOURCE(DISK)},
+        {"input/output error", RESOURCE(DISK)},  {"read-only file", RESOURCE(DISK)},
+        {"quota exceeded", RESOURCE(DISK)},      {"too many open files", RESOURCE(DESCRIPTORS)},
+        {"allocate memory", RESOURCE(MEMORY)},
+    };
+    /* The address that follows may contain any of the words. */
+    if (strncmp(error, "dial ", 5) == 0 && strstr(error, "lookup ") == NULL &&
+        strstr(error, "open files") == NULL)
+        return RESOURCE(LINK);
+    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+        if (strcasestr(error, signs[i].part) != NULL) return signs[i].resource;
+    return RESOURCE(UNSPECIFIED);
+}
+
+struct triage_tally triage_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window,
+                                 double least)
+{
+    enum { FULL = 16 }; /* a member keeps no more, so they may cover less than the window */
+    struct triage_tally tally = {.count = 0};
+    double covered = 0;
+    for (size_t i = 0; i < count && recent[i]->age / 1e3 <= window; i++) {
+        double took = recent[i]->took / 1e3;
+        covered = recent[i]->age / 1e3 + took;
+        if (took < least) continue;
+        tally.count++;
+        tally.seconds += took;
+        tally.longest = fmax(tally.longest, took);
+    }
+    tally.share = fmin(1, tally.seconds / (tally.count >= FULL && covered > 0 ? covered : window));
+    return tally;
 }
 
 /* ---- Commands ---- */
@@ -171,17 +253,124 @@ static void keep_start_times(const struct model *model, struct model_finding *fo
             if (is_same(&found[i], &model->findings[k])) found[i].since = model->findings[k].since;
 }
 
+/* The episode of the finding; a new one replaces the one that has been quiet for longest. */
+static struct model_episode *episode_of(struct model *model, const struct model_finding *finding)
+{
+    struct model_episode *quietest = model->episodes;
+    for (struct model_episode *episode = model->episodes; episode < model->episodes + MODEL_EPISODES_MAX;
+         episode++) {
+        if (episode->times > 0 && model->wall - episode->last <= EPISODE_KEPT &&
+            is_same(&episode->finding, finding))
+            return episode;
+        if (episode->last < quietest->last) quietest = episode;
+    }
+    *quietest = (struct model_episode){.first = model->wall};
+    return quietest;
+}
+
+static void mark_intermittent(struct model_finding *finding, const struct model_episode *episode,
+                              int64_t wall)
+{
+    finding->is_intermittent = true;
+    finding->since = episode->first;
+    if (finding->evidence_count == MODEL_EVIDENCE_MAX) finding->evidence_count--;
+    triage_show(finding, "it comes and goes: %zu times in %s, last at %s", episode->times,
+                units_age(wall - episode->first).text, units_clock(episode->last).text);
+}
+
+/* Counts how often each fault has come, and keeps those that come and go while they are gone. */
+static void remember(struct model *model, struct triage *triage)
+{
+    for (size_t i = 0; i < triage->count; i++) {
+        struct model_finding *finding = &triage->found[i];
+        if (finding->severity < MODEL_WARNING || !(finding->can_explain || finding->explains_symptoms))
+            continue;
+        struct model_episode *episode = episode_of(model, finding);
+        episode->times += episode->generation + 1 != model->generation || episode->times == 0;
+        episode->generation = model->generation;
+        episode->last = model->wall;
+        episode->finding = *finding;
+        if (episode->times >= EPISODES_MANY) mark_intermittent(finding, episode, model->wall);
+    }
+    for (const struct model_episode *episode = model->episodes;
+         episode < model->episodes + MODEL_EPISODES_MAX; episode++) {
+        if (episode->times < EPISODES_MANY || episode->generation == model->generation ||
+            model->wall - episode->last > EPISODE_SHOWN || triage->count == MODEL_FINDINGS_MAX)
+            continue;
+        struct model_finding *finding = &triage->found[triage->count++];
+        *finding = episode->finding;
+        finding->severity = MODEL_WARNING;
+        finding->explains_symptoms = false;
+        finding->command[0] = 0; /* it was meant for the time of the fault */
+        SAY(finding, text, "now and then, %s", episode->finding.text);
+        mark_intermittent(finding, episode, model->wall);
+    }
+}
+
+/* Clients of a member that does not answer suffer most, though nothing can be measured there. */
+static int rank_of(const struct model *model, const struct model_finding *finding)
+{
+    const struct model_member *member = model_member_by_serial(model, finding->member);
+    bool hurts =
+        finding->explains_symptoms ||
+        (finding->can_explain && (member == NULL ? finding->severity == MODEL_ALERT : !member->is_up));
+    return 2 * (int)finding->severity + hurts;
+}
+
 void findings_evaluate(struct model *model)
 {
     static _Thread_local struct model_finding found[MODEL_FINDINGS_MAX]; /* too large for the stack */
     struct triage triage = {.model = model, .found = found};
     for (size_t i = 0; i < RULES; i++) {
         triage.id = rules[i].id;
+        triage.resource = rules[i].resource;
+        triage.can_explain = rules[i].can_explain;
         rules[i].look(&triage);
     }
     keep_start_times(model, found, triage.count);
+    remember(model, &triage);
     model->finding_count = 0;
-    for (int severity = MODEL_ALERT; severity >= MODEL_NOTE; severity--)
+    for (int rank = 2 * MODEL_ALERT + 1; rank >= 0; rank--)
         for (size_t i = 0; i < triage.count; i++)
-            if ((int)found[i].severity == severity) model->findings[model->finding_count++] = found[i];
+            if (rank_of(model, &found[i]) == rank) model->findings[model->finding_count++] = found[i];
+}
+
+/* ---- How long to watch ---- */
+
+static bool is_filling(const struct model_member *member)
+{
+    if (!member->has_metrics || member->scrape_count < 2 || !isnan(member->growth)) return false;
+    const struct scrape *first = model_scrape(member, member->scrape_count - 1),
+                        *now = model_scrape(member, 0);
+    double growth = (now->db_size - first->db_size) * 1e9 / (double)(now->at - first->at);
+    return growth > 0 && (now->quota - now->db_size) / growth < 600;
+}
+
+static unsigned patience_with(const struct model *model, const struct model_member *member)
+{
+    double uptime = model_uptime(model, member), oldest = 0;
+    bool is_connecting = false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        oldest = fmax(oldest, model_uptime(model, other));
+        is_connecting |= other != member && other->is_up && other->listed && member->listed && uptime < 4 &&
+                         link_of(model, member, other).state != LINK_WHOLE;
+    }
+    /* etcd itself keeps no memory for us, so a fault that comes and goes, or a restart, has to be seen. */
+    bool is_original = model_member_is_original(member);
+    bool may_restart = is_original && uptime < 10 && oldest > uptime + 3 && member->start_count < 2;
+    if (member->experience.is_doubtful || is_filling(member) || is_connecting || may_restart)
+        return PATIENCE_MOST;
+    return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ? PATIENCE_SOME
+                                                                                           : 1;
+}
+
+unsigned findings_patience(const struct model *model)
+{
+    unsigned most = 1;
+    for (size_t i = 0; i < model->member_count; i++) {
+        unsigned patience = patience_with(model, model->members[i]);
+        if (patience > most) most = patience;
+    }
+    return most;
 }

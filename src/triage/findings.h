@@ -1,9 +1,13 @@
-/* findings: what is wrong with a cluster and what to do about it, as a table of rules over the model.
+/* findings: what is wrong with a cluster and what to do about it.
  *
- * A finding is a cause, not a symptom: a rule that explains why members do not answer marks them as
- * explained, and later rules skip them. A finding says since when it has held, what shows it, the likely
- * reason, the next command, and how to see that it worked. doc/triage.md lists all rules; each has a test
- * that causes the fault.
+ * The symptoms are given: at which members clients suffer (experience.h), and which do not answer. A table of
+ * rules then looks for causes, resource by resource. A rule names one only on evidence that tells it from the
+ * others, and marks its member as explained, so that later rules do not report its effects. At last each symptom
+ * goes to the finding that explains it, or becomes a finding without a cause (symptoms.c). Findings that explain
+ * symptoms come first. One that comes and goes stays.
+ *
+ * A finding says since when it has held, what shows it, the likely reason, the next command, and how to see that it
+ * worked. doc/triage.md lists all rules; each has a test that causes the fault.
  */
 #ifndef TRIAGE_FINDINGS_H
 #define TRIAGE_FINDINGS_H
@@ -19,6 +23,10 @@ void findings_evaluate(struct model *model);
 /* Nanoseconds until the member's quota is full at the observed growth; 0: never, or too far off to
  * predict. */
 int64_t findings_quota_full_in(const struct model *model, const struct model_member *member);
+/* For how long to watch before the findings are worth printing, in intervals. It grows with what is seen. */
+unsigned findings_patience(const struct model *model);
+/* "link", "disk" and so on; NULL if it is unspecified. */
+const char *findings_resource_name(Cetcdpb__Resource resource);
 /* "note", "warning", "critical". */
 const char *findings_severity_name(enum model_severity severity);
 

@@ -186,6 +186,7 @@ struct model_finding {
     enum model_severity severity;
     Cetcdpb__Resource resource; /* what is at fault; unspecified if the evidence does not decide */
     uint64_t member;            /* the serial of the member at fault; 0: none, or not one alone */
+    bool can_explain;           /* such a fault can make clients suffer */
     bool explains_symptoms;     /* clients suffer from it */
     bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
     int64_t since;              /* wall */
@@ -204,7 +205,7 @@ struct model_episode {
     struct model_finding finding; /* as last seen */
     size_t times;                 /* how often it has come */
     int64_t first, last;          /* wall; when it was seen */
-    bool is_present;
+    uint64_t generation;          /* of the model, at the last time */
 };
 
 struct model {
@@ -252,9 +253,8 @@ struct model {
     struct traffic traffic;
     struct model_finding findings[MODEL_FINDINGS_MAX]; /* most severe first */
     size_t finding_count;
-    struct model_episode episodes[MODEL_EPISODES_MAX];
-    size_t episode_count;
-    struct model_event events[MODEL_EVENTS_MAX]; /* a ring */
+    struct model_episode episodes[MODEL_EPISODES_MAX]; /* unused ones have no times */
+    struct model_event events[MODEL_EVENTS_MAX];       /* a ring */
     size_t event_count, event_next;
 };
 

@@ -2,9 +2,12 @@
 
 #include "base/duration.h"
 #include "triage/findings.h"
+#include "triage/links.h"
 #include "triage/units.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -35,6 +38,55 @@ void report_say_time(struct buf *out, int64_t wall)
     buf_append_string(out, text);
 }
 
+static void unset_variables(struct buf *out, const char *line)
+{
+    size_t start = out->size;
+    for (const char *flag = line; (flag = strstr(flag, " --")) != NULL; flag++) {
+        char name[64] = "ETCDCTL_";
+        size_t used = strlen(name);
+        for (const char *at = flag + 3; (islower((uint8_t)*at) || *at == '-') && used + 1 < sizeof(name);
+             at++)
+            name[used++] = *at == '-' ? '_' : (char)toupper((uint8_t)*at);
+        if (getenv(name) != NULL) buf_printf(out, "%s-u %s ", out->size == start ? "env " : "", name);
+    }
+}
+
+void report_command(const struct model_finding *finding, const struct report_program *program,
+                    struct buf *out)
+{
+    static const char endpoints[] = "--endpoints=";
+    struct buf line = {0};
+    bool says_where = program->endpoints == NULL || getenv("ETCDCTL_ENDPOINTS") != NULL ||
+                      strncmp(finding->command, endpoints, sizeof(endpoints) - 1) == 0;
+    buf_printf(&line, "%s%s%s %s", program->name,
+               says_where ? "" : " --endpoints=", says_where ? "" : program->endpoints, finding->command);
+    unset_variables(out, buf_string(&line));
+    say_text(out, buf_string(&line));
+    buf_deinit(&line);
+}
+
+const char *report_limit(const struct model *model, size_t index)
+{
+    bool has_original = false, has_hidden = false,
+         is_idle = model->members_up > 0 && !(model->proposal_rate > 0);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        has_original |= model_member_is_original(member);
+        has_hidden |= member->listed && !member->is_up && member->is_connected && member->name[0] != 0;
+    }
+    const char *const limits[] = {
+        has_original ? "etcd itself does not tell why a link fails, how a run has ended, its free disk "
+                       "space, its timers, "
+                       "or whether it gets the CPU"
+                     : NULL,
+        is_idle ? "nothing is being written, so a slow or hanging disk would not show" : NULL,
+        has_hidden ? "what clients experience at members that do not answer here" : NULL,
+    };
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
+        if (limits[i] != NULL && index-- == 0) return limits[i];
+    return NULL;
+}
+
 void report_finding(const struct model_finding *finding, const struct report_program *program,
                     struct buf *out)
 {
@@ -48,12 +100,8 @@ void report_finding(const struct model_finding *finding, const struct report_pro
     say_part(out, "likely", finding->cause);
     say_part(out, "do", finding->advice);
     if (finding->command[0] != 0) {
-        static const char endpoints[] = "--endpoints=";
-        bool says_where =
-            program->endpoints == NULL || strncmp(finding->command, endpoints, sizeof(endpoints) - 1) == 0;
-        buf_printf(out, "    %-10s%s%s%s ", "next", program->name,
-                   says_where ? "" : " --endpoints=", says_where ? "" : program->endpoints);
-        say_text(out, finding->command);
+        buf_printf(out, "    %-10s", "next");
+        report_command(finding, program, out);
         buf_append_byte(out, '\n');
     }
     say_part(out, "then", finding->check);
@@ -78,6 +126,9 @@ static void say_verdict(const struct model *model, struct buf *out)
     buf_append_string(out, "\nat ");
     report_say_time(out, model->wall);
     if (model->has_cluster_id) buf_printf(out, ", cluster %016" PRIx64, model->cluster_id);
+    if (model->now > model->watched_since)
+        buf_printf(out, ", watched for %s",
+                   units_seconds((double)(model->now - model->watched_since) / 1e9).text);
     buf_append_byte(out, '\n');
 }
 
@@ -98,6 +149,17 @@ static void say_member(const struct model *model, const struct model_member *mem
                    member->version, member->term, member->index, units_count(member->lag).text,
                    units_seconds(member->fsync_typical).text, units_bytes((double)member->db_size).text,
                    units_percent(member->quota_used).text);
+    if (member->is_up && member->experience.reads > 0)
+        buf_printf(out, "  read %s",
+                   member->experience.cannot_read ? "fails"
+                                                  : units_seconds(member->experience.read_typical).text);
+    for (size_t i = 0; i < model->member_count; i++) {
+        enum link_state state = link_of(model, member, model->members[i]).state;
+        if (state <= LINK_WHOLE) continue;
+        buf_append_string(out, "  link to ");
+        say_text(out, model_member_label(model->members[i]).text);
+        buf_printf(out, " %s", link_state_name(state));
+    }
     buf_append_byte(out, '\n');
 }
 
@@ -111,6 +173,8 @@ void report_text(const struct model *model, const struct report_program *program
     }
     buf_append_string(out, "\nmembers\n");
     for (size_t i = 0; i < model->member_count; i++) say_member(model, model->members[i], out);
+    for (size_t i = 0; report_limit(model, i) != NULL; i++)
+        buf_printf(out, "%s%s\n", i == 0 ? "\nnot known\n" : "", report_limit(model, i));
     if (model->event_count > 0) buf_append_string(out, "\nevents, newest first\n");
     for (size_t i = 0; i < model->event_count && i < REPORT_EVENTS; i++) {
         const struct model_event *event = model_event_at(model, i);

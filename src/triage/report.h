@@ -10,6 +10,12 @@ struct report_program {
     const char *endpoints; /* added to commands that name no endpoints themselves; NULL: none */
 };
 
+/* Appends the finding's command as a line for a shell. etcdctl refuses a flag whose variable is set, so the line
+ * unsets those of this process's environment. */
+void report_command(const struct model_finding *finding, const struct report_program *program,
+                    struct buf *out);
+/* What cannot be known about this cluster, one sentence for each index; NULL past the end. */
+const char *report_limit(const struct model *model, size_t index);
 void report_finding(const struct model_finding *finding, const struct report_program *program,
                     struct buf *out);
 /* Appends the verdict, and all findings, members and events. */

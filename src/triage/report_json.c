@@ -1,5 +1,6 @@
 /* The model as JSON, for scripts. */
 #include "triage/findings.h"
+#include "triage/links.h"
 #include "triage/report.h"
 
 #include <inttypes.h>
@@ -51,6 +52,61 @@ static json_t *time_json(int64_t wall)
     return out;
 }
 
+static json_t *experience_json(const struct experience *experience)
+{
+    json_t *out = json_object();
+    json_object_set_new(out, "bad", json_boolean(experience->is_bad));
+    json_object_set_new(out, "reads", json_integer((json_int_t)experience->reads));
+    json_object_set_new(out, "reads_failed", json_integer((json_int_t)experience->reads_failed));
+    json_object_set_new(out, "read_median_seconds", number(experience->read_typical));
+    json_object_set_new(out, "read_worst_seconds", number(experience->read_worst));
+    json_object_set_new(out, "write_median_seconds", number(experience->write_typical));
+    json_object_set_new(out, "writes_stuck", json_boolean(experience->writes_are_stuck));
+    json_object_set_new(out, "calls_failed_share", number(experience->failed_share));
+    json_object_set_new(out, "calls_failed_code",
+                        text_json(experience->failed_share > 0 ? grpc_code_name(experience->failed_code)
+                                                               : ""));
+    return out;
+}
+
+static json_t *links_json(const struct model *model, const struct model_member *member)
+{
+    json_t *links = json_array();
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        if (other == member || !other->listed) continue;
+        struct link link = link_of(model, member, other);
+        json_t *out = json_object();
+        json_object_set_new(out, "to", hex(true, other->id));
+        json_object_set_new(out, "state", json_string(link_state_name(link.state)));
+        json_object_set_new(out, "round_trip_seconds", number(link.round_trip));
+        json_object_set_new(out, "loss", number(link.loss));
+        json_object_set_new(out, "error", text_json(link.error));
+        json_array_append_new(links, out);
+    }
+    return links;
+}
+
+/* Null if the member tells none. */
+static json_t *conditions_json(const Cetcdpb__Report *report)
+{
+    json_t *conditions = report == NULL ? json_null() : json_array();
+    for (size_t i = 0; report != NULL && i < report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = report->conditions[i];
+        const char *resource = findings_resource_name(condition->resource);
+        json_t *out = json_object();
+        json_object_set_new(out, "message", text_json(condition->message));
+        json_object_set_new(out, "detail", text_json(condition->detail));
+        json_object_set_new(out, "resource", text_json(resource == NULL ? "" : resource));
+        json_object_set_new(out, "peer", hex(condition->peer != 0, condition->peer));
+        json_object_set_new(out, "count", number((double)condition->count));
+        json_object_set_new(out, "seconds_ago",
+                            number(condition->n_recent > 0 ? condition->recent[0]->age / 1e3 : NAN));
+        json_array_append_new(conditions, out);
+    }
+    return conditions;
+}
+
 static json_t *member_json(const struct model *model, const struct model_member *member)
 {
     bool fresh = member->is_fresh;
@@ -82,6 +138,10 @@ static json_t *member_json(const struct model *model, const struct model_member 
     json_object_set_new(out, "puts_per_second", number(member->put_rate));
     json_object_set_new(out, "ranges_per_second", number(member->range_rate));
     json_object_set_new(out, "txns_per_second", number(member->txn_rate));
+    json_object_set_new(out, "uptime_seconds", number(model_uptime(model, member)));
+    json_object_set_new(out, "clients", experience_json(&member->experience));
+    json_object_set_new(out, "links", links_json(model, member));
+    json_object_set_new(out, "conditions", conditions_json(member->last_report));
     return out;
 }
 
@@ -90,8 +150,10 @@ static json_t *answer_json(enum model_answer answer)
     return answer == MODEL_NOT_KNOWN ? json_null() : json_boolean(answer == MODEL_YES);
 }
 
-static json_t *finding_json(const struct model_finding *finding)
+static json_t *finding_json(const struct model *model, const struct model_finding *finding)
 {
+    const struct model_member *member = model_member_by_serial(model, finding->member);
+    const char *resource = findings_resource_name(finding->resource);
     json_t *out = json_object(), *evidence = json_array();
     for (size_t i = 0; i < finding->evidence_count; i++)
         json_array_append_new(evidence, text_json(finding->evidence[i]));
@@ -104,6 +166,10 @@ static json_t *finding_json(const struct model_finding *finding)
     json_object_set_new(out, "advice", text_json(finding->advice));
     json_object_set_new(out, "next", text_json(finding->command));
     json_object_set_new(out, "check", text_json(finding->check));
+    json_object_set_new(out, "member",
+                        member == NULL ? json_null() : string(model_member_label(member).text));
+    json_object_set_new(out, "resource", text_json(resource == NULL ? "" : resource));
+    json_object_set_new(out, "intermittent", json_boolean(finding->is_intermittent));
     return out;
 }
 
@@ -123,7 +189,7 @@ void report_json(const struct model *model, struct buf *out)
     for (size_t i = 0; i < model->member_count; i++)
         json_array_append_new(members, member_json(model, model->members[i]));
     for (size_t i = 0; i < model->finding_count; i++)
-        json_array_append_new(findings, finding_json(&model->findings[i]));
+        json_array_append_new(findings, finding_json(model, &model->findings[i]));
     for (size_t i = 0; i < model->alarm_count; i++)
         json_array_append_new(alarms, alarm_json(&model->alarms[i]));
     json_object_set_new(root, "health", json_string(model_health_name(model->verdict.health)));
@@ -144,6 +210,11 @@ void report_json(const struct model *model, struct buf *out)
     json_object_set_new(root, "members", members);
     json_object_set_new(root, "alarms", alarms);
     json_object_set_new(root, "findings", findings);
+    json_object_set_new(root, "watched_seconds", number((double)(model->now - model->watched_since) / 1e9));
+    json_t *limits = json_array();
+    for (size_t i = 0; report_limit(model, i) != NULL; i++)
+        json_array_append_new(limits, json_string(report_limit(model, i)));
+    json_object_set_new(root, "not_known", limits);
     char *text = json_dumps(root, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
     buf_append_string(out, text);
     buf_append_byte(out, '\n');

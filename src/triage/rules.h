@@ -4,20 +4,26 @@
 
 #include "triage/findings.h"
 
+#define LABEL(member)  model_member_label(member).text
+#define RESOURCE(name) CETCDPB__RESOURCE__##name
+
 /* The state of one evaluation of all rules. */
 struct triage {
     const struct model *model;
-    const char *id; /* id of the rule being evaluated */
+    const char *id;             /* of the rule being evaluated */
+    Cetcdpb__Resource resource; /* the same */
+    bool can_explain;           /* the same: what it finds can make clients suffer */
     struct model_finding *found;
     size_t count;
-    uint64_t explained; /* bit i: a finding already says why model->members[i] is silent or cut off */
+    uint64_t explained; /* bit i: a finding already says what is wrong with model->members[i] */
     bool space_is_said; /* a finding already reports the lack of space */
 };
 
 /* Adds its findings, at most one per cause. */
 typedef void rule_fn(struct triage *triage);
 
-/* Adds a finding; its text is truncated to fit. `subject` distinguishes the findings of one rule. */
+/* Adds a finding; its text is truncated to fit. `subject` distinguishes the findings of one rule; if it is a
+ * member's serial, that member is at fault. */
 struct model_finding *triage_add(struct triage *triage, enum model_severity severity, uint64_t subject,
                                  const char *format, ...)
     __attribute__((format(printf, 4, 5), returns_nonnull));
@@ -52,19 +58,43 @@ struct triage_names {
 };
 void triage_name(struct triage_names *names, const struct model_member *member);
 
-/* rules_reach.c: which members answer, and which reach each other. */
-rule_fn rule_two_clusters, rule_login_needed, rule_certificate_expired, rule_certificate_refused,
-    rule_quorum_lost, rule_nothing_reachable, rule_client_url_wrong, rule_peer_url_wrong, rule_partition,
-    rule_no_leader, rule_member_unstarted, rule_member_down, rule_member_hangs, rule_member_unreachable,
-    rule_endpoint_dead;
+/* What the text of an error from a member or from the system is about. */
+Cetcdpb__Resource triage_resource_of(const char *error);
+bool triage_lacks_memory(const Cetcdpb__Report *report);
+/* Whether clients suffer at any member. */
+bool triage_has_symptoms(const struct model *model);
+
+/* How often something has occurred in the last seconds. */
+struct triage_tally {
+    size_t count;
+    double seconds, longest; /* that it took */
+    double share;            /* of the time */
+};
+/* Counts the occurrences that took at least `least` seconds. */
+struct triage_tally triage_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window,
+                                 double least);
+
+/* rules_reach.c: which members answer us. */
+rule_fn rule_two_clusters, rule_login_needed, rule_login_slow, rule_certificate_expired,
+    rule_certificate_refused, rule_quorum_lost, rule_nothing_reachable, rule_client_url_wrong, rule_no_leader,
+    rule_member_joining, rule_member_unstarted, rule_client_path, rule_member_down, rule_member_hangs,
+    rule_member_unreachable, rule_endpoint_dead;
+/* rules_links.c: which members reach each other. One analysis serves all of its rows. */
+rule_fn rule_other_cluster, rule_peer_certificate, rule_peer_name, rule_peer_url_wrong, rule_partition,
+    rule_link_lossy, rule_link_slow;
+/* rules_process.c: what a member's process lacks, and what it says about itself. */
+rule_fn rule_member_failed, rule_restarts, rule_descriptors_short, rule_memory_short, rule_processor_short,
+    rule_settings_differ, rule_errors_reported;
 /* rules_data.c: space, history, and whether all members have the same data. */
 rule_fn rule_corrupt, rule_hashes_differ, rule_no_space, rule_alarm_left, rule_quota_high, rule_disk_full,
     rule_fragmented, rule_no_compaction, rule_backup_late;
 /* rules_load.c: disks, speed, and the clients that cause load. */
 rule_fn rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_leader_flaps, rule_clock_off,
-    rule_hot_key, rule_reads_everything, rule_slow_watchers, rule_lease_storm;
+    rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers, rule_lease_storm;
 /* rules_shape.c: members, versions and certificates. */
 rule_fn rule_learner_ready, rule_even_voters, rule_versions_mixed, rule_version_held_back,
-    rule_certificate_expires, rule_errors_reported, rule_metrics_unread, rule_members_dropped;
+    rule_certificate_expires, rule_metrics_unread, rule_members_dropped;
+/* symptoms.c: gives each symptom to the finding that explains it, and makes a finding of each that is left. */
+rule_fn rule_calls_refused, rule_unexplained;
 
 #endif

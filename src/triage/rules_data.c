@@ -7,8 +7,6 @@
 #include <math.h>
 #include <string.h>
 
-#define LABEL(member) model_member_label(member).text
-
 #define QUOTA_FULL       0.95
 #define QUOTA_HAS_ROOM   0.90 /* below this the quota no longer justifies a NOSPACE alarm */
 #define FREE_LEAST       0.30 /* of the file, to be worth a finding */
@@ -45,6 +43,7 @@ static void add_difference_details(struct triage *triage, struct model_finding *
             triage_show(finding, "%s: hash %08" PRIx32 " of revision %" PRId64, LABEL(model->members[i]),
                         hash->hash, hash->revision);
     }
+    if (member != NULL) finding->member = member->serial;
     SAY(finding, cause,
         "a disk that corrupted data, a data directory that was copied or restored, or a bug; what a client "
         "reads depends on the member it asks");
@@ -146,6 +145,14 @@ static double free_part(const struct model_member *member)
                : 1 - (double)member->db_in_use / (double)member->db_size;
 }
 
+static const char *while_defragmenting(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model_member_is_original(model->members[i]))
+            return "a member does not answer while it defragments";
+    return "the members keep serving meanwhile";
+}
+
 /* Advises the step that frees space right now: defragment if there are free pages, else compact, else the
  * user must decide. */
 static void advise_space(struct triage *triage, struct model_finding *finding,
@@ -171,9 +178,8 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
     /* Pages freed by a compaction count as free only after the next write, and that write may be refused. */
     if (free_part(member) >= (has_history ? FREE_WORTH : FREE_SOME)) {
         SAY(finding, cause, "free pages: they count until the database is defragmented");
-        SAY(finding, advice,
-            "defragment to return the free pages to the file system; a member does not answer while it "
-            "defragments");
+        SAY(finding, advice, "defragment to return the free pages to the file system; %s",
+            while_defragmenting(model));
         triage_command(triage, finding, "defrag --cluster");
     } else if (has_history) {
         SAY(finding, advice,
@@ -233,6 +239,15 @@ int64_t findings_quota_full_in(const struct model *model, const struct model_mem
     return left < HORIZON * (double)member->growth_span ? (int64_t)left : 0;
 }
 
+static void show_busiest_prefix(const struct traffic *traffic, struct model_finding *finding)
+{
+    char text[TRAFFIC_KEY_MAX + 1];
+    const struct traffic_row *prefix = traffic_most(traffic->prefixes, traffic->prefix_count);
+    if (prefix != NULL)
+        triage_show(finding, "%s of the written bytes go to %s",
+                    units_percent(prefix->bytes / traffic->bytes).text, traffic_row_text(prefix, text));
+}
+
 void rule_quota_high(struct triage *triage)
 {
     const struct model_member *most = fullest_member(triage->model);
@@ -247,6 +262,10 @@ void rule_quota_high(struct triage *triage)
     if (left > 0)
         triage_show(finding, "it grows by %s a minute: full in about %s", units_bytes(most->growth * 60).text,
                     units_age(left).text);
+    if (is_soon)
+        SAY(finding, text, "%s uses %s of its quota, which is full in about %s", LABEL(most),
+            units_percent(most->quota_used).text, units_age(left).text);
+    if (is_soon) show_busiest_prefix(&triage->model->traffic, finding);
     advise_space(triage, finding, most);
     SAY(finding, check, "less than 80%% of the quota is used");
 }
@@ -272,9 +291,8 @@ void rule_fragmented(struct triage *triage)
     triage_show(finding, "free pages on %s", names.text);
     SAY(finding, cause,
         "keys or old revisions were deleted; the file keeps its size and reuses its free pages");
-    SAY(finding, advice,
-        "defragment at a quiet time, one member after another: a member does not answer while it "
-        "defragments");
+    SAY(finding, advice, "defragment at a quiet time, one member after another: %s",
+        while_defragmenting(model));
     triage_command(triage, finding, "defrag --cluster");
     SAY(finding, check, "the database is hardly larger than its part in use");
 }
@@ -324,7 +342,7 @@ void rule_disk_full(struct triage *triage)
             "enlarge the disk. "
             "When a write fails, the member stops, and cannot start until there is space");
         triage_command_to(finding, member, "endpoint status -w table");
-        SAY(finding, check, "this finding disappears within a minute");
+        SAY(finding, check, "this finding disappears");
     }
 }
 

@@ -7,9 +7,9 @@
 #include <math.h>
 #include <string.h>
 
-#define LABEL(member) model_member_label(member).text
-
 #define SLOWER_THAN_OTHERS 3     /* times */
+#define WITHOUT_SYNC       2     /* seconds */
+#define BUSY_SHARE         0.2   /* of the time */
 #define LAG_HIGH           5000  /* entries */
 #define ELECTIONS_MANY     4     /* within ELECTIONS_WINDOW */
 #define ELECTIONS_WINDOW   600   /* seconds */
@@ -30,12 +30,14 @@ struct disks {
     struct triage_names names;
 };
 
-static void look_at_disks(const struct model *model, struct disks *disks)
+/* A process that stands still takes long for a sync, too. */
+static void look_at_disks(const struct triage *triage, struct disks *disks)
 {
+    const struct model *model = triage->model;
     *disks = (struct disks){.best = NAN, .worst = NAN};
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!member->is_up || isnan(member->fsync_typical)) continue;
+        if (!member->is_up || isnan(member->fsync_typical) || triage_is_explained(triage, i)) continue;
         disks->known++;
         disks->best = fmin(disks->best, member->fsync_typical);
         if (!(member->fsync_typical > FINDINGS_FSYNC_SLOW)) continue;
@@ -58,17 +60,42 @@ static void show_disks(const struct model *model, struct model_finding *finding)
     }
 }
 
+/* etcd itself does not say that it waits for its disk. But then it receives entries and syncs none, and falls
+ * behind. Returns for how many seconds that has been seen. */
+static double seconds_without_sync(const struct model *model, const struct model_member *member)
+{
+    const struct scrape *now = model_scrape(member, 0), *since = now;
+    bool is_behind = now->proposals_pending > 0, receives = false;
+    if (!model_member_is_original(member) || !member->has_metrics ||
+        (member->is_up && !member->experience.is_bad))
+        return 0;
+    for (size_t age = 1; age < member->scrape_count; age++) {
+        if (histogram_observed(&model_scrape(member, age)->fsync, &now->fsync) > 0) break;
+        since = model_scrape(member, age);
+    }
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        const struct scrape_peer *last = scrape_peer(now, other->id), *first = scrape_peer(since, other->id);
+        if (other->id != model->leader || !other->has_metrics) continue;
+        is_behind |= model_scrape(other, 0)->proposals_committed > now->proposals_applied;
+        receives = other == member ? model->voters == 1
+                                   : first != NULL && last != NULL && last->received > first->received;
+    }
+    return is_behind && receives ? (double)(now->at - since->at) / 1e9 : 0;
+}
+
 void rule_disk_hangs(struct triage *triage)
 {
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!member->disk_hangs) continue;
+        double waited = member->disk_hangs ? model_log_wait(member) : seconds_without_sync(model, member);
+        if (waited < WITHOUT_SYNC || triage_is_explained(triage, i)) continue;
         triage_explain(triage, i);
         struct model_finding *finding =
             triage_add(triage, MODEL_WARNING, member->serial,
                        "the disk of %s hangs: no write has finished for %s", LABEL(member),
-                       units_age((int64_t)(model_scrape(member, 0)->log_wait * 1e9)).text);
+                       units_age((int64_t)(fmin(waited, 1e9) * 1e9)).text);
         triage_show(finding, "%s applies nothing, so requests sent to it time out", LABEL(member));
         SAY(finding, cause,
             "a volume that is stalled, detached or failing, or network storage that cannot be reached");
@@ -84,7 +111,7 @@ void rule_disk_hangs(struct triage *triage)
 void rule_disk_slow(struct triage *triage)
 {
     struct disks disks;
-    look_at_disks(triage->model, &disks);
+    look_at_disks(triage, &disks);
     if (disks.slow == 0) return;
     if (disks.known > 1 && disks.worst < SLOWER_THAN_OTHERS * disks.best) return; /* rule_disks_slow */
     struct model_finding *finding = triage_add(triage, MODEL_WARNING, disks.worst_member->serial,
@@ -106,7 +133,7 @@ void rule_disk_slow(struct triage *triage)
 void rule_disks_slow(struct triage *triage)
 {
     struct disks disks;
-    look_at_disks(triage->model, &disks);
+    look_at_disks(triage, &disks);
     if (disks.slow < 2 || disks.slow < disks.known || disks.worst >= SLOWER_THAN_OTHERS * disks.best) return;
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "the disks of all members are slow: a write takes %s",
@@ -128,8 +155,8 @@ void rule_behind(struct triage *triage)
         const struct model_member *member = model->members[i];
         if (!(member->lag > LAG_HIGH) || triage_is_explained(triage, i)) continue;
         struct model_finding *finding =
-            triage_add(triage, MODEL_WARNING, member->serial, "%s is %s entries behind the leader",
-                       LABEL(member), units_count(member->lag).text);
+            triage_add(triage, member->is_learner ? MODEL_NOTE : MODEL_WARNING, member->serial,
+                       "%s is %s entries behind the leader", LABEL(member), units_count(member->lag).text);
         triage_show(finding, "applied %s, the leader has %s", units_grouped((int64_t)member->applied).text,
                     units_grouped((int64_t)((double)member->applied + member->lag)).text);
         triage_show(finding, "WAL fsync %s, round trip %s from here",
@@ -167,11 +194,27 @@ static double count_elections(const struct model *model, double *minutes)
     return fmax(most, (double)seen);
 }
 
+/* Each may have cost an election, as in a rolling restart. */
+static double count_restarts(const struct model *model)
+{
+    double count = 0, now = (double)model->wall / 1e9;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const Cetcdpb__Report *report = member->report;
+        for (size_t k = 0; report != NULL && k < report->n_runs; k++)
+            count +=
+                now - (double)(k == 0 ? report->started : report->runs[k - 1]->started) < ELECTIONS_WINDOW;
+        for (size_t k = 0; report == NULL && k + 1 < member->start_count; k++)
+            count += now - member->starts[k] < ELECTIONS_WINDOW;
+    }
+    return count;
+}
+
 void rule_leader_flaps(struct triage *triage)
 {
     const struct model *model = triage->model;
     double minutes, count = count_elections(model, &minutes);
-    if (count < ELECTIONS_MANY) return;
+    if (count - count_restarts(model) < ELECTIONS_MANY) return;
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "the leader keeps changing: %s times in %.0f min",
                    units_count(count).text, ceil(minutes));
@@ -239,16 +282,6 @@ static double per_second(const struct traffic *traffic, double count)
     return seconds > 0 ? count / seconds : NAN;
 }
 
-/* Keys may contain any bytes; unprintable ones are shown as dots. */
-static const char *key_text(const struct traffic_row *row, char *out, size_t size)
-{
-    size_t length = row->key_size < size - 1 ? row->key_size : size - 1;
-    for (size_t i = 0; i < length; i++)
-        out[i] = row->key[i] < ' ' || row->key[i] >= 0x7f ? '.' : (char)row->key[i];
-    out[length] = 0;
-    return out;
-}
-
 void rule_hot_key(struct triage *triage)
 {
     char text[TRAFFIC_KEY_MAX + 1];
@@ -260,21 +293,20 @@ void rule_hot_key(struct triage *triage)
         return;
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "one key takes %s of all written bytes: %.70s",
-                   units_percent(key->bytes / traffic->bytes).text, key_text(key, text, sizeof(text)));
+                   units_percent(key->bytes / traffic->bytes).text, traffic_row_text(key, text));
     triage_show(finding, "%s writes/s of %s each: %s/s into every member's log",
                 units_count(per_second(traffic, key->writes)).text,
                 units_bytes(key->bytes / key->writes).text,
                 units_bytes(per_second(traffic, key->bytes)).text);
     if (prefix != NULL)
         triage_show(finding, "the busiest prefix: %s/s to %.90s",
-                    units_bytes(per_second(traffic, prefix->bytes)).text,
-                    key_text(prefix, text, sizeof(text)));
+                    units_bytes(per_second(traffic, prefix->bytes)).text, traffic_row_text(prefix, text));
     SAY(finding, cause, "a client keeps a large state in one value and rewrites all of it for every change");
     SAY(finding, advice,
         "find the writer by the key's lease or by the users that may write the key; split the value, or "
         "write it less often");
     if (key->key_size < TRAFFIC_KEY_MAX && triage_is_word(traffic_row_key(key)))
-        triage_command(triage, finding, "get --keys-only -w fields %s", key_text(key, text, sizeof(text)));
+        triage_command(triage, finding, "get --keys-only -w fields %s", traffic_row_text(key, text));
     SAY(finding, check, "the key's write rate goes down");
 }
 
@@ -294,6 +326,7 @@ void rule_reads_everything(struct triage *triage)
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "clients read everything: %s/s in answers of %s each",
                    units_bytes(sent).text, units_bytes(sent / answers).text);
+    if (most->sent_rate > sent / 2) finding->member = most->serial;
     for (size_t i = 0; i < model->member_count; i++)
         if (model->members[i]->sent_rate > 0)
             triage_show(finding, "%s sends %s/s, %s range requests/s", LABEL(model->members[i]),
@@ -306,6 +339,37 @@ void rule_reads_everything(struct triage *triage)
         LABEL(most));
     triage_command(triage, finding, "get --prefix --count-only -w fields /");
     SAY(finding, check, "the bytes sent to clients go down");
+}
+
+/* The member has the processor, or an earlier rule would have said so, and spends it on a few requests. */
+void rule_slow_requests(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    const struct model_member *busiest = NULL;
+    struct triage_tally most = {.share = BUSY_SHARE};
+    for (size_t i = 0; i < model->member_count; i++) {
+        const Cetcdpb__Report *report = triage_is_explained(triage, i) ? NULL : model->members[i]->report;
+        for (size_t k = 0; report != NULL && k < report->n_conditions; k++) {
+            const Cetcdpb__Condition *condition = report->conditions[k];
+            struct triage_tally tally = triage_tally(condition->recent, condition->n_recent, 5, 0);
+            if (strstr(condition->message, "apply request took too long") == NULL ||
+                tally.share < most.share || !(model->members[i]->cpu >= BUSY_SHARE))
+                continue;
+            most = tally;
+            busiest = model->members[i];
+        }
+    }
+    if (busiest == NULL || !triage_has_symptoms(model)) return;
+    struct model_finding *finding = triage_add(triage, MODEL_WARNING, busiest->serial,
+                                               "expensive requests keep %s busy: one takes up to %s",
+                                               LABEL(busiest), units_seconds(most.longest).text);
+    triage_show(finding, "%zu slow requests in the last seconds; it uses %s of a processor", most.count,
+                units_percent(busiest->cpu).text);
+    SAY(finding, cause, "a client reads, sorts or deletes very many keys at once");
+    SAY(finding, advice,
+        "its log names them (\"apply request took too long\"); let the client work in pages");
+    triage_command_to(finding, busiest, "endpoint status -w table");
+    SAY(finding, check, "this finding disappears");
 }
 
 void rule_slow_watchers(struct triage *triage)
@@ -327,6 +391,7 @@ void rule_slow_watchers(struct triage *triage)
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "%s watchers do not keep up, most of them at %s",
                    units_count(slow).text, LABEL(most));
+    finding->member = most->serial;
     triage_show(finding, "%s of %s watchers are behind; %s events are pending", units_count(slow).text,
                 units_count(all).text, units_count(pending).text);
     SAY(finding, cause, "clients do not read their watch events, or have too many watches on one connection");

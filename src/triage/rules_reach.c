@@ -1,5 +1,6 @@
-/* Rules about which members answer, and which reach each other. */
+/* Rules about which members answer us. */
 #include "base/duration.h"
+#include "triage/links.h"
 #include "triage/rules.h"
 #include "triage/units.h"
 
@@ -7,8 +8,8 @@
 #include <math.h>
 #include <string.h>
 
-#define LABEL(member) model_member_label(member).text
-#define SILENCE       (3 * SECOND) /* in which nothing arrives over a connection that is cut */
+#define REPORT_LATE 1500 /* ms; members tell each other every second */
+#define STARTING    30   /* seconds */
 
 static bool is_asked(const struct model_member *member)
 {
@@ -106,6 +107,26 @@ void rule_login_needed(struct triage *triage)
     triage->explained |= which;
 }
 
+void rule_login_slow(struct triage *triage)
+{
+    uint64_t which = silent_members(triage, MODEL_LOGIN_SLOW);
+    if (which == 0) return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_ALERT, 0, "the login does not end in time, though the members run");
+    for (size_t i = 0; i < triage->model->member_count; i++)
+        if ((which >> i & 1) != 0)
+            triage_show(finding, "%s serves its metrics, which need no login",
+                        LABEL(triage->model->members[i]));
+    SAY(finding, cause, "a high --bcrypt-cost, many logins at once, or no quorum, which a login needs");
+    SAY(finding, advice,
+        "try again with --dial-timeout=30s. If that fails, too, etcd_server_has_leader in /metrics shows "
+        "whether there "
+        "is a quorum");
+    triage_command(triage, finding, "--dial-timeout=30s --command-timeout=30s endpoint status -w table");
+    SAY(finding, check, "the top line shows the cluster's health");
+    triage->explained |= which;
+}
+
 /* The members that still answer on an old connection but accept no new one for this reason. */
 static uint64_t closed_members(const struct triage *triage, enum model_trouble trouble)
 {
@@ -127,6 +148,7 @@ static void report_tls_failure(struct triage *triage, enum model_trouble trouble
     if (which == 0) return;
     name_all(triage, which, &names);
     struct model_finding *finding = triage_add(triage, MODEL_ALERT, 0, "%s: %s", what, names.text);
+    if (names.count == 1) finding->member = triage->model->members[__builtin_ctzll(which)]->serial;
     show_all(triage, silent, finding);
     for (size_t i = 0; i < triage->model->member_count; i++)
         if ((closed >> i & 1) != 0)
@@ -159,6 +181,19 @@ void rule_certificate_refused(struct triage *triage)
 }
 
 /* ---- Silent members ---- */
+
+/* Whether the others know that a member which does not answer us is running at this moment. With etcd itself, the
+ * connections of a stopped process look open for a while. */
+static bool runs(const struct model *model, const struct model_member *member)
+{
+    bool is_reached = false;
+    for (size_t i = 0; i < model->member_count; i++)
+        is_reached |=
+            model->members[i]->is_up && link_carries(link_of(model, model->members[i], member).state);
+    if (member->last_report == NULL) return is_reached && member->trouble != MODEL_HANGS;
+    return is_reached && member->report != NULL && member->report->age < REPORT_LATE &&
+           !member->report->is_stopping;
+}
 
 /* The voters that do not answer. */
 static uint64_t missing_voters(const struct triage *triage)
@@ -194,7 +229,11 @@ void rule_quorum_lost(struct triage *triage)
     const struct model *model = triage->model;
     uint64_t missing = missing_voters(triage);
     struct triage_names names = {.count = 0};
-    if (model->verdict.reads != MODEL_NO || model->voters_up > model->voters / 2) return;
+    size_t connected = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        connected +=
+            (missing >> i & 1) != 0 && model->members[i]->report != NULL && runs(model, model->members[i]);
+    if (model->verdict.reads != MODEL_NO || model->voters_up + connected > model->voters / 2) return;
     name_all(triage, missing, &names);
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "quorum lost: %zu of %zu voters answer, %zu are needed",
@@ -239,6 +278,47 @@ void rule_nothing_reachable(struct triage *triage)
     triage->explained |= which;
 }
 
+/* The member that is sending a snapshot to this one; NULL: none is. */
+static const struct model_member *snapshot_sender(const struct model *model,
+                                                  const struct model_member *member)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        const struct scrape_peer *peer =
+            other->has_metrics ? scrape_peer(model_scrape(other, 0), member->id) : NULL;
+        if (peer != NULL && peer->snapshots > 0) return other;
+    }
+    return NULL;
+}
+
+/* A member serves, and gets its name, only when it has caught up. */
+void rule_member_joining(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i], *sender = snapshot_sender(model, member);
+        bool is_new = member->name[0] == 0;
+        bool is_starting =
+            member->report != NULL && !member->report->is_serving && model_uptime(model, member) < STARTING;
+        if (!member->listed || triage_is_explained(triage, i)) continue;
+        if (sender == NULL && (member->is_up || !(is_new || is_starting) || !runs(model, member))) continue;
+        struct model_finding *finding =
+            triage_add(triage, member->is_learner ? MODEL_NOTE : MODEL_WARNING, member->serial,
+                       "%s%s is catching up%s", member->is_learner ? "the learner " : "", LABEL(member),
+                       sender != NULL ? ": it receives a snapshot" : "");
+        if (sender != NULL)
+            triage_show(finding, "%s sends it a database of %s", LABEL(sender),
+                        units_bytes((double)sender->db_size).text);
+        else
+            triage_show(finding, "the others are connected to it, but it does not serve clients yet");
+        SAY(finding, cause, "it is new, or was away for longer than the log reaches back");
+        SAY(finding, advice, "wait; stopping it would make it begin again");
+        triage_command(triage, finding, "member list -w table");
+        SAY(finding, check, "it answers, and its lag goes to 0");
+        triage_explain(triage, i);
+    }
+}
+
 void rule_member_unstarted(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -267,59 +347,156 @@ void rule_member_unstarted(struct triage *triage)
     }
 }
 
+/* What the other members' connections say about the member's host. */
+static enum model_answer host_is_silent(const struct model *model, const struct model_member *member)
+{
+    enum model_answer answer = MODEL_NOT_KNOWN;
+    for (size_t i = 0; i < model->member_count && answer != MODEL_YES; i++) {
+        enum model_answer told = link_of(model, model->members[i], member).host_is_silent;
+        if (model->members[i]->is_up && told != MODEL_NOT_KNOWN) answer = told;
+    }
+    return answer;
+}
+
+/* Returns the next listed member that is silent for this reason and not explained yet, and marks it as explained. */
+static const struct model_member *next_silent(struct triage *triage, uint64_t which)
+{
+    for (size_t i = 0; i < triage->model->member_count; i++) {
+        if ((which >> i & 1) == 0 || !triage->model->members[i]->listed || triage_is_explained(triage, i))
+            continue;
+        triage_explain(triage, i);
+        return triage->model->members[i];
+    }
+    return NULL;
+}
+
 /* One finding per member, since each has its own host and its own reason. */
-static void report_silent_members(struct triage *triage, enum model_trouble trouble, const char *what,
-                                  const char *cause, const char *advice)
+static struct model_finding *report_silent(struct triage *triage, const struct model_member *member,
+                                           const char *what)
 {
     const struct model *model = triage->model;
-    uint64_t which = silent_members(triage, trouble);
+    const struct model_member *leader = model_member_by_id(model, model->leader);
+    bool at_risk = !member->is_learner && model->verdict.spare == 0;
+    struct model_finding *finding =
+        triage_add(triage, at_risk ? MODEL_ALERT : MODEL_WARNING, member->serial, "%s %s%s", LABEL(member),
+                   what, at_risk ? ": no other member may fail now" : "");
+    show_silence(finding, member);
+    if (leader != NULL && leader != member && link_of(model, leader, member).state != LINK_UNKNOWN) {
+        const char *error = link_of(model, leader, member).error;
+        triage_show(finding, "the leader %s %s%s%s", LABEL(leader),
+                    member->is_connected ? "is still connected to it" : "does not reach it either",
+                    *error ? ": " : "", error);
+    }
+    triage_command_to(finding, member, "endpoint health");
+    SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
+    return finding;
+}
+
+/* The member works with the others, so the fault lies on the way to its clients. */
+void rule_client_path(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    uint64_t which = silent_members(triage, MODEL_REFUSED) | silent_members(triage, MODEL_UNREACHABLE) |
+                     silent_members(triage, MODEL_HANGS);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if ((which >> i & 1) == 0 || !member->listed) continue;
-        bool at_risk = !member->is_learner && model->verdict.spare == 0;
+        bool is_told = member->report != NULL || member->trouble == MODEL_UNREACHABLE;
+        bool is_stuck = member->trouble == MODEL_HANGS && member->metrics.good;
+        if (!is_told || is_stuck || !runs(model, member)) which &= ~(UINT64_C(1) << i);
+    }
+    for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         struct model_finding *finding =
-            triage_add(triage, at_risk ? MODEL_ALERT : MODEL_WARNING, member->serial, "%s %s%s",
-                       LABEL(member), what, at_risk ? ": no other member may fail now" : "");
-        show_silence(finding, member);
-        const struct model_member *leader = model_member_by_id(model, model->leader);
-        if (leader != NULL && leader->has_metrics)
-            triage_show(finding, "the leader %s %s", LABEL(leader),
-                        member->is_connected ? "is still connected to it" : "does not reach it either");
-        SAY(finding, cause, "%s", cause);
-        SAY(finding, advice, "%s", advice);
-        triage_command_to(finding, member, "endpoint health");
-        SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
-        triage_explain(triage, i);
+            report_silent(triage, member, "works with the others, but cannot be reached from here");
+        SAY(finding, cause,
+            "a firewall or the network between here and its client port, or it listens on another address");
+        SAY(finding, advice,
+            "run endpoint health on its own host: if it answers there, it is the network; otherwise look at "
+            "its "
+            "--listen-client-urls");
     }
 }
 
 void rule_member_down(struct triage *triage)
 {
-    report_silent_members(
-        triage, MODEL_REFUSED, "is down",
-        "etcd is not running on its host: nothing listens at its client URL",
-        "check systemctl status etcd and journalctl -u etcd on its host, and start it. If its data "
-        "is lost, run member remove, then add it again with an empty data directory");
+    uint64_t which = silent_members(triage, MODEL_REFUSED);
+    for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
+        const Cetcdpb__Report *last = member->last_report;
+        struct model_finding *finding = report_silent(triage, member, "is down");
+        SAY(finding, cause, "etcd is not running on its host: nothing listens at its client URL");
+        SAY(finding, advice, "check systemctl status etcd and journalctl -u etcd on its host, and start it");
+        if (last == NULL) continue;
+        triage_show(finding, "last heard %s ago, when it used %s of memory, of %s",
+                    units_age(triage->model->now - member->reported).text,
+                    units_bytes((double)last->memory_used).text,
+                    units_bytes((double)last->memory_limit).text);
+        if (!last->is_stopping && triage_lacks_memory(last)) finding->resource = RESOURCE(MEMORY);
+        SAY(finding, cause, "%s",
+            finding->resource == RESOURCE(MEMORY)
+                ? "lack of memory: it was at its limit, and ended without a word"
+            : last->is_stopping
+                ? "it was stopped in an orderly way, by a signal"
+                : "it has told the others no error: it was killed, as by the OOM killer, or has crashed");
+    }
 }
 
 void rule_member_hangs(struct triage *triage)
 {
-    report_silent_members(
-        triage, MODEL_HANGS, "hangs: it accepts connections but does not answer",
-        "the process is stopped (SIGSTOP, a debugger, a frozen container), or it waits for a disk "
-        "that does not respond",
-        "run ps -o stat,wchan -C etcd on its host (T: stopped, continue it with kill -CONT; D: "
-        "waiting for the disk, see dmesg)");
+    uint64_t which = silent_members(triage, MODEL_HANGS);
+    for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
+        struct model_finding *finding =
+            report_silent(triage, member, "hangs: it accepts connections but does not answer");
+        if (member->metrics.good) {
+            triage_show(finding, "it serves its metrics, so the process runs");
+            SAY(finding, cause,
+                "one of: a disk that does not respond, a defragmentation, a request that keeps it busy");
+            SAY(finding, advice,
+                "on its host, iostat -x 1 shows a stuck disk, and top a busy process; its log says the rest");
+        } else if (member->last_report != NULL && member->report == NULL) {
+            finding->resource = RESOURCE(PROCESS);
+            triage_show(finding, "it has told the others nothing for %s, though its host takes connections",
+                        units_age(triage->model->now - member->reported).text);
+            SAY(finding, cause,
+                "the whole process stands still: SIGSTOP, a debugger, a frozen container, or heavy paging");
+            SAY(finding, advice,
+                "run ps -o stat,wchan -C etcd on its host (T: stopped, continue it with kill -CONT; D: "
+                "frozen or paging)");
+        } else {
+            SAY(finding, cause,
+                "one of: the process is stopped or gets no CPU; it has no file descriptors left; it has "
+                "started and waits "
+                "for the cluster; the network loses most packets");
+            SAY(finding, advice,
+                "on its host: ps -o stat -C etcd (T: stopped), ss -ltn (a Recv-Q at its port: it accepts "
+                "nobody), the end "
+                "of its log, and ping");
+        }
+    }
 }
 
 void rule_member_unreachable(struct triage *triage)
 {
-    static const char cause[] = "its host or the network to it is down, or a firewall drops the packets";
-    static const char advice[] = "check that its host is up, then check the network path to it";
-    report_silent_members(triage, MODEL_UNREACHABLE, "is unreachable", cause, advice);
-    report_silent_members(triage, MODEL_OTHER_TROUBLE, "does not answer like an etcd member",
-                          "something other than this member answers there",
-                          "compare its client URL with its --listen-client-urls");
+    const struct model *model = triage->model;
+    uint64_t which = silent_members(triage, MODEL_UNREACHABLE), hanging = silent_members(triage, MODEL_HANGS);
+    for (size_t i = 0; i < model->member_count; i++)
+        if (host_is_silent(model, model->members[i]) == MODEL_YES) which |= hanging & UINT64_C(1) << i;
+    for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
+        struct model_finding *finding = report_silent(triage, member, "is unreachable");
+        bool is_name = triage_resource_of(member->status.why) == RESOURCE(NAMES);
+        if (is_name) finding->resource = RESOURCE(NAMES);
+        SAY(finding, cause, "%s",
+            is_name ? "its name does not resolve"
+                    : "its host or the network to it is down, or a firewall drops the packets");
+        SAY(finding, advice, "%s",
+            is_name ? "run getent hosts with the name"
+                    : "check that its host is up, then check the network path to it");
+    }
+    which = silent_members(triage, MODEL_OTHER_TROUBLE);
+    for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
+        struct model_finding *finding = report_silent(triage, member, "does not answer like an etcd member");
+        finding->resource = RESOURCE(UNSPECIFIED);
+        SAY(finding, cause, "it is stopping, or something other than this member answers there");
+        SAY(finding, advice, "check that it runs, and compare its client URL with its --listen-client-urls");
+    }
 }
 
 /* An endpoint from the command line that is not a member's. */
@@ -341,14 +518,24 @@ void rule_endpoint_dead(struct triage *triage)
     }
 }
 
-/* ---- Connections between members ---- */
+/* ---- Client URLs ---- */
+
+/* Members behind a load balancer all advertise its address, where any of them may answer. */
+static bool is_balanced(const struct model *model, const struct model_member *member)
+{
+    bool is_shared = false;
+    for (size_t i = 0; i < model->member_count; i++)
+        is_shared |=
+            model->members[i] != member && strcmp(model->members[i]->client_url, member->client_url) == 0;
+    return is_shared && member->advertised.good && model_member_by_id(model, member->advertised_id) != NULL;
+}
 
 /* Whether the member runs, but its advertised client URL leads nowhere or to another member. */
-static bool has_wrong_client_url(const struct model_member *member)
+static bool has_wrong_client_url(const struct model *model, const struct model_member *member)
 {
     bool is_other = member->advertised.good && member->advertised_id != member->id;
     if (member->is_up) return is_other || (member->advertised.asked && !member->advertised.good);
-    return is_other || (member->is_connected && !member->from_user && member->trouble != MODEL_HANGS &&
+    return is_other || (runs(model, member) && !member->from_user && member->trouble != MODEL_HANGS &&
                         member->trouble != MODEL_TLS && member->trouble != MODEL_LOGIN);
 }
 
@@ -365,9 +552,10 @@ void rule_client_url_wrong(struct triage *triage)
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!member->listed || member->client_url[0] == 0 || triage_is_explained(triage, i) ||
-            !has_wrong_client_url(member))
-            continue;
+        if (!member->listed || member->client_url[0] == 0 || triage_is_explained(triage, i)) continue;
+        bool is_hidden = is_balanced(model, member) && !member->is_up;
+        if (is_hidden && member->is_connected) triage_explain(triage, i);
+        if (is_balanced(model, member) || !has_wrong_client_url(model, member)) continue;
         struct model_finding *finding =
             triage_add(triage, wrong_client_url_severity(member), member->serial,
                        "%s cannot be reached at the client URL that it advertises: %.70s", LABEL(member),
@@ -389,135 +577,7 @@ void rule_client_url_wrong(struct triage *triage)
             LABEL(member));
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "endpoint health --cluster lists it as healthy");
-        triage_explain(triage, i);
-    }
-}
-
-/* Whether `from` reports a connection to `to`; NAN: it reports nothing. */
-static double reaches(const struct model_member *from, const struct model_member *to)
-{
-    const struct scrape_peer *peer = from->has_metrics ? scrape_peer(model_scrape(from, 0), to->id) : NULL;
-    return peer == NULL ? NAN : peer->active;
-}
-
-/* Both members answer us, and neither is connected to the other. */
-static bool is_disconnected(const struct model_member *a, const struct model_member *b)
-{
-    return a != b && a->is_up && b->is_up && reaches(a, b) == 0 && reaches(b, a) == 0;
-}
-
-/* Whether `member` has received anything from the other one lately. Members exchange something every two
- * seconds even if there is nothing to say. */
-static bool hears(const struct model_member *member, uint64_t other)
-{
-    const struct scrape *now = model_scrape(member, 0);
-    const struct scrape_peer *last = member->has_metrics ? scrape_peer(now, other) : NULL;
-    for (size_t age = 1; last != NULL && age < member->scrape_count; age++) {
-        const struct scrape *scrape = model_scrape(member, age);
-        const struct scrape_peer *before = scrape_peer(scrape, other);
-        if (before != NULL && before->received < last->received) return true;
-        if (now->at - scrape->at >= SILENCE) return false;
-    }
-    return false;
-}
-
-/* The members that `member` has lost contact with. Some releases take minutes to give up a dead connection,
- * so a member that knows no leader counts as cut off from all that it does not hear. If it hears the leader,
- * the connection is slow, but not cut. */
-static uint64_t lost_by(const struct model *model, const struct model_member *member)
-{
-    uint64_t lost = 0;
-    bool is_cut_off = member->is_isolated && !hears(member, model->leader);
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *other = model->members[i];
-        if (other == member || !other->is_up) continue;
-        if ((is_cut_off && !hears(member, other->id)) || is_disconnected(member, other))
-            lost |= UINT64_C(1) << i;
-    }
-    return lost;
-}
-
-static void show_lost(struct model_finding *finding, const struct model_member *from,
-                      const struct model_member *to)
-{
-    const struct scrape_peer *now = scrape_peer(model_scrape(from, 0), to->id),
-                             *before = scrape_peer(model_scrape(from, from->scrape_count - 1), to->id);
-    double lost = now != NULL && before != NULL ? now->sent_failures - before->sent_failures : NAN;
-    triage_show(finding, "%s and %s are not connected; messages lost lately: %s", LABEL(from), LABEL(to),
-                units_count(lost).text);
-}
-
-/* The member that has lost the most others; on a tie, not the leader. */
-static const struct model_member *most_lost(const struct model *model, size_t *at)
-{
-    const struct model_member *worst = NULL;
-    int most = 0;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        int count = member->is_up && member->listed ? __builtin_popcountll(lost_by(model, member)) : 0;
-        if (count < most || count == 0 || (count == most && member->id == model->leader)) continue;
-        most = count;
-        worst = member;
-        *at = i;
-    }
-    return worst;
-}
-
-void rule_partition(struct triage *triage)
-{
-    const struct model *model = triage->model;
-    struct triage_names others = {.count = 0};
-    size_t at = 0;
-    const struct model_member *worst = most_lost(model, &at);
-    if (worst == NULL || triage_is_explained(triage, at)) return;
-    uint64_t lost = lost_by(model, worst);
-    name_all(triage, lost, &others);
-    bool is_bad = model->leader == 0 || model->verdict.spare == 0;
-    struct model_finding *finding =
-        triage_add(triage, is_bad ? MODEL_ALERT : MODEL_WARNING, worst->serial,
-                   "the network between members is cut: %s does not reach %s", LABEL(worst), others.text);
-    if (worst->leader == 0)
-        triage_show(finding, "%s knows no leader, in term %" PRIu64, LABEL(worst), worst->term);
-    for (size_t i = 0; i < model->member_count; i++)
-        if ((lost >> i & 1) != 0 && is_disconnected(worst, model->members[i]))
-            show_lost(finding, worst, model->members[i]);
-    triage_show(finding, "all of them answer at their client URLs");
-    SAY(finding, cause,
-        "a firewall or a routing problem between the peer URLs, or peer certificates that are not accepted");
-    SAY(finding, advice, "from the host of %s, try to connect to the peer URLs of %s, and the reverse",
-        LABEL(worst), others.text);
-    triage_command(triage, finding, "member list -w table");
-    SAY(finding, check, "%s follows the leader again, and etcd_network_active_peers is 1 on both sides",
-        LABEL(worst));
-    triage_explain(triage, at);
-}
-
-/* The connection works in one direction only: the member reaches the others, but they do not reach it. */
-void rule_peer_url_wrong(struct triage *triage)
-{
-    const struct model *model = triage->model;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        size_t missed = 0, reached = 0;
-        if (!member->listed || triage_is_explained(triage, i)) continue;
-        for (size_t k = 0; k < model->member_count; k++) {
-            const struct model_member *other = model->members[k];
-            if (k == i || !other->is_up || triage_is_explained(triage, k)) continue;
-            if (reaches(other, member) == 0 && reaches(member, other) > 0) missed++;
-            if (reaches(other, member) > 0) reached++;
-        }
-        if (missed == 0 || reached > 0 || !member->is_up) continue;
-        struct model_finding *finding = triage_add(triage, MODEL_WARNING, member->serial,
-                                                   "the other members do not reach %s at its peer URL: %.80s",
-                                                   LABEL(member), member->peer_url);
-        triage_show(finding, "it is connected to %zu members that are not connected to it", missed);
-        SAY(finding, cause, "the peer URL in the member list is wrong, or a firewall blocks that port");
-        SAY(finding, advice,
-            "run member update with a peer URL that the other members can reach (see its "
-            "--listen-peer-urls)");
-        triage_command(triage, finding, "member list -w table");
-        SAY(finding, check, "etcd_network_active_peers is 1 on all members");
-        triage_explain(triage, i);
+        if (!member->is_up) triage_explain(triage, i);
     }
 }
 
@@ -526,7 +586,7 @@ void rule_no_leader(struct triage *triage)
     const struct model *model = triage->model;
     if (model->members_up == 0 || model->leader != 0 || model->voters_up <= model->voters / 2) return;
     for (size_t i = 0; i < triage->count; i++)
-        if (strcmp(triage->found[i].id, "partition") == 0) return;
+        if (triage->found[i].severity == MODEL_ALERT && triage->found[i].can_explain) return;
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "no leader: writes and linearizable reads wait");
     for (size_t i = 0; i < model->member_count; i++)

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LABEL(member) model_member_label(member).text
-
 #define LEARNER_CLOSE       1000    /* entries; close enough for a promotion to be accepted */
 #define DAY                 86400.0 /* seconds */
 #define CERTIFICATE_SOON    21      /* days */
@@ -37,7 +35,9 @@ void rule_even_voters(struct triage *triage)
     size_t quorum = model->voters / 2 + 1;
     if (model->member_list.answered == 0 || model->voters == 0 || model->voters % 2 != 0) return;
     for (size_t i = 0; i < triage->count; i++)
-        if (strcmp(triage->found[i].id, "member-unstarted") == 0) return;
+        if (strcmp(triage->found[i].id, "member-unstarted") == 0 ||
+            strcmp(triage->found[i].id, "member-joining") == 0)
+            return;
     struct model_finding *finding =
         triage_add(triage, MODEL_NOTE, 0, "%zu voters tolerate no more failures than %zu", model->voters,
                    model->voters - 1);
@@ -188,21 +188,6 @@ void rule_certificate_expires(struct triage *triage)
 }
 
 /* ---- Other findings ---- */
-
-void rule_errors_reported(struct triage *triage)
-{
-    const struct model *model = triage->model;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        if (!member->is_up || member->errors[0] == 0) continue;
-        struct model_finding *finding = triage_add(triage, MODEL_WARNING, member->serial,
-                                                   "%s reports: %.110s", LABEL(member), member->errors);
-        SAY(finding, cause, "the member reports this error in its status");
-        SAY(finding, advice, "check its log");
-        triage_command_to(finding, member, "endpoint status -w json");
-        SAY(finding, check, "its status has no errors");
-    }
-}
 
 void rule_metrics_unread(struct triage *triage)
 {

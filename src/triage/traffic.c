@@ -66,3 +66,11 @@ double traffic_seconds(const struct traffic *traffic)
 {
     return (double)(traffic->ended - traffic->begun) / 1e9;
 }
+
+const char *traffic_row_text(const struct traffic_row *row, char out[TRAFFIC_KEY_MAX + 1])
+{
+    for (size_t i = 0; i < row->key_size; i++)
+        out[i] = row->key[i] < ' ' || row->key[i] >= 0x7f ? '.' : (char)row->key[i];
+    out[row->key_size] = 0;
+    return out;
+}

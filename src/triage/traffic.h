@@ -36,5 +36,7 @@ size_t traffic_top(const struct traffic_row *rows, size_t count, const struct tr
 /* How long the measurement took, in seconds. */
 double traffic_seconds(const struct traffic *traffic);
 struct bytes traffic_row_key(const struct traffic_row *row);
+/* Writes the key into `out`, with dots for unprintable bytes, and returns `out`. */
+const char *traffic_row_text(const struct traffic_row *row, char out[TRAFFIC_KEY_MAX + 1]);
 
 #endif

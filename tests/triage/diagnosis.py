@@ -8,7 +8,20 @@ from harness.programs import OURS, run
 from harness.waiting import wait_for
 
 MIB = 1024 * 1024
-DISKS = "disk-slow", "disks-slow"  # on a busy machine these are true, and not what was caused
+DISKS = "disk-slow", "disks-slow", "processor-short"  # on a busy machine these are true, and not what was caused
+CLOCK_SHIFT = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <time.h>
+int clock_gettime(clockid_t id, struct timespec *now)
+{
+    static int (*real)(clockid_t, struct timespec *);
+    if (real == NULL) real = (int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime");
+    int status = real(id, now);
+    if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE) now->tv_sec += SHIFT;
+    return status;
+}
+"""
 
 
 def look(members, *flags, interval="400ms"):

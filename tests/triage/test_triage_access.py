@@ -1,28 +1,16 @@
 """Logins, certificates, URLs, links and clocks."""
 import re
 import time
+import types
 
 import pytest
-from diagnosis import first_is, goes
+from diagnosis import CLOCK_SHIFT, first_is, goes
 from harness import users
 from harness.certificates import Authority, Security
 from harness.programs import OPTIMIZED, installed, run
 from harness.waiting import wait_for
 
 LONG_AGO = "200101000000Z"
-CLOCK_AHEAD = """
-#define _GNU_SOURCE
-#include <dlfcn.h>
-#include <time.h>
-int clock_gettime(clockid_t id, struct timespec *now)
-{
-    static int (*real)(clockid_t, struct timespec *);
-    if (real == NULL) real = (int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime");
-    int status = real(id, now);
-    if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE) now->tv_sec += 7;
-    return status;
-}
-"""
 
 
 def test_login_missing(sandbox, release):
@@ -93,10 +81,25 @@ def test_partition(sandbox, release):
 @pytest.mark.soak
 def test_clock_off(sandbox):
     library = sandbox.path("clock.so")
-    run(installed("cc"), "-shared", "-fPIC", "-x", "c", "-", "-o", library, "-ldl", input=CLOCK_AHEAD)
+    run(installed("cc"), "-shared", "-fPIC", "-DSHIFT=7", "-x", "c", "-", "-o", library, "-ldl", input=CLOCK_SHIFT)
     member = sandbox.member(release=OPTIMIZED, env={"LD_PRELOAD": str(library)}).start()  # a sanitizer must be loaded first
     finding = first_is("clock-off", [member], health="DEGRADED")
     assert re.search("is [678] s ahead", finding["text"])  # the Date header has whole seconds
     member.kill()
     member.env.clear()
     goes("clock-off", [member.start()])
+
+
+def test_login_slow(sandbox):
+    member = sandbox.member("--bcrypt-cost=13").start()
+    users.enable(member, "secret")
+    first_is("login-slow", [member], "--user=root:secret", "--dial-timeout=100ms", health="UNKNOWN")
+
+
+@pytest.mark.soak
+def test_slow_path_to_clients(member, sandbox):
+    """The member knows of nothing, so the symptom is the finding."""
+    relay = sandbox.relay(member.port, delay=0.15)
+    behind = types.SimpleNamespace(endpoint=f"http://127.0.0.1:{relay.port}")
+    finding = first_is("unexplained", [behind], health="DEGRADED", says="reads at m1 take")
+    assert "the network between here and it" in finding["cause"]

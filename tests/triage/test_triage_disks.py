@@ -138,10 +138,9 @@ def test_slow_disks(cluster):
 
 
 @pytest.mark.soak
-def test_disk_hangs(cluster, release):
-    """The leader's disk finishes nothing for a while. Another member must lead, and nothing may be lost. etcd itself does not
-    answer then."""
-    rule, victim = "disk-hangs" if release.ours else "member-hangs", cluster.leader()
+def test_disk_hangs(cluster):
+    """The leader's disk finishes nothing for a while. Another member must lead, and nothing may be lost."""
+    rule, victim = "disk-hangs", cluster.leader()
     writer = Writer(cluster, pause=0.01)
     writer.goes_on(10)  # etcd stops answering only if a commit of its database hangs, too
     delay = slow_down_disk(victim, 20_000)

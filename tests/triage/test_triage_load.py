@@ -6,7 +6,7 @@ import time
 import pytest
 from diagnosis import DISKS, MIB, faults, first_is, goes, look, rules
 from harness import options
-from harness.client import rpc
+from harness.client import put_op, rpc
 from harness.load import Load, Worker
 from harness.waiting import wait_for
 
@@ -104,3 +104,13 @@ def test_no_rule_fires_on_a_busy_cluster_and_only_the_right_one_in_a_rolling_res
         load.goes_on()
         assert unexpected() == []
     load.finish()
+
+
+@pytest.mark.timed
+def test_expensive_requests(sandbox):
+    cluster = sandbox.cluster(1, "--warning-apply-duration=20ms").start()
+    for first in range(0, 60_000, 100):
+        cluster[0].client.txn(success=[put_op(b"%08d" % number, os.urandom(8)) for number in range(first, first + 100)])
+    compare = rpc.Compare(key=b"0", range_end=b"9", target=rpc.Compare.VERSION, result=rpc.Compare.GREATER, version=0)
+    fires_only_during("slow-requests", cluster, lambda client: client.txn(compare=[compare] * 10, success=[put_op(b"x")]),
+                      "slow requests", 3)

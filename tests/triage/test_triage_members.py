@@ -1,11 +1,13 @@
 """Members that do not answer, that do not belong, or whose data differs."""
 import json
+import os
+import re
 import tarfile
 
 import pytest
-from diagnosis import comes, faults, first_is, goes, run_next
+from diagnosis import MIB, comes, faults, first_is, goes, run_next
 from harness.client import rpc
-from harness.programs import ETCD35, OURS, built, run
+from harness.programs import ETCD35, OURS, built, installed, run
 from harness.waiting import wait_for
 
 
@@ -141,3 +143,29 @@ def test_etcdctl_diagnoses_by_the_same_rules_and_bundles_no_values(cluster, sand
     assert len([name for name in files if name.endswith("metrics.txt")]) == 2
     assert [name for name, content in files.items() if b"nobody-needs-to-see" in content] == []
     asked.ctl("bundle", archive, status=1)  # it overwrites no file
+
+
+@pytest.mark.soak
+def test_learner_catches_up(sandbox):
+    """It has no name yet, like a member that was never started, and must not be removed."""
+    cluster = sandbox.cluster(1, "--snapshot-count=10", "--snapshot-catchup-entries=5", network=sandbox.network()).start()
+    for number in range(40):
+        cluster[0].client.put(b"%d" % number, os.urandom(MIB // 2))
+    learner = cluster.admit(learner=True)
+    run(installed("tc"), "qdisc", "add", "dev", learner.place.link.other, "root", "tbf", "rate", "8mbit", "burst", "64k",
+        "latency", "50ms")
+    learner.spawn()
+    cluster[0].wait_for_log("sending database snapshot")
+    assert "remove" not in str(first_is("member-joining", [cluster[0]], says="receives a snapshot"))
+
+
+def test_printed_commands_run_whatever_the_environment_says(cluster):
+    """etcdctl refuses a flag whose variable is set."""
+    victim = cluster.followers()[0]
+    environment = {"ETCDCTL_ENDPOINTS": cluster.endpoints, "PATH": f"{OURS.folder}:{os.environ['PATH']}"}
+    victim.kill()
+    commands = re.findall(r"(?m)^ +next +(.*)$", run(OURS.etcdctl, "diagnose", env=environment, status=1).stdout)
+    assert victim.endpoint in commands[0]
+    victim.start()
+    for command in commands:
+        run("sh", "-c", command, env=environment)

@@ -109,7 +109,7 @@ static void tell_metrics(struct model *model, size_t i)
     double wall = (double)(WALL + now) / 1e9;
     scrape.clock_ahead = told[i].clock_ahead;
     scrape.certificate_ends = wall + told[i].certificate_days * 86400;
-    scrape.started = wall + told[i].started;
+    scrape.started = (double)WALL / 1e9 + 100 + told[i].started;
     scrape.leader_changes = told[i].leader_changes;
     scrape.sent = told[i].sent * rounds;
     scrape.ranges = told[i].ranges * rounds;
@@ -343,7 +343,7 @@ static void heavy_loads_and_other_problems_are_found(void **state)
     told[1].applied = 80000;
     finds(model, "behind", "m2 is 20k entries behind");
     model = new_cluster();
-    told[0].started = -300;
+    told[0].started = -290;
     told[0].leader_changes = 8;
     finds(model, "leader-flaps", "7 times in 5 min");
     model = new_cluster();
@@ -409,7 +409,7 @@ static void a_rolling_restart_is_reported_step_by_step(void **state)
         assert_int_equal(model->finding_count, 1);
         assert_string_equal(model->findings[0].id, "member-down");
         told[i].failure = MODEL_ANSWERS;
-        told[i].started = -1;
+        told[i].started = rounds;
         told[i].leader = 0; /* it has just started and knows no leader */
         for (size_t k = 0; k < MEMBERS; k++) told[k].active[i] = 1;
         refresh(model);

@@ -1,0 +1,410 @@
+/* Rules about what a member's process lacks, and what it says about itself. */
+#include "base/duration.h"
+#include "triage/rules.h"
+#include "triage/units.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <string.h>
+
+/* Times are in seconds. */
+#define RESTARTS_WINDOW 600
+#define RESTARTS_RAPID  120 /* for orderly stops, and for etcd itself, which does not say how a run ended */
+#define NEARLY_ALL      0.9 /* of descriptors or memory */
+#define STALLS_WINDOW   10
+#define STALLED_SHARE   0.25
+#define STALLED_SUSPECT 0.08 /* enough if clients suffer, and the other members stall much less */
+#define FREEZE          1
+#define FREEZES_WINDOW  60
+#define REPORTED_WINDOW 60
+#define REPEATED_WINDOW 10
+
+enum {
+    CRASHES_MANY = 3,
+    STOPS_MANY = 4,
+    PAGE_FAULTS_MANY = 100, /* per second */
+    ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
+    REPEATED = 3,
+};
+
+static struct unit_text age_of(double seconds)
+{
+    return units_age((int64_t)(fmax(0, fmin(seconds, 1e9)) * 1e9));
+}
+
+/* ---- Ends and starts ---- */
+
+static void advise_by_resource(struct model_finding *finding, const struct model_member *member)
+{
+    const char *advice = "read the end of its log: journalctl -u etcd, or kubectl logs --previous";
+    if (finding->resource == RESOURCE(DISK))
+        advice = "look at df and dmesg on its host; free space or mend the disk, then start it";
+    if (finding->resource == RESOURCE(MEMORY))
+        advice = "confirm it with dmesg on its host, and raise its limit of memory; large ranges and many "
+                 "watchers need most";
+    if (finding->resource == RESOURCE(DATA))
+        advice =
+            "check that its volume is mounted and --data-dir is right, and keep a copy of the directory. If "
+            "the data is lost, replace the member (operator.md)";
+    SAY(finding, advice, "%s", advice);
+    triage_command_to(finding, member, "endpoint health");
+}
+
+void rule_member_failed(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const Cetcdpb__Report *report = member->last_report;
+        if (member->is_up || member->is_foreign || report == NULL || report->last_words[0] == 0) continue;
+        bool has_run = report->started != 0, is_full = strcasestr(report->last_words, "no space") != NULL;
+        struct model_finding *finding =
+            triage_add(triage, model->verdict.spare == 0 ? MODEL_ALERT : MODEL_WARNING, member->serial,
+                       "%s is down: %s", LABEL(member),
+                       is_full   ? "its disk is full"
+                       : has_run ? "it has stopped on an error"
+                                 : "it does not start");
+        finding->resource = triage_resource_of(report->last_words);
+        if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(DATA);
+        triage_show(finding, "%s ago it told the others: %s", units_age(model->now - member->reported).text,
+                    report->last_words);
+        SAY(finding, cause, "%s", report->last_words);
+        advise_by_resource(finding, member);
+        SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
+        triage_explain(triage, i);
+    }
+}
+
+struct restarts {
+    size_t crashes, rapid;
+    double span; /* since the first of them */
+};
+
+static struct restarts count_told_restarts(const Cetcdpb__Report *report, double now)
+{
+    struct restarts restarts = {.crashes = 0};
+    for (size_t i = 0; i < report->n_runs; i++) {
+        double age = now - (double)(i == 0 ? report->started : report->runs[i - 1]->started);
+        if (age > RESTARTS_WINDOW) break;
+        restarts.crashes += report->runs[i]->end != CETCDPB__RUN__END__STOPPED;
+        restarts.rapid += age <= RESTARTS_RAPID;
+        restarts.span = age;
+    }
+    return restarts;
+}
+
+/* The first start that was seen is a restart, too, if another member had been running by then. */
+static struct restarts count_seen_restarts(const struct model *model, const struct model_member *member)
+{
+    struct restarts restarts = {.crashes = 0};
+    double oldest = INFINITY;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->start_count > 0)
+            oldest = fmin(oldest, model->members[i]->starts[model->members[i]->start_count - 1]);
+    for (size_t i = 0; i < member->start_count; i++) {
+        double age = (double)model->wall / 1e9 - member->starts[i];
+        if (age > RESTARTS_RAPID || (i + 1 == member->start_count && member->starts[i] < oldest + 3)) break;
+        restarts.rapid++;
+        restarts.span = age;
+    }
+    return restarts;
+}
+
+static void say_last_end(struct model_finding *finding, const Cetcdpb__Run *run)
+{
+    if (run == NULL) {
+        SAY(finding, cause, "it crashes or is killed; how a run has ended, etcd says only in its log");
+    } else if (run->end == CETCDPB__RUN__END__FAILED) {
+        SAY(finding, cause, "its last run ended on an error: %s", run->error);
+        finding->resource = triage_resource_of(run->error);
+    } else if (run->end == CETCDPB__RUN__END__OUT_OF_MEMORY) {
+        SAY(finding, cause,
+            "lack of memory: it was killed, and the OOM killer of its host has struck in that run");
+        finding->resource = RESOURCE(MEMORY);
+    } else if (run->end == CETCDPB__RUN__END__STOPPED) {
+        SAY(finding, cause, "something stops it with a signal, such as a liveness probe that fails");
+    } else {
+        SAY(finding, cause, "it is killed or crashes, or its host does: the last run ended without a word");
+    }
+}
+
+void rule_restarts(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const Cetcdpb__Report *report = member->last_report;
+        const Cetcdpb__Run *last = report != NULL && report->n_runs > 0 ? report->runs[0] : NULL;
+        if (member->is_foreign || triage_is_explained(triage, i)) continue;
+        double uptime = report == NULL
+                            ? model_uptime(model, member)
+                            : (double)report->uptime / 1e3 + (double)(model->now - member->reported) / 1e9;
+        struct restarts restarts = report != NULL
+                                       ? count_told_restarts(report, (double)report->started + uptime)
+                                       : count_seen_restarts(model, member);
+        size_t count = restarts.crashes > restarts.rapid ? restarts.crashes : restarts.rapid;
+        bool is_loop = report == NULL ? restarts.rapid >= 2 && member->start_count >= 2
+                                      : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
+        bool has_reason = last != NULL && restarts.crashes > 0 && last->end >= CETCDPB__RUN__END__FAILED;
+        if (!is_loop && !(member->is_up && (restarts.crashes >= 2 || has_reason))) continue;
+        /* It is over once a run has lasted much longer than those before. */
+        is_loop &= !(uptime > 30 + 3 * (restarts.span - uptime) / (double)count);
+        struct model_finding *finding = triage_add(triage, is_loop ? MODEL_WARNING : MODEL_NOTE,
+                                                   member->serial, "%s %s: %zu time%s in %s", LABEL(member),
+                                                   is_loop ? "keeps restarting" : "has restarted", count,
+                                                   count == 1 ? "" : "s", age_of(restarts.span).text);
+        if (!isnan(uptime)) triage_show(finding, "it last started %s ago", age_of(uptime).text);
+        if (!member->is_up) triage_show(finding, "at the moment it does not answer");
+        say_last_end(finding, last);
+        advise_by_resource(finding, member);
+        SAY(finding, check, "it keeps running for ten minutes");
+        if (is_loop) triage_explain(triage, i);
+    }
+}
+
+/* ---- Resources ---- */
+
+void rule_descriptors_short(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const Cetcdpb__Report *report = member->report;
+        if (report == NULL && !member->has_metrics) continue;
+        double used = report != NULL ? (double)report->descriptors_used : model_scrape(member, 0)->open_files;
+        double limit =
+            report != NULL ? (double)report->descriptors_limit : model_scrape(member, 0)->open_files_limit;
+        double clients = report != NULL ? (double)report->connections : used;
+        double allowed = report != NULL ? (double)report->connection_limit : limit - ETCD_RESERVE;
+        if (!(limit > 0 && used >= NEARLY_ALL * limit) && !(allowed > 0 && clients >= NEARLY_ALL * allowed))
+            continue;
+        bool is_out = used >= limit || clients >= allowed;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, member->serial, "%s %s file descriptors%s", LABEL(member),
+                       is_out ? "has run out of" : "is running out of",
+                       is_out ? ": new clients do not get in" : "");
+        triage_show(finding, "%.0f are open, the limit is %.0f", used, limit);
+        if (report != NULL)
+            triage_show(finding, "clients hold %.0f connections of %.0f allowed", clients, allowed);
+        SAY(finding, cause, "clients that leave connections open, or a low limit");
+        SAY(finding, advice,
+            "ss -tn on its host shows who holds the connections; close those clients, or restart it with a "
+            "higher "
+            "LimitNOFILE= or ulimit -n");
+        triage_command_to(finding, member, "endpoint health");
+        SAY(finding, check, "a new client gets an answer there");
+        triage_explain(triage, i);
+    }
+}
+
+static struct triage_tally stalls_of(const struct model_member *member, double window, double least)
+{
+    const Cetcdpb__Report *report = member->report;
+    return report == NULL ? (struct triage_tally){.count = 0}
+                          : triage_tally(report->stalls, report->n_stalls, window, least);
+}
+
+bool triage_lacks_memory(const Cetcdpb__Report *report)
+{
+    return report->memory_limit > 0 &&
+           (double)report->memory_used >= NEARLY_ALL * (double)report->memory_limit;
+}
+
+void rule_memory_short(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const Cetcdpb__Report *report = member->report;
+        if (report == NULL || triage_is_explained(triage, i)) continue;
+        bool is_full = triage_lacks_memory(report);
+        bool is_paging = report->page_faults >= PAGE_FAULTS_MANY && member->experience.is_bad;
+        if (!is_full && !is_paging) continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, member->serial, "%s is short of memory", LABEL(member));
+        triage_show(finding, "it uses %s without the page cache, and may use %s",
+                    units_bytes((double)report->memory_used).text,
+                    units_bytes((double)report->memory_limit).text);
+        triage_show(finding, "it waits for %" PRIu32 " pages a second from a disk", report->page_faults);
+        SAY(finding, cause,
+            "a limit that is low for the database, other programs on its host, or large requests");
+        SAY(finding, advice,
+            "raise the limit (MemoryMax=, the pod's resources) before the OOM killer ends it");
+        triage_command_to(finding, member, "endpoint status -w table");
+        SAY(finding, check, "this finding disappears");
+        triage_explain(triage, i);
+    }
+}
+
+static bool is_starved(const struct model *model, const struct model_member *member)
+{
+    struct triage_tally stalls = stalls_of(member, STALLS_WINDOW, 0);
+    double others = 0;
+    if (stalls_of(member, FREEZES_WINDOW, FREEZE).count >= 2 &&
+        stalls_of(member, FREEZES_WINDOW / 2.0, FREEZE).count > 0)
+        return true;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i] != member)
+            others = fmax(others, stalls_of(model->members[i], STALLS_WINDOW, 0).share);
+    /* A single stop is over once the member answers. */
+    if (stalls.count < 2 || stalls.seconds - stalls.longest < stalls.longest / 2) return false;
+    return stalls.share >= STALLED_SHARE ||
+           (stalls.share >= STALLED_SUSPECT && stalls.share >= 3 * others && triage_has_symptoms(model));
+}
+
+/* The worst comes first: on a shared host, all members may stall somewhat. */
+void rule_processor_short(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (;;) {
+        const struct model_member *member = NULL;
+        size_t at = 0;
+        for (size_t i = 0; i < model->member_count; i++) {
+            const struct model_member *other = model->members[i];
+            if (triage_is_explained(triage, i) || !is_starved(model, other)) continue;
+            if (member != NULL &&
+                stalls_of(other, STALLS_WINDOW, 0).share <= stalls_of(member, STALLS_WINDOW, 0).share)
+                continue;
+            member = other;
+            at = i;
+        }
+        if (member == NULL) return;
+        struct triage_tally stalls = stalls_of(member, FREEZES_WINDOW, 0);
+        struct model_finding *finding = triage_add(triage, MODEL_WARNING, member->serial,
+                                                   "%s gets too little CPU: it stands still for up to %s",
+                                                   LABEL(member), units_seconds(stalls.longest).text);
+        triage_show(finding, "its timers were late %s%zu times in the last minute; lately for %s of the time",
+                    stalls.count == member->report->n_stalls ? "at least " : "", stalls.count,
+                    units_percent(stalls_of(member, STALLS_WINDOW, 0).share).text);
+        if (member->id == model->leader)
+            triage_show(finding, "it is the leader, so clients of all members wait");
+        SAY(finding, cause,
+            "a CPU limit that throttles it, a busy host, or something that pauses the process or its "
+            "machine");
+        SAY(finding, advice,
+            "on its host, look at nr_throttled in its control group's cpu.stat, and at the load and the "
+            "steal time in "
+            "top%s",
+            member->id == model->leader ? ". Meanwhile, let another member lead" : "");
+        triage_command_to(finding, member, "endpoint health");
+        SAY(finding, check, "this finding disappears within half a minute");
+        triage_explain(triage, at);
+    }
+}
+
+/* ---- Settings ---- */
+
+/* NULL: unknown. */
+static const char *setting_of(const struct model_member *member, const char *name)
+{
+    for (size_t i = 0; member->report != NULL && i < member->report->n_settings; i++)
+        if (strcmp(member->report->settings[i]->name, name) == 0) return member->report->settings[i]->value;
+    return NULL;
+}
+
+/* The value that most members have, or on a tie the first member; NULL if that is the given one. */
+static const char *commoner_value(const struct model *model, const Cetcdpb__Setting *setting)
+{
+    const char *commonest = NULL;
+    size_t most = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const char *value = setting_of(model->members[i], setting->name);
+        size_t same = 0;
+        for (size_t k = 0; value != NULL && k < model->member_count; k++) {
+            const char *other = setting_of(model->members[k], setting->name);
+            same += other != NULL && strcmp(value, other) == 0;
+        }
+        if (same <= most) continue;
+        most = same;
+        commonest = value;
+    }
+    return commonest != NULL && strcmp(commonest, setting->value) != 0 ? commonest : NULL;
+}
+
+void rule_settings_differ(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        struct model_finding *finding = NULL;
+        for (size_t k = 0; member->report != NULL && k < member->report->n_settings; k++) {
+            const Cetcdpb__Setting *setting = member->report->settings[k];
+            const char *usual = commoner_value(model, setting);
+            if (usual == NULL) continue;
+            if (finding == NULL)
+                finding =
+                    triage_add(triage, MODEL_WARNING, member->serial,
+                               "%s runs with another --%s than the others", LABEL(member), setting->name);
+            triage_show(finding, "--%s is %s there, and %s elsewhere", setting->name, setting->value, usual);
+        }
+        if (finding == NULL) continue;
+        SAY(finding, cause,
+            "a change that has not reached all members. With other timers a member starts needless "
+            "elections; with "
+            "other limits, a request's fate depends on the member");
+        SAY(finding, advice, "restart the members one by one with the same values");
+        triage_command_to(finding, member, "endpoint status -w table");
+        SAY(finding, check, "this finding disappears");
+    }
+}
+
+/* ---- Everything else that a member says ---- */
+
+static void report_error(struct triage *triage, const struct model_member *member,
+                         enum model_severity severity, const char *text, const Cetcdpb__Condition *condition)
+{
+    struct model_finding *finding =
+        triage_add(triage, severity, member->serial, "%s reports: %s", LABEL(member), text);
+    SAY(finding, cause, "%s",
+        condition != NULL && condition->detail[0] != 0 ? condition->detail : "the member does not say more");
+    SAY(finding, advice, "search its log for these words");
+    triage_command_to(finding, member, "endpoint status -w json");
+    SAY(finding, check, "this finding disappears within a minute");
+    if (condition == NULL) return;
+    finding->resource = condition->resource;
+    triage_show(finding, "%" PRIu64 " time%s, last %s ago: %s", condition->count,
+                condition->count == 1 ? "" : "s", age_of(condition->recent[0]->age / 1e3).text,
+                condition->detail);
+}
+
+/* Members also log the refusals of one that is explained already. */
+static bool is_said(const struct triage *triage, const Cetcdpb__Condition *condition)
+{
+    for (size_t i = 0; i < triage->count; i++)
+        if (triage->found[i].resource == condition->resource) return true;
+    return false;
+}
+
+void rule_errors_reported(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const Cetcdpb__Condition *worst = NULL;
+        size_t most = 0;
+        for (size_t k = 0; member->report != NULL && k < member->report->n_conditions; k++) {
+            const Cetcdpb__Condition *condition = member->report->conditions[k];
+            size_t count = triage_tally(condition->recent, condition->n_recent, REPORTED_WINDOW, 0).count;
+            /* Any stranger or typing error causes one refusal. */
+            bool is_of_clients =
+                condition->resource == RESOURCE(CLIENTS) || condition->resource == RESOURCE(CERTIFICATES);
+            if (is_of_clients &&
+                triage_tally(condition->recent, condition->n_recent, REPEATED_WINDOW, 0).count < REPEATED &&
+                strstr(condition->message, "cannot use") == NULL)
+                continue;
+            if (condition->is_effect || count <= most || is_said(triage, condition)) continue;
+            most = count;
+            worst = condition;
+        }
+        if (member->is_up && member->errors[0] != 0) {
+            report_error(triage, member, MODEL_WARNING, member->errors, NULL);
+        } else if (worst != NULL) {
+            /* Repeated for a while, and still going on. */
+            bool lasts = triage_tally(worst->recent, worst->n_recent, REPEATED_WINDOW, 0).count >= REPEATED &&
+                         triage_tally(worst->recent, worst->n_recent, 3, 0).count > 0;
+            bool is_grave = worst->resource == RESOURCE(DATA) || worst->resource == RESOURCE(DISK);
+            report_error(triage, member, lasts || is_grave ? MODEL_WARNING : MODEL_NOTE, worst->message,
+                         worst);
+        }
+    }
+}

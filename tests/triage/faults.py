@@ -1,0 +1,337 @@
+"""The ways to harm a cluster, by resource. test_triage_generator.py draws from them.
+
+A fault is a function of a Scene and a victim. It returns the members that a diagnosis may blame, if that is not the victim
+alone; an empty list means that no member is at fault. `needs` tells what the cluster must be started with."""
+import collections
+import contextlib
+import os
+import resource
+import shutil
+import signal
+import socket
+import threading
+
+from diagnosis import CLOCK_SHIFT, MIB
+from harness.client import grpc, put_op
+from harness.programs import installed, run
+
+Fault = collections.namedtuple("Fault", "resource way harm needs")
+FAULTS = []
+
+
+def fault(resource_name, way, *needs):
+    """needs: "delay", "tls", "quota", "volume", and "ours" for what cannot be done to etcd."""
+    def register(harm):
+        FAULTS.append(Fault(resource_name, way, harm, set(needs)))
+        return harm
+    return register
+
+
+class Scene:
+    """A running cluster, the random numbers of a draw, and the faults that go on in the background."""
+
+    def __init__(self, cluster, rng, authority):
+        self.cluster, self.sandbox, self.rng, self.authority = cluster, cluster.sandbox, rng, authority
+        self.over, self.threads = threading.Event(), []
+        self.ids = {member: member.id() for member in cluster}
+
+    def repeat(self, *steps):
+        """Each step is a function and the seconds to wait after it."""
+        def work():
+            while not self.over.is_set():
+                for step, pause in steps:
+                    with contextlib.suppress(grpc.RpcError, ProcessLookupError):
+                        step()
+                    self.over.wait(pause)
+        self.threads.append(threading.Thread(target=work))
+        self.threads[-1].start()
+
+    def end(self):
+        self.over.set()
+        for thread in self.threads:
+            thread.join()
+
+    def some_others(self, victim):
+        """All others or the leader, whose link carries most; with the members that may be blamed for those links."""
+        others = self.cluster.others(victim)
+        if self.rng.random() < 0.5:
+            return others, [victim]
+        other = self.rng.choice(others)
+        return [other], [victim, other]
+
+    def restart(self, victim, *flags):
+        victim.kill()
+        victim.flags += flags
+        victim.spawn()
+
+
+def firewall(member, chain, *rules):
+    script = f"add table inet harm; add chain inet harm {chain} {{ type filter hook {chain} priority 0; }}"
+    run(*member.place.command, installed("nft"), "; ".join([script, *(f"add rule inet harm {chain} {rule}" for rule in rules)]))
+
+
+def addresses(members):
+    return "{ " + ", ".join(member.peer_host for member in members) + " }"
+
+
+# ---- Links ----
+
+@fault("link", "gone")
+def cut(scene, victim):
+    others, blamed = scene.some_others(victim)
+    scene.cluster.cut(victim, others)
+    return blamed
+
+
+@fault("link", "one-way")
+def cut_one_way(scene, victim):
+    others, blamed = scene.some_others(victim)
+    scene.cluster.cut(victim, others, ways=scene.rng.choice([1, -1]))
+    return blamed
+
+
+@fault("link", "one-way")
+def peer_port_blocked(scene, victim):
+    firewall(victim, "input", f"tcp dport {victim.peer_port} {scene.rng.choice(['drop', 'reject with tcp reset'])}")
+
+
+@fault("link", "gone")
+def client_port_blocked(_, victim):
+    firewall(victim, "input", f"tcp dport {victim.port} drop")
+
+
+@fault("link", "gone")
+def host_gone(_, victim):
+    firewall(victim, "input", "drop")
+    firewall(victim, "output", "drop")
+
+
+@fault("link", "lossy")
+def packets_lost(scene, victim):
+    share = scene.rng.randint(15, 40)
+    others = addresses(scene.cluster.others(victim))
+    firewall(victim, "input", f"ip saddr {others} numgen random mod 100 < {share} drop")
+
+
+@fault("link", "slow", "delay")
+def link_slow(scene, victim):
+    victim.place.delay(scene.rng.randint(130, 350))
+
+
+@fault("link", "now and then")
+def link_flaps(scene, victim):
+    others = [other.place for other in scene.cluster.others(victim)]
+
+    def mend():
+        for other in others:
+            victim.place.reach(other)
+    scene.repeat((lambda: scene.cluster.network.cut(victim.place, others, ways=1), scene.rng.uniform(1, 2.5)),
+                 (mend, scene.rng.uniform(1, 2.5)))
+
+
+# ---- Disks ----
+
+def inject(member, effect):
+    strace = member.sandbox.spawn(installed("strace"), "-f", "-o", os.devnull, "-p", member.pid, "-e", "trace=fdatasync,fsync",
+                                  "-e", f"inject=fdatasync,fsync:{effect}")
+    strace.wait_for_log("attached")
+    member.sandbox.defer(strace.kill)
+    member.tracer = strace
+
+
+@fault("disk", "slow")
+def disk_slow(scene, victim):
+    inject(victim, f"delay_exit={scene.rng.randint(80, 700)}ms")
+
+
+@fault("disk", "now and then")
+def disk_stumbles(scene, victim):
+    inject(victim, f"delay_exit={scene.rng.randint(900, 1800)}ms:when=1+{scene.rng.randint(3, 6)}")
+
+
+@fault("disk", "gone")
+def disk_hangs(_, victim):
+    inject(victim, "delay_exit=100s")
+
+
+@fault("disk", "wrong")
+def disk_fails(_, victim):
+    inject(victim, "error=EIO")
+
+
+@fault("disk", "gone", "volume")
+def disk_full(scene, victim):
+    used = shutil.disk_usage(victim.data).used
+    scene.sandbox.small_disk(victim.data, used // MIB + 1)
+    scene.cluster.others(victim)[0].client.put(b"large", os.urandom(MIB + MIB // 4))
+
+
+# ---- Processor, memory, descriptors, clock ----
+
+def pause_now_and_then(scene, victim, stopped, running):
+    pid = victim.pid
+    scene.repeat((lambda: os.kill(pid, signal.SIGSTOP), stopped), (lambda: os.kill(pid, signal.SIGCONT), running))
+
+
+@fault("processor", "slow")
+def throttled(scene, victim):
+    pause_now_and_then(scene, victim, scene.rng.uniform(0.2, 0.8), scene.rng.uniform(0.03, 0.2))
+
+
+@fault("processor", "now and then")
+def paused(scene, victim):
+    pause_now_and_then(scene, victim, scene.rng.uniform(1.2, 2), scene.rng.uniform(1, 2))
+
+
+@fault("memory", "gone")
+def memory_limited(scene, victim):
+    limit = victim.memory("VmData") + scene.rng.randint(0, 4) * MIB
+    resource.prlimit(victim.pid, resource.RLIMIT_DATA, (limit, limit))
+    client = victim.connect(timeout=2)
+    scene.repeat((lambda: None, 2), (lambda: client.put(b"large", os.urandom(MIB)), 0))
+
+
+@fault("descriptors", "gone")
+def connections_left_open(scene, victim):
+    limit = scene.rng.randint(200, 300)
+    victim.kill()
+    victim.wrapper += [installed("prlimit"), f"--nofile={limit}:{limit}"]
+    victim.start()
+    for _ in range(limit - 100):
+        idle = socket.create_connection((victim.host, victim.port))
+        idle.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0\0\0\0\4\1\0\0\0\0")
+        scene.sandbox.defer(idle.close)
+
+
+@fault("descriptors", "wrong")
+def descriptor_limit_lowered(_, victim):
+    limit = len(os.listdir(f"/proc/{victim.pid}/fd")) - 2
+    resource.prlimit(victim.pid, resource.RLIMIT_NOFILE, (limit, limit))
+
+
+@fault("clock", "wrong", "ours")
+def clock_wrong(scene, victim):
+    library, seconds = scene.sandbox.path("clock.so"), scene.rng.choice([-1, 1]) * scene.rng.choice([5, 90, 7200])
+    run(installed("cc"), "-shared", "-fPIC", f"-DSHIFT={seconds}", "-x", "c", "-", "-o", library, "-ldl", input=CLOCK_SHIFT)
+    victim.env["LD_PRELOAD"] = str(library)
+    scene.restart(victim)
+
+
+# ---- Names, certificates, settings ----
+
+def move_peer_url(scene, victim, url):
+    scene.cluster.change(lambda client: client.member_update(ID=scene.ids[victim], peerURLs=[url]), on=victim)
+    scene.restart(victim)  # the fault shows only with new connections
+
+
+@fault("names", "gone")
+def name_unknown(scene, victim):
+    """The members' namespaces have no route to a name server."""
+    move_peer_url(scene, victim, victim.peer_url.replace(victim.peer_host, "gone.invalid"))
+
+
+@fault("certificates", "wrong", "tls")
+def peer_certificate_wrong(scene, victim):
+    names = f"IP:{victim.peer_host}"
+    wrong = scene.rng.choice([
+        lambda: scene.authority.issue("expired", names=names, start="200101000000Z", end="210101000000Z"),
+        lambda: scene.authority.issue("elsewhere", names="IP:192.0.2.1"),
+        lambda: type(scene.authority)(scene.sandbox.path("stranger"), "stranger").issue("strange", names=names)])()
+    scene.restart(victim, f"--peer-cert-file={wrong.certificate}", f"--peer-key-file={wrong.key}")
+
+
+@fault("settings", "wrong")
+def setting_differs(scene, victim):
+    scene.restart(victim, *scene.rng.choice([("--heartbeat-interval=5", "--election-timeout=30"), ("--max-request-bytes=100",),
+                                             ("--heartbeat-interval=2000", "--election-timeout=20000"),
+                                             ("--quota-backend-bytes=10000000",)]))
+
+
+@fault("settings", "wrong")
+def peer_url_wrong(scene, victim):
+    move_peer_url(scene, victim, victim.peer_url.replace(f":{victim.peer_port}", ":1"))
+
+
+@fault("settings", "wrong")
+def client_url_wrong(scene, victim):
+    scene.restart(victim, f"--advertise-client-urls=http://{victim.host}:1")
+
+
+# ---- The data directory ----
+
+def empty_directory(victim):
+    victim.kill()
+    shutil.rmtree(victim.data / "member")
+
+
+@fault("data", "gone")
+def directory_emptied(_, victim):
+    empty_directory(victim)
+    victim.spawn()
+
+
+@fault("data", "wrong")
+def directory_of_another_cluster(scene, victim):
+    empty_directory(victim)
+    alone, victim.initial_cluster = victim.initial_cluster, None
+    victim.start("--initial-cluster-token=other")
+    victim.initial_cluster = alone
+    scene.restart(victim)
+
+
+@fault("data", "wrong")
+def file_damaged(scene, victim):
+    victim.kill()
+    path = scene.rng.choice([victim.db, next((victim.data / "member/wal").glob("*.wal"))])
+    with open(path, "r+b") as file:
+        file.seek(16)
+        file.write(scene.rng.randbytes(8192))
+    victim.spawn()
+
+
+# ---- The process ----
+
+@fault("process", "gone")
+def ended(scene, victim):
+    victim.process.send_signal(scene.rng.choice([signal.SIGKILL, signal.SIGTERM]))
+
+
+@fault("process", "slow")
+def stopped(_, victim):
+    victim.process.send_signal(signal.SIGSTOP)
+
+
+@fault("process", "now and then")
+def restart_loop(scene, victim):
+    scene.repeat((victim.kill, 0.3), (victim.spawn, scene.rng.uniform(1, 2)))
+
+
+# ---- Clients ----
+
+@fault("clients", "wrong")
+def hot_key(scene, victim):
+    client, value = victim.connect(timeout=2), os.urandom(100_000)
+    scene.repeat((lambda: client.put(b"/config/state", value), 0.06))
+    return []
+
+
+@fault("clients", "wrong", "quota")
+def flood(scene, victim):
+    client = victim.connect(timeout=2)
+    scene.repeat((lambda: client.txn(success=[put_op(b"/events/" + os.urandom(4).hex().encode(), bytes(10_000)) for _ in range(10)]),
+                  scene.rng.uniform(0.05, 0.2)))
+    return []
+
+
+@fault("clients", "wrong")
+def reads_everything(scene, victim):
+    client = victim.connect(timeout=2)
+    client.fill((b"/list/%d" % number, bytes(MIB // 2)) for number in range(12))
+    scene.repeat((client.everything, 0.08))
+
+
+@fault("clients", "wrong")
+def bad_requests(scene, victim):
+    client = victim.connect(timeout=2)
+    scene.repeat((scene.rng.choice([lambda: client.get(b"key", revision=1 << 40), lambda: client.put(b"key", lease=7),
+                                    lambda: client.put(b"")]), 0.03))
