@@ -17,7 +17,8 @@ def once(*arguments, status=0, **variables):
 def test_the_report_is_plain_text_as_wide_as_the_terminal(server):
     text = once("--endpoints", server.address)
     assert "● HEALTHY" in text
-    assert "m1" in text
+    assert f"{server.id():x}" in text
+    assert f"{server.status().header.cluster_id:016x}" in text
     assert "\x1b" not in text
     assert max(map(len, text.split("\n"))) <= 80
     assert "APPLIED" in once("--endpoints", server.address, COLUMNS="160")

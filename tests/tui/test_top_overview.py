@@ -33,12 +33,24 @@ def test_the_overview_shows_the_member(top, server):
 
 
 def test_it_fits_every_size(top):
-    for width, height, columns in (120, 40, ("ID", "PEER")), (80, 24, ("RTT", "FSYNC")), (60, 15, ("ROLE", "DB")):
+    for width, height, columns in (120, 40, ("ID", "WRITE")), (80, 24, ("READ", "FSYNC")), (60, 15, ("ROLE", "DB")):
         top.resize(width, height)
         top.wait("HEALTHY", "events", *columns, like(r"\A.*write ok  read ok  0 may fail\n"), like(r"q quit.*\Z"))
     for size in (20, 4), (3, 1), (80, 24):
         top.resize(*size)
     top.wait("HEALTHY", "q quit", "events")
+
+
+def test_panels_fill_every_size_and_charts_mark_an_election(etcdtop, cluster):
+    top = etcdtop("-d", "200ms", on=cluster[0].address, width=200, height=60)
+    top.settle_limit = 0.3
+    top.wait("who reaches whom", like(r"read latency . m1 +[\d.]+.?s +m2 +[\d.]+.?s +m3 "), like(r"\dms┤"), like(r" -\d+s .* now "))
+    cluster.move_leader(cluster.followers()[0])
+    top.wait(like("╰.*★election"))
+    for width, height in (200, 60), (160, 50), (120, 40), (80, 24):
+        top.resize(width, height)
+        top.until("each row between title and keys is framed to the last column",
+                  lambda width=width: all(len(row) == width for row in top.text().split("\n")[2:-1]))
 
 
 @pytest.mark.quick

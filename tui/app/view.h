@@ -158,6 +158,9 @@ void selection_fit(struct selection *selection, size_t count, size_t height);
 /* Negative: up. */
 void selection_move(struct selection *selection, long rows);
 
+/* Sets the line that says how the cluster was found. It is borrowed. */
+void view_overview_set_origin(struct view *view, const char *origin);
+
 /* Sets the member that the member page shows. */
 void view_member_set(struct view *view, uint64_t serial);
 

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 enum { GLYPHS_LEVELS = 8 };
+enum { GLYPHS_TOP_LEFT, GLYPHS_TOP_RIGHT, GLYPHS_BOTTOM_LEFT, GLYPHS_BOTTOM_RIGHT, GLYPHS_CORNERS };
 
 struct glyphs {
     bool ascii;
@@ -12,6 +13,8 @@ struct glyphs {
     const char *mark, *rising, *tick, *shade;
     const char *leader, *cursor, *opened, *closed;
     const char *horizontal, *vertical, *ellipsis, *arrow, *none;
+    const char *dashed, *dashed_vertical, *scale;
+    const char *corners[GLYPHS_CORNERS];
     const char *levels[GLYPHS_LEVELS];      /* for sparklines, lowest first */
     const char *gap;                        /* for sparklines: unknown value */
     const char *eighths[GLYPHS_LEVELS + 1]; /* for bars, from empty to full */

@@ -93,6 +93,10 @@ static void say_all(struct page *page, const struct model *model, const struct m
     say_metrics(page, model, member);
     page_join(page);
     page_heading(page, "history");
+    page_graph(page, "read latency", &member->read_history, 0.001,
+               units_seconds(member->experience.read_last).text);
+    page_graph(page, "write latency p99", &member->write_history, 0.001,
+               isnan(member->experience.write_p99) ? none : units_seconds(member->experience.write_p99).text);
     page_graph(page, "round trip", &member->round_trip_history, 0.001, units_seconds(round_trip).text);
     page_graph(page, "WAL fsync p99", &member->fsync_history, 0.001,
                isnan(member->fsync) ? none : units_seconds(member->fsync).text);

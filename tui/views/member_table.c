@@ -3,6 +3,7 @@
 #include "triage/findings.h"
 #include "triage/units.h"
 #include "tui/screen/bar.h"
+#include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -40,7 +41,7 @@ typedef void cell_fn(const struct source *from, struct cell *cell);
 
 static void cell_name(const struct source *from, struct cell *cell)
 {
-    cell->style = STYLE_ACCENT;
+    cell->style = panel_member_style(from->model, from->member);
     SAY(cell, "%s",
         from->member->name[0] != 0 || from->member->has_id ? model_member_label(from->member).text : "?");
 }
@@ -111,6 +112,39 @@ static void say_metric(const struct source *from, struct cell *cell, double valu
         say_unknown(cell);
     else
         SAY(cell, "%s", isnan(value) ? from->glyphs->none : text.text);
+}
+
+static void cell_read(const struct source *from, struct cell *cell)
+{
+    const struct experience *experience = &from->member->experience;
+    cell->is_live = true;
+    if (!from->member->is_fresh) {
+        say_unknown(cell);
+    } else if (experience->cannot_read) {
+        SAY(cell, "fails");
+        cell->style = STYLE_BAD;
+    } else {
+        SAY(cell, "%s",
+            isnan(experience->read_last) ? from->glyphs->none : units_seconds(experience->read_last).text);
+        if (experience->reads_are_bad) cell->style = STYLE_WARNING;
+    }
+}
+
+static void cell_write(const struct source *from, struct cell *cell)
+{
+    const struct experience *experience = &from->member->experience;
+    say_metric(from, cell, experience->write_p99, units_seconds(experience->write_p99));
+    if (experience->writes_are_slow) cell->style = STYLE_WARNING;
+    if (!experience->writes_are_stuck) return;
+    SAY(cell, "stuck");
+    cell->style = STYLE_BAD;
+}
+
+static void cell_errors(const struct source *from, struct cell *cell)
+{
+    const struct experience *experience = &from->member->experience;
+    say_metric(from, cell, experience->failed_share, units_percent(experience->failed_share));
+    if (experience->calls_fail) cell->style = STYLE_BAD;
 }
 
 static void cell_fsync(const struct source *from, struct cell *cell)
@@ -236,12 +270,18 @@ static void cell_watchers(const struct source *from, struct cell *cell)
 }
 
 enum {
+    COLUMN_NAME,
+    COLUMN_ENDPOINT,
     COLUMN_LAG = 4,
-    COLUMN_RTT,
+    COLUMN_READ,
+    COLUMN_WRITE,
+    COLUMN_ERRORS,
     COLUMN_FSYNC,
     COLUMN_DB,
     COLUMN_USE,
-    COLUMN_APPLIED = 11,
+    COLUMN_PEER = 12,
+    COLUMN_RTT,
+    COLUMN_APPLIED,
     COLUMN_INDEX,
     COLUMN_IN_USE,
     COLUMN_FILES,
@@ -257,37 +297,69 @@ enum {
 
 /* Title, width, maximum width, alignment, rank. */
 const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS] = {
-    {"MEMBER", 8, 16, TABLE_LEFT, 0},
-    {"ENDPOINT", 18, 28, TABLE_LEFT, 2},
+    {"MEMBER", 7, 24, TABLE_LEFT, 0},
+    {"ENDPOINT", 18, 32, TABLE_LEFT, 2},
     {"  ROLE", 10, 0, TABLE_LEFT, 1},
     {"VER", 6, 0, TABLE_LEFT, 8},
     {"LAG", 4, 0, TABLE_RIGHT, 7},
-    {"RTT", 5, 0, TABLE_RIGHT, 5},
+    {"READ", 5, 0, TABLE_RIGHT, 5},
+    {"WRITE", 5, 0, TABLE_RIGHT, 9},
+    {"ERR", 4, 0, TABLE_RIGHT, 10},
     {"FSYNC", 6, 0, TABLE_RIGHT, 6},
     {"DB", 5, 0, TABLE_RIGHT, 3},
     {"USE", BAR_WIDTH + 5, 0, TABLE_RIGHT, 4},
-    {"ID", 16, 0, TABLE_LEFT, 10},
-    {"PEER", 18, 28, TABLE_LEFT, 11},
-    {"APPLIED", 11, 0, TABLE_RIGHT, 12},
-    {"INDEX", 11, 0, TABLE_RIGHT, 13},
-    {"IN-USE", 6, 0, TABLE_RIGHT, 14},
-    {"FILES", 5, 0, TABLE_RIGHT, 15},
-    {"SLOW", 5, 0, TABLE_RIGHT, 16},
-    {"TERM", 6, 0, TABLE_RIGHT, 17},
-    {"PUT/s", 5, 0, TABLE_RIGHT, 18},
-    {"RANGE/s", 7, 0, TABLE_RIGHT, 19},
-    {"COMMIT", 6, 0, TABLE_RIGHT, 20},
-    {"WATCH", 5, 0, TABLE_RIGHT, 21},
-    {"RSS", 5, 0, TABLE_RIGHT, 22},
-    {"CPU", 4, 0, TABLE_RIGHT, 23},
+    {"ID", 16, 0, TABLE_LEFT, 11},
+    {"PEER", 18, 32, TABLE_LEFT, 14},
+    {"RTT", 5, 0, TABLE_RIGHT, 16},
+    {"APPLIED", 11, 0, TABLE_RIGHT, 15},
+    {"INDEX", 11, 0, TABLE_RIGHT, 23},
+    {"IN-USE", 6, 0, TABLE_RIGHT, 17},
+    {"FILES", 5, 0, TABLE_RIGHT, 20},
+    {"SLOW", 5, 0, TABLE_RIGHT, 22},
+    {"TERM", 6, 0, TABLE_RIGHT, 24},
+    {"PUT/s", 5, 0, TABLE_RIGHT, 25},
+    {"RANGE/s", 7, 0, TABLE_RIGHT, 18},
+    {"COMMIT", 6, 0, TABLE_RIGHT, 21},
+    {"WATCH", 5, 0, TABLE_RIGHT, 19},
+    {"RSS", 5, 0, TABLE_RIGHT, 13},
+    {"CPU", 4, 0, TABLE_RIGHT, 12},
 };
 
 static cell_fn *const cells[MEMBER_TABLE_COLUMNS] = {
-    cell_name,   cell_endpoint, cell_role,     cell_version, cell_lag,  cell_round_trip,
-    cell_fsync,  cell_db,       cell_use,      cell_id,      cell_peer, cell_applied,
-    cell_index,  cell_in_use,   cell_files,    cell_slow,    cell_term, cell_puts,
-    cell_ranges, cell_commit,   cell_watchers, cell_memory,  cell_cpu,
+    cell_name,    cell_endpoint, cell_role,     cell_version, cell_lag,  cell_read, cell_write,
+    cell_errors,  cell_fsync,    cell_db,       cell_use,     cell_id,   cell_peer, cell_round_trip,
+    cell_applied, cell_index,    cell_in_use,   cell_files,   cell_slow, cell_term, cell_puts,
+    cell_ranges,  cell_commit,   cell_watchers, cell_memory,  cell_cpu,
 };
+
+/* Names and addresses take only the width that they need. On a wide terminal they get it before other columns
+ * are added. */
+void member_table_layout(struct table_layout *layout, const struct model *model, const struct canvas *canvas,
+                         uint32_t hidden, int x, int width)
+{
+    enum { WIDE = 100 };
+    static const size_t fitted[] = {COLUMN_NAME, COLUMN_ENDPOINT, COLUMN_PEER};
+    struct table_column columns[MEMBER_TABLE_COLUMNS];
+    memcpy(columns, member_table_columns, sizeof(columns));
+    for (size_t i = 0; i < sizeof(fitted) / sizeof(fitted[0]); i++) {
+        struct table_column *column = &columns[fitted[i]];
+        int needed = (int)strlen(column->title) + 1;
+        for (size_t k = 0; k < model->member_count; k++) {
+            struct cell cell = {.style = STYLE_NORMAL};
+            cells[fitted[i]](&(struct source){model, model->members[k], canvas->glyphs}, &cell);
+            int own = canvas_text_width(canvas, bytes_from_string(cell.text));
+            if (own > needed) needed = own;
+        }
+        if (needed < column->width_max) column->width_max = needed;
+        if (needed < column->width || width >= WIDE) column->width = column->width_max;
+    }
+    table_layout_without(layout, columns, MEMBER_TABLE_COLUMNS, hidden, x, width);
+    /* What is left over goes between the columns. */
+    int gaps = (int)layout->count - 1,
+        spare = x + width - 1 - layout->shown[gaps].x - layout->shown[gaps].width;
+    if (spare > 2 * gaps) spare = 2 * gaps;
+    for (int i = 1; i <= gaps && spare > 0; i++) layout->shown[i].x += spare * i / gaps;
+}
 
 struct sheet_value member_table_value(const void *context, size_t item, size_t column)
 {
@@ -296,6 +368,9 @@ struct sheet_value member_table_value(const void *context, size_t item, size_t c
     const struct scrape *scrape = model_scrape(member, 0);
     struct sheet_value value = {.number = NAN};
     const double numbers[] = {[COLUMN_LAG] = member->lag,
+                              [COLUMN_READ] = member->experience.read_last,
+                              [COLUMN_WRITE] = member->experience.write_p99,
+                              [COLUMN_ERRORS] = member->experience.failed_share,
                               [COLUMN_RTT] = (double)member->round_trip,
                               [COLUMN_FSYNC] = member->fsync,
                               [COLUMN_DB] = (double)member->db_size,
@@ -331,8 +406,11 @@ void member_table_draw(const struct model *model, const struct model_member *mem
         size_t column = layout->shown[place].column;
         struct cell cell = {.style = STYLE_NORMAL};
         cells[column](&source, &cell);
-        table_draw_cell(canvas, layout, member_table_columns, place, y, cell.style, cell.text);
         int x = layout->shown[place].x, width = layout->shown[place].width;
+        if (column == COLUMN_NAME) /* the names of hosts differ at their end */
+            canvas_middle(canvas, x, y, width, cell.style, bytes_from_string(cell.text));
+        else
+            table_draw_cell(canvas, layout, member_table_columns, place, y, cell.style, cell.text);
         if (column == COLUMN_USE && member->is_fresh)
             bar_draw(canvas, x, y, BAR_WIDTH, cell.style == STYLE_NORMAL ? STYLE_GRAPH : cell.style,
                      member->quota_used);

@@ -4,9 +4,12 @@
 
 #include "tui/app/sheet.h"
 
-enum { MEMBER_TABLE_COLUMNS = 23 };
+enum { MEMBER_TABLE_COLUMNS = 26 };
 extern const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS];
 
+/* Like table_layout_without. */
+void member_table_layout(struct table_layout *layout, const struct model *model, const struct canvas *canvas,
+                         uint32_t hidden, int x, int width);
 void member_table_draw(const struct model *model, const struct model_member *member,
                        const struct table_layout *layout, struct canvas *canvas, int y);
 /* For sheet_order. The context is the model, the item a member's index. */

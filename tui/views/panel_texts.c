@@ -1,0 +1,232 @@
+/* The panels of the overview that are lists: findings, events, the most written prefixes, and space. */
+#include "tui/views/panels.h"
+
+#include "triage/findings.h"
+#include "tui/app/view.h"
+#include "tui/screen/bar.h"
+
+#include <math.h>
+#include <stdio.h>
+
+enum { LABEL = 8, CLOCK = 8, FINDINGS_BEFORE_ADVICE = 3 };
+
+/* ---- Findings ---- */
+
+/* Writes a text on the next rows of the area, as far as there are any. Without a canvas, it only takes them. */
+static void write_wrapped(struct canvas *canvas, struct panel *area, const char *label, enum style style,
+                          const char *text)
+{
+    int width = area->width - LABEL;
+    for (; text[0] != 0 && width >= LABEL && area->height > 0; label = "") {
+        struct panel row = panel_take_rows(area, 1);
+        size_t size = area->height == 0 ? strlen(text) : canvas_line_size(text, (size_t)width);
+        if (canvas != NULL) canvas_text(canvas, row.x, row.y, STYLE_DIM, label);
+        if (canvas != NULL) canvas_put(canvas, row.x + LABEL, row.y, width, style, bytes_of(text, size));
+        text += size + strspn(text + size, " ");
+    }
+}
+
+/* What to do about the first finding, so that nobody has to know where that stands. */
+static void write_advice(struct canvas *canvas, struct panel *area, const struct model_finding *finding)
+{
+    char next[sizeof(finding->command) + 16] = "";
+    if (finding->command[0] != 0) snprintf(next, sizeof(next), "etcdctl %s", finding->command);
+    struct panel row = panel_take_rows(area, 1);
+    if (canvas != NULL) canvas_text(canvas, row.x, row.y, STYLE_HEADING, "what to do first");
+    write_wrapped(canvas, area, "likely", STYLE_NORMAL, finding->cause);
+    write_wrapped(canvas, area, "do", STYLE_NORMAL, finding->advice);
+    write_wrapped(canvas, area, "next", STYLE_ACCENT, next);
+}
+
+static int advice_height(const struct model *model, int width)
+{
+    struct panel area = {.width = width, .height = CANVAS_SIZE_MAX};
+    write_advice(NULL, &area, &model->findings[0]);
+    return area.y;
+}
+
+/* The size of what stands in the first row of a finding. Only the first finding gets a second row. */
+static size_t first_row_size(const struct model_finding *finding, int width)
+{
+    int room = width - 3 - CLOCK;
+    return room < LABEL ? strlen(finding->text) : canvas_line_size(finding->text, (size_t)room);
+}
+
+static bool has_second_row(const struct model *model, int width)
+{
+    return model->findings[0].text[first_row_size(&model->findings[0], width)] != 0;
+}
+
+int panel_findings_height(const struct model *model, int width)
+{
+    int inside = panel_inside((struct panel){.width = width}).width;
+    if (model->finding_count == 0) return 1 + PANEL_FRAME;
+    return (int)model->finding_count + has_second_row(model, inside) + advice_height(model, inside) +
+           PANEL_FRAME;
+}
+
+static void draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
+                         const struct model_finding *finding, size_t size)
+{
+    enum style style = view_severity_style(finding->severity);
+    canvas_text(canvas, row.x, row.y, style, view_severity_glyph(canvas->glyphs, finding->severity));
+    canvas_put(canvas, row.x + 2, row.y, row.width - 3 - CLOCK, style, bytes_of(finding->text, size));
+    if (row.width > 2 * CLOCK)
+        canvas_right(canvas, row.x + row.width - CLOCK, row.y, CLOCK, STYLE_DIM,
+                     view_since(model, finding->since).text);
+}
+
+void panel_draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
+                        const struct model_finding *finding)
+{
+    draw_finding(canvas, row, model, finding, strlen(finding->text));
+}
+
+__attribute__((format(printf, 4, 5))) static void write_fact(struct canvas *canvas, struct panel *area,
+                                                             const char *label, const char *format, ...)
+{
+    char text[MODEL_TEXT];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    write_wrapped(canvas, area, label, STYLE_NORMAL, text);
+}
+
+/* What the verdict rests on. */
+static void write_facts(struct canvas *canvas, struct panel *area, const struct model *model)
+{
+    double read = NAN, write = NAN, lag = NAN, used = NAN;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up) continue;
+        read = fmax(read, member->experience.read_worst);
+        write = fmax(write, member->experience.write_p99);
+        lag = fmax(lag, member->lag);
+        used = fmax(used, member->quota_used);
+    }
+    if (isnan(write))
+        write_fact(canvas, area, "clients", "reads take up to %s; nobody writes", units_seconds(read).text);
+    else
+        write_fact(canvas, area, "clients", "reads take up to %s, writes up to %s", units_seconds(read).text,
+                   units_seconds(write).text);
+    write_fact(canvas, area, "quorum", "%zu of %zu %s; a write needs %zu", model->voters_up, model->voters,
+               model->voters == 1 ? "voter answers" : "voters answer", model->voters / 2 + 1);
+    write_fact(canvas, area, "raft", "%zu %s since this began; the slowest member is %s behind",
+               model->election_count, model->election_count == 1 ? "election" : "elections",
+               units_count(lag).text);
+    write_fact(canvas, area, "space", "%s of the quota is used", units_percent(used).text);
+}
+
+void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct model *model)
+{
+    struct panel area = panel_inside(panel);
+    int count = (int)model->finding_count;
+    char title[32];
+    snprintf(title, sizeof(title), "findings (%d)", count);
+    int x = panel_draw(canvas, panel, STYLE_TITLE, title);
+    if (count == 0) {
+        bool is_well = model->verdict.health == MODEL_HEALTHY;
+        canvas_put(canvas, area.x, panel_take_rows(&area, 1).y, area.width, is_well ? STYLE_GOOD : STYLE_DIM,
+                   bytes_from_string(is_well ? "all is well" : "none so far"));
+        if (model->voters_up > 0) write_facts(canvas, &area, model);
+        return;
+    }
+    panel_remark(canvas, panel, x, STYLE_DIM, "t shows the evidence");
+    bool wraps = has_second_row(model, area.width) && area.height > (count > 1 ? 2 : 1);
+    /* The advice gets its rows before all but the first findings. */
+    int rows = area.height - wraps, shown = rows - advice_height(model, area.width);
+    if (shown < FINDINGS_BEFORE_ADVICE) shown = FINDINGS_BEFORE_ADVICE;
+    if (shown > count) shown = count;
+    if (rows - shown < 2) shown = rows < count ? rows : count;
+    for (int i = 0; i < shown; i++) {
+        const struct model_finding *finding = &model->findings[i];
+        struct panel row = panel_take_rows(&area, 1);
+        size_t size = i == 0 && wraps ? first_row_size(finding, row.width) : strlen(finding->text);
+        if (i > 0 && i + 1 == shown && shown < count)
+            canvas_printf(canvas, row.x, row.y, STYLE_DIM, "%s and %d more", canvas->glyphs->ellipsis,
+                          count - i);
+        else
+            draw_finding(canvas, row, model, finding, size);
+        const char *rest = finding->text + size + strspn(finding->text + size, " ");
+        if (i == 0 && wraps)
+            canvas_left(canvas, row.x + 2, panel_take_rows(&area, 1).y, row.width - 2,
+                        view_severity_style(finding->severity), rest);
+    }
+    if (area.height >= 2) write_advice(canvas, &area, &model->findings[0]);
+}
+
+/* ---- Events ---- */
+
+void panel_draw_event(struct canvas *canvas, struct panel row, const struct model_event *event)
+{
+    enum style style = view_severity_style(event->severity);
+    canvas_left(canvas, row.x, row.y, row.width, STYLE_DIM, units_clock(event->wall).text);
+    canvas_left(canvas, row.x + CLOCK + 1, row.y, row.width - CLOCK - 1, style,
+                view_severity_glyph(canvas->glyphs, event->severity));
+    canvas_left(canvas, row.x + CLOCK + 3, row.y, row.width - CLOCK - 3, style, event->text);
+}
+
+void panel_draw_events(struct canvas *canvas, struct panel panel, const struct model *model)
+{
+    struct panel area = panel_inside(panel);
+    panel_draw(canvas, panel, STYLE_TITLE, "events");
+    if (model->event_count == 0)
+        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "none since the start");
+    for (size_t i = 0; i < model->event_count && area.height > 0; i++)
+        panel_draw_event(canvas, panel_take_rows(&area, 1), model_event_at(model, i));
+}
+
+/* ---- Keys and space ---- */
+
+void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model)
+{
+    enum { NUMBERS = 17 };
+    const struct traffic *traffic = &model->traffic;
+    const struct traffic_row *top[TRAFFIC_ROWS_MAX];
+    struct panel area = panel_inside(panel);
+    double seconds = traffic_seconds(traffic);
+    size_t count = traffic_top(traffic->prefixes, traffic->prefix_count, top, TRAFFIC_ROWS_MAX);
+    int x = panel_draw(canvas, panel, STYLE_TITLE, "most written");
+    if (count == 0) {
+        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "no writes were seen");
+        return;
+    }
+    char text[64];
+    snprintf(text, sizeof(text), "%s ago", units_age(model->now - traffic->ended).text);
+    panel_remark(canvas, panel, x, STYLE_DIM, text);
+    for (size_t i = 0; i < count && area.height > 0 && area.width > NUMBERS; i++) {
+        struct panel row = panel_take_rows(&area, 1);
+        canvas_middle(canvas, row.x, row.y, row.width - NUMBERS, STYLE_ACCENT, traffic_row_key(top[i]));
+        canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s",
+                      units_count(top[i]->writes / seconds).text, units_bytes(top[i]->bytes / seconds).text);
+    }
+}
+
+void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model)
+{
+    enum { NAME = 10, NUMBERS = 15 };
+    struct panel area = panel_inside(panel);
+    int64_t soonest = 0;
+    int x = panel_draw(canvas, panel, STYLE_TITLE, "quota used"), width = area.width - NAME - NUMBERS;
+    for (size_t i = 0; i < model->member_count && area.height > 0 && width > 0; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->is_foreign || !member->has_id) continue;
+        int y = panel_take_rows(&area, 1).y;
+        double used = member->is_fresh ? member->quota_used : NAN,
+               size = member->is_fresh ? (double)member->db_size : NAN;
+        int64_t left = isnan(used) ? 0 : findings_quota_full_in(model, member);
+        if (left > 0 && (soonest == 0 || left < soonest)) soonest = left;
+        canvas_middle(canvas, area.x, y, NAME - 1, panel_member_style(model, member),
+                      bytes_from_string(model_member_label(member).text));
+        int filled = isnan(used) ? 0 : (int)lround(fmin(used, 1) * width + 0.44);
+        bar_draw(canvas, area.x + NAME, y, width, used >= FINDINGS_QUOTA_HIGH ? STYLE_WARNING : STYLE_GRAPH,
+                 used);
+        canvas_fill(canvas, area.x + NAME + filled, y, width - filled, STYLE_BORDER, canvas->glyphs->note);
+        canvas_printf(canvas, area.x + NAME + width, y, STYLE_NORMAL, " %5s of %5s", units_bytes(size).text,
+                      units_bytes(size / used).text);
+    }
+    char text[64];
+    snprintf(text, sizeof(text), "full in %s", units_age(soonest).text);
+    if (soonest > 0) panel_remark(canvas, panel, x, STYLE_WARNING, text);
+}

@@ -1,0 +1,47 @@
+/* panels: what the overview shows besides its table. Each draws itself, with its frame, into any panel of at
+ * least three rows. */
+#ifndef TUI_VIEWS_PANELS_H
+#define TUI_VIEWS_PANELS_H
+
+#include "triage/model.h"
+#include "tui/screen/panel.h"
+
+/* ---- panel_charts.c ---- */
+
+/* The most important first. */
+enum panel_chart {
+    CHART_READS,
+    CHART_REQUESTS,
+    CHART_WRITES,
+    CHART_FSYNC,
+    CHART_COMMIT,
+    CHART_PROPOSALS,
+    CHARTS
+};
+
+/* The member's colour, in its row and in every chart. */
+enum style panel_member_style(const struct model *model, const struct model_member *member);
+/* The line of the member with this serial is drawn over the others. */
+void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
+                      enum panel_chart which, uint64_t in_front);
+
+/* ---- panel_links.c ---- */
+
+/* The size, with the frame, that the picture of who reaches whom wants; 0 by 0 for a single member. */
+struct panel panel_links_size(const struct model *model);
+void panel_draw_links(struct canvas *canvas, struct panel panel, const struct model *model);
+
+/* ---- panel_texts.c ---- */
+
+/* The rows, with the frame, for all findings and what to do about the first. */
+int panel_findings_height(const struct model *model, int width);
+void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct model *model);
+void panel_draw_events(struct canvas *canvas, struct panel panel, const struct model *model);
+void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model);
+void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
+/* One row of these panels, for use without a frame. */
+void panel_draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
+                        const struct model_finding *finding);
+void panel_draw_event(struct canvas *canvas, struct panel row, const struct model_event *event);
+
+#endif
