@@ -401,18 +401,33 @@ static void explain(const struct host *host, const struct host_member *member, s
     arena_free(arena);
 }
 
-void postmortem_write(const struct host *host, const struct postmortem_subject *subject, struct buf *out)
+struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member)
 {
+    bool is_silent = member->status.asked && !member->status.good;
+    struct postmortem_subject subject = {.serial = member->serial,
+                                         .is_refused = is_silent && member->status.trouble == MODEL_REFUSED,
+                                         .is_guess =
+                                             is_silent && member->from_user && model->members_up == 0};
+    memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));
+    memcpy(subject.peer_url, member->peer_url, sizeof(subject.peer_url));
+    return subject;
+}
+
+void postmortem_write(const struct host *host, const struct postmortem_subject *subject, const char *obstacle,
+                      struct buf *out)
+{
+    if (!subject->is_guess) obstacle = NULL;
+    if (!subject->is_refused && obstacle == NULL) return;
     const struct host_member *member = host_member_at(host, subject->endpoint, subject->peer_url);
     bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || host->denied == NULL);
-    if (subject->is_refused && member != NULL && (is_known || subject->obstacle == NULL)) {
+    if (subject->is_refused && member != NULL && (is_known || obstacle == NULL)) {
         explain(host, member, out);
-    } else if (subject->obstacle != NULL) {
-        add_line(out, "text", subject->obstacle);
+    } else if (obstacle != NULL) {
+        add_line(out, "text", obstacle);
         add_line(out, "cause",
                  "no endpoint was given, and this host does not tell all that a connection needs");
         add_line(out, "advice",
-                 strstr(subject->obstacle, "sudo") != NULL
+                 strstr(obstacle, "sudo") != NULL
                      ? "run this again with sudo, or give --endpoints, --cacert, --cert and --key"
                      : "give --endpoints, and for TLS also --cacert, --cert and --key");
     }

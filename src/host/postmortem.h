@@ -8,16 +8,21 @@
 
 #include "base/buf.h"
 #include "host/host.h"
+#include "triage/model.h"
 
-/* An endpoint that does not answer. */
+/* A row of the model, copied, so that another thread can work on it. */
 struct postmortem_subject {
-    const char *endpoint, *peer_url; /* "": not known */
-    bool is_refused;                 /* nothing listens there */
-    const char *obstacle;            /* the note of a host_access for it that is not complete; or NULL */
+    uint64_t serial;
+    char endpoint[MODEL_TEXT], peer_url[MODEL_TEXT];
+    bool is_refused; /* nothing listens there */
+    bool is_guess;   /* it is an endpoint from the command line, and no member answers */
 };
 
-/* Appends nothing if the host cannot tell more than the network. It may take seconds. */
-void postmortem_write(const struct host *host, const struct postmortem_subject *subject, struct buf *out);
+struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member);
+/* Appends nothing if the host cannot tell more than the network. `obstacle` is the note of the host_access if
+ * that was not complete, else NULL. It may take seconds. */
+void postmortem_write(const struct host *host, const struct postmortem_subject *subject, const char *obstacle,
+                      struct buf *out);
 /* The member's settings, its process, disk and data directory, a line for each. */
 void postmortem_write_facts(const struct host_member *member, struct buf *out);
 

@@ -174,7 +174,7 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     top.wait("foreign", "1 may fail")
     top.send("m").wait("membership", "foreign", absent="down")
     top.send("d").wait(" database ")
-    top.send("j", "D").wait("not done", "belongs to another cluster")
+    top.send("G", "D").wait("not done", "belongs to another cluster")
     top.send(":watch --prefix key --rev=1", ENTER).wait("stream  1 of 1")
     for key in "key1", "key2", "key3":
         if key == "key3":

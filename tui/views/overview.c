@@ -239,12 +239,11 @@ static void arrange(struct overview *overview, const struct model *model, struct
                          most(rest.height - LIST_LEAST, LIST_LEAST));
     findings = most(least(findings, most(rest.height / 2, FINDINGS_HEIGHT)),
                     most(links.height, rest.height >= 3 * CHART_HEIGHT ? FACTS_HEIGHT : 0));
-    int lists = least(most(rest.height / 5, LIST_LEAST), LIST_MOST);
+    int lists =
+        least(most(rest.height / 5, beside > 0 ? 0 : (int)model->event_count + PANEL_FRAME), LIST_MOST);
+    int chart_least = model->event_count > 1 ? CHART_HEIGHT_LEAST + 1 : CHART_HEIGHT;
+    lists = most(least(lists, rest.height - findings - chart_least), LIST_LEAST);
     int charts = rest.height - findings - lists;
-    if (charts < CHART_HEIGHT) {
-        lists = LIST_LEAST;
-        charts = rest.height - findings - lists;
-    }
     if (charts < CHART_HEIGHT_LEAST || rest.width < CHART_WIDTH_LEAST) charts = 0;
 
     struct panel line = panel_take_rows(&rest, rest.height < LIST_LEAST ? 0 : findings);
