@@ -34,6 +34,7 @@ PROTO_LIBS = libproto.a $(PROTOBUF_C_LIBS)
 include proto/module.am
 include src/base/module.am
 include src/api/module.am
+include src/value/module.am
 include src/raft/module.am
 include src/fs/module.am
 include src/wal/module.am

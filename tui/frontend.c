@@ -82,6 +82,7 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
     all.quit = edge_quit;
     all.keep_settings = edge_keep_settings;
     all.picture = edge_picture;
+    all.values = options->shell.style.values;
     all.copy = screen_copy;
     all.redraw = screen_redraw;
     all.set_theme = screen_set_theme;

@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "api/message_visit.h"
 
 #include "rpc.pb-c.h"
 #include "usage.pb-c.h"
@@ -60,30 +61,6 @@ static ProtobufCBinaryData *binary_at(ProtobufCMessage *message, size_t offset)
     return (ProtobufCBinaryData *)(void *)((char *)message + offset);
 }
 
-/* ---- every message in a message ---- */
-
-typedef void visit_fn(void *context, ProtobufCMessage *message);
-
-static void visit_all(ProtobufCMessage *message, visit_fn *visit, void *context)
-{
-    const ProtobufCMessageDescriptor *descriptor = message->descriptor;
-    visit(context, message);
-    for (unsigned i = 0; i < descriptor->n_fields; i++) {
-        const ProtobufCFieldDescriptor *field = &descriptor->fields[i];
-        char *at = (char *)message + field->offset, *quantifier = (char *)message + field->quantifier_offset;
-        if (field->type != PROTOBUF_C_TYPE_MESSAGE) continue;
-        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-            ProtobufCMessage **items = *(ProtobufCMessage ***)(void *)at;
-            for (size_t k = 0; k < *(size_t *)(void *)quantifier; k++) visit_all(items[k], visit, context);
-            continue;
-        }
-        bool is_other =
-            (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && *(uint32_t *)(void *)quantifier != field->id;
-        ProtobufCMessage *inner = is_other ? NULL : *(ProtobufCMessage **)(void *)at;
-        if (inner != NULL) visit_all(inner, visit, context);
-    }
-}
-
 /* ---- requests ---- */
 
 struct entrance {
@@ -124,7 +101,7 @@ static void enter(void *context, ProtobufCMessage *message)
 void keyspace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena)
 {
     struct entrance entrance = {prefix, arena};
-    if (prefix.size > 0) visit_all(request, enter, &entrance);
+    if (prefix.size > 0) message_visit(request, enter, &entrance);
 }
 
 /* ---- responses ---- */
@@ -152,5 +129,5 @@ static void leave(void *context, ProtobufCMessage *message)
 
 void keyspace_leave(struct bytes prefix, ProtobufCMessage *response)
 {
-    if (prefix.size > 0) visit_all(response, leave, &prefix);
+    if (prefix.size > 0) message_visit(response, leave, &prefix);
 }

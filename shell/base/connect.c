@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "shell/base/values.h"
 #include "source/source.h"
 
 #include <assert.h>
@@ -312,6 +313,7 @@ static int prepare(struct shell *shell, const struct invocation *line)
     struct client_options *options = &shell->options;
     shell->style.hex = flag_bool(flags, "hex");
     shell->command_timeout = flag_int(flags, "command-timeout");
+    if (values_prepare(shell, flags) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
     const char *stored = stored_path(shell, flags);
     if (stored != NULL) return prepare_stored(shell, flags, stored);
     *options = options_from_flags(shell, flags);

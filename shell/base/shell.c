@@ -101,6 +101,8 @@ static int run_found(struct shell *shell, const struct command_path *path, const
     if (command->run == NULL) return run_group(shell, path, &line);
     const struct flag_value *readable = flag_find(&line.flags, "readable");
     if (readable != NULL && readable->boolean) shell->style.readable = true;
+    const struct flag_value *decode = flag_find(&line.flags, "decode");
+    shell->style.decodes = decode != NULL && decode->boolean;
     invocation_separate(&line, rest, shell->arena);
     return command->run(shell, &line);
 }

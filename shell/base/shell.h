@@ -108,7 +108,8 @@ struct shell {
     struct source *session_source;
     struct arena *session_arena;
     struct flag_set session_flags;
-    struct shell_login *logins; /* memory in session_arena */
+    struct shell_login *logins;           /* memory in session_arena */
+    const struct shell_keyring *keyrings; /* too; see values.h */
 
     struct blocking_client *volatile interruptible;
     volatile sig_atomic_t interrupted;

@@ -2,6 +2,7 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/shell.h"
+#include "shell/base/values.h"
 #include "shell/commands/commands.h"
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
@@ -47,7 +48,8 @@ static struct error *show(struct comparison *comparison, const struct record *be
         buf_append_byte(&text, '\n');
     } else {
         difference_key(&text, after != NULL ? after->key : before->key,
-                       before != NULL ? &before->value : NULL, after != NULL ? &after->value : NULL);
+                       before != NULL ? &before->value : NULL, after != NULL ? &after->value : NULL,
+                       &comparison->shell->style.values);
     }
     struct error *error = shell_print_checked(comparison->shell, buf_bytes(&text));
     buf_deinit(&text);
@@ -185,6 +187,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     int status = SHELL_OK;
     /* Two files can be compared without a cluster. */
     if (origins[0].file == NULL || origins[1].file == NULL) status = shell_open(shell, line);
+    if (status == SHELL_OK) status = values_prepare(shell, &line->flags);
     if (status == SHELL_OK) status = open_other(shell, line, &other);
     if (status != SHELL_OK) return status;
     origins[0].client = shell->client;

@@ -12,6 +12,7 @@ static const struct flag export_flags[] = {
     {"output", 'o', FLAG_STRING, "", "write to this file instead of standard output", NULL},
     {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
     {"revisions", 0, FLAG_BOOL, "false", "also write each key's version and revisions", NULL},
+    DECODE_FLAG,
     PROGRESS_FLAG,
     {0},
 };
@@ -49,6 +50,19 @@ static bool is_on_terminal(const struct target *target)
     return shell->streams.manner == SHELL_CONVERSING ? shell->style.on_terminal : isatty(STDOUT_FILENO) == 1;
 }
 
+/* On the terminal of the interactive shell, Secrets are masked without --decode, too. */
+static void write_record(struct target *target, struct record record, enum record_form form, bool revisions)
+{
+    const struct output_style *style = &target->shell->style;
+    bool masks = style->on_terminal && target->descriptor < 0 && !style->values.shows_secrets;
+    struct value *value = NULL;
+    if (style->decodes || (masks && value_holds_secret(record.key, record.value)))
+        value = value_decode(record.key, record.value, record.mod_revision, &style->values);
+    if (value != NULL && !value_is_as_stored(value)) record.decoded = value;
+    record_write(&target->text, &record, form, revisions);
+    value_free(value);
+}
+
 static struct error *export_all(struct target *target, struct keys *keys, const struct invocation *line,
                                 uint64_t *count)
 {
@@ -59,7 +73,7 @@ static struct error *export_all(struct target *target, struct keys *keys, const 
     if (!is_on_terminal(target)) progress_begin(&progress, target->shell, line, "exporting", PROGRESS_KEYS);
     struct error *error = keys_next(keys, &record);
     for (; error == NULL && record.key.data != NULL; (*count)++) {
-        record_write(&target->text, &record, yaml ? RECORD_YAML : RECORD_JSON, revisions);
+        write_record(target, record, yaml ? RECORD_YAML : RECORD_JSON, revisions);
         if (target->text.size >= TEXT_FLUSHED) error = flush(target);
         if (error == NULL && target->shell->interrupted)
             error = error_new(ERROR_CANCELED, "context canceled");
@@ -124,7 +138,9 @@ const struct command command_export = {
     .description = "Text is written as text, anything else in base64 (key_base64, value_base64). Keys that "
                    "have a lease\n"
                    "come with its id and how long it was granted for. import reads both forms.\n"
-                   "--output replaces an earlier file only when the export is complete.",
+                   "--output replaces an earlier file only when the export is complete.\n"
+                   "With --decode, values that are encoded come as form and decoded. That is for reading: "
+                   "import refuses them.",
     .flags = export_flags,
     .run = run_export,
     .takes = {WORD_KEY},

@@ -141,7 +141,8 @@ static void show_change(struct import *import, const struct record *record, cons
 {
     struct buf text = {0};
     const struct bytes old = before != NULL ? message_bytes(before->value) : BYTES_EMPTY;
-    difference_key(&text, record->key, before != NULL ? &old : NULL, &record->value);
+    difference_key(&text, record->key, before != NULL ? &old : NULL, &record->value,
+                   &import->shell->style.values);
     if (before != NULL && record->lease != before->lease)
         buf_printf(&text, "    lease %llx -> %llx\n", (unsigned long long)before->lease,
                    (unsigned long long)record->lease);

@@ -14,6 +14,7 @@
 
 const struct flag watch_flags[] = {
     READABLE_FLAG,
+    DECODE_FLAG,
     {"interactive", 'i', FLAG_BOOL, "false", "read watch commands line by line from standard input", NULL},
     {"prefix", 0, FLAG_BOOL, "false", "all keys that start with the given one", NULL},
     {"rev", 0, FLAG_INT, "0", "revision to start at (0: from now on)", NULL},

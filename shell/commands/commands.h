@@ -15,6 +15,8 @@ extern const struct command command_endpoint, command_member, command_alarm, com
 extern const struct command command_lock, command_elect, command_make_mirror, command_check;
 /* command_export.c, command_import.c, command_diff.c */
 extern const struct command command_export, command_import, command_diff;
+/* command_du.c */
+extern const struct command command_du;
 /* command_diagnose.c */
 extern const struct command command_diagnose, command_bundle;
 /* command_auth.c */

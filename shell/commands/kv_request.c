@@ -17,6 +17,7 @@ const struct flag kv_put_flags[] = {
 
 const struct flag kv_get_flags[] = {
     READABLE_FLAG,
+    DECODE_FLAG,
     {"consistency", 0, FLAG_STRING, "l",
      "l: linearizable, confirmed by a quorum; s: serializable, may be stale", "l s"},
     {"order", 0, FLAG_STRING, "", "order of the results: ASCEND or DESCEND", "ASCEND DESCEND"},

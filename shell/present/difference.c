@@ -11,6 +11,8 @@ enum {
     COLUMNS = 80,
 };
 
+#define ONLY_ENCODING "  (only the encoding differs)\n"
+
 struct lines {
     struct bytes *items;
     size_t count;
@@ -120,36 +122,97 @@ void difference_lines(struct buf *out, struct bytes before, struct bytes after)
     free(difference.lines);
 }
 
-void difference_values(struct buf *out, struct bytes before, struct bytes after)
+void difference_indent(struct buf *out, struct bytes lines, int blanks)
 {
-    if (bytes_equal(before, after)) return;
-    if (value_form_of(before) == VALUE_BINARY || value_form_of(after) == VALUE_BINARY) {
-        buf_printf(out, "- %zu bytes\n+ %zu bytes, others\n", before.size, after.size);
-        return;
+    struct lines each = split(lines);
+    for (size_t i = 0; i < each.count; i++) {
+        buf_printf(out, "%*s", blanks, "");
+        buf_append_bytes(out, each.items[i]);
+        buf_append_byte(out, '\n');
     }
+    free(each.items);
+}
+
+struct field_changes {
+    struct buf *out;
+    const char *arrow;
+};
+
+/* A text of several lines, such as a file in a ConfigMap, is compared by its lines. */
+static void write_field(void *context, const struct value_change *change)
+{
+    const struct field_changes *changes = context;
+    struct buf lines = {0};
+    if (change->old_text.data != NULL) difference_lines(&lines, change->old_text, change->new_text);
+    if (lines.size > 0)
+        buf_append_bytes(changes->out, change->path);
+    else
+        value_write_change(change, changes->arrow, changes->out);
+    buf_append_byte(changes->out, '\n');
+    difference_indent(changes->out, buf_bytes(&lines), 2);
+    buf_deinit(&lines);
+}
+
+static bool is_opaque(const struct value *value)
+{
+    enum value_form form = value_form(value);
+    return form == VALUE_BINARY || form == VALUE_ENCRYPTED || form == VALUE_MASKED;
+}
+
+static void write_size(struct buf *out, char sign, const struct value *value, size_t size)
+{
+    buf_printf(out, "%c ", sign);
+    if (!value_is_as_stored(value)) {
+        value_write_label(value, out);
+        buf_append_string(out, ", ");
+    }
+    buf_printf(out, "%zu bytes%s\n", size, sign == '+' ? ", others" : "");
+}
+
+static void write_lines(struct buf *out, const struct value *before, const struct value *after)
+{
     struct buf old = {0}, new = {0};
-    value_format(before, COLUMNS, &old);
-    value_format(after, COLUMNS, &new);
+    value_write(before, COLUMNS, &old);
+    value_write(after, COLUMNS, &new);
     /* The same JSON in two layouts has no visible difference, although the bytes differ. */
     if (bytes_equal(buf_bytes(&old), buf_bytes(&new)))
-        buf_append_string(out, "  (only blanks differ)\n");
+        buf_append_string(out, value_is_as_stored(before) && value_is_as_stored(after)
+                                   ? "  (only blanks differ)\n"
+                                   : ONLY_ENCODING);
     else
         difference_lines(out, buf_bytes(&old), buf_bytes(&new));
     buf_deinit(&old);
     buf_deinit(&new);
 }
 
-void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after)
+void difference_values(struct buf *out, struct bytes key, struct bytes before, struct bytes after,
+                       const struct value_options *options, const char *arrow)
+{
+    if (bytes_equal(before, after)) return;
+    struct value *old = value_decode(key, before, 0, options), *new = value_decode(key, after, 0, options);
+    size_t start = out->size;
+    if (value_can_compare(old, new)) {
+        value_compare(old, new, write_field, &(struct field_changes){out, arrow});
+        if (out->size == start) buf_append_string(out, ONLY_ENCODING);
+    } else if (is_opaque(old) || is_opaque(new)) {
+        write_size(out, '-', old, before.size);
+        write_size(out, '+', new, after.size);
+    } else {
+        write_lines(out, old, new);
+    }
+    value_free(old);
+    value_free(new);
+}
+
+void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after,
+                    const struct value_options *options)
 {
     buf_append_string(out, before == NULL ? "+ " : after == NULL ? "- " : "~ ");
     value_format_line(key, out);
     buf_append_byte(out, '\n');
     if (before == NULL || after == NULL) return;
     struct buf lines = {0};
-    difference_values(&lines, *before, *after);
-    struct lines indented = split(buf_bytes(&lines));
-    for (size_t i = 0; i < indented.count; i++)
-        buf_printf(out, "    %.*s\n", (int)indented.items[i].size, (const char *)indented.items[i].data);
-    free(indented.items);
+    difference_values(&lines, key, *before, *after, options, "→");
+    difference_indent(out, buf_bytes(&lines), 4);
     buf_deinit(&lines);
 }

@@ -2,7 +2,7 @@
 #ifndef SHELL_PRESENT_DIFFERENCE_H
 #define SHELL_PRESENT_DIFFERENCE_H
 
-#include "base/buf.h"
+#include "value/value.h"
 
 struct difference_line {
     char sign;         /* ' ' in both texts, '-' only before, '+' only after, '@' for common lines left out */
@@ -24,11 +24,16 @@ enum { DIFFERENCE_CONTEXT = 2 };
 /* Appends the lines of both texts, preceded by "-" (only before), "+" (only after) or " " (in both). Common
  * lines are only written near a change. Writes nothing if the texts are equal. */
 void difference_lines(struct buf *out, struct bytes before, struct bytes after);
-/* Like difference_lines, for two values. JSON is formatted first, with one member per line. For binary values
- * only the sizes are written. */
-void difference_values(struct buf *out, struct bytes before, struct bytes after);
+/* The same for two values of a key. Those with fields (value/value.h) get a line for each changed field, such as
+ * "spec.replicas 3 → 5" with the given arrow. JSON is formatted first, with one member per line. Of values that
+ * cannot be read, only the sizes are written. */
+void difference_values(struct buf *out, struct bytes key, struct bytes before, struct bytes after,
+                       const struct value_options *options, const char *arrow);
 /* Writes one changed key: "~ KEY" followed by the indented result of difference_values. Without `before` "+
  * KEY", without `after` "- KEY". */
-void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after);
+void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after,
+                    const struct value_options *options);
+/* Appends the lines with so many blanks in front. */
+void difference_indent(struct buf *out, struct bytes lines, int blanks);
 
 #endif

@@ -3,8 +3,14 @@
 #include "api/json.h"
 #include "api/message.h"
 #include "base/arena.h"
-#include "shell/present/kind.h"
+#include "shell/present/present_value.h"
 #include "shell/present/value_text.h"
+
+static const ProtobufCMessage *header_of(const Etcdserverpb__ResponseHeader *header)
+{
+    static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
+    return header != NULL ? &header->base : &none.base;
+}
 
 static void put_simple(struct print_target *target, const void *message, const void *detail)
 {
@@ -30,7 +36,29 @@ static void get_simple(struct print_target *target, const void *message, const v
 {
     (void)detail;
     const Etcdserverpb__RangeResponse *response = message;
-    for (size_t i = 0; i < response->n_kvs; i++) print_kv_simple(target, response->kvs[i]);
+    for (size_t i = 0; i < response->n_kvs; i++) {
+        if (i > 0 && target->style.decodes && target->style.value_only)
+            buf_append_string(target->out, "---\n");
+        print_kv_simple(target, response->kvs[i]);
+    }
+}
+
+static void get_json(struct print_target *target, const void *message, const void *detail)
+{
+    const Etcdserverpb__RangeResponse *response = message;
+    if (!target->style.decodes) {
+        print_message_json(target, message, detail);
+        return;
+    }
+    buf_append_string(target->out, "{\"header\":");
+    json_write(target->out, header_of(response->header), JSON_GO);
+    buf_append_string(target->out, ",\"kvs\":[");
+    for (size_t i = 0; i < response->n_kvs; i++) {
+        if (i > 0) buf_append_byte(target->out, ',');
+        present_value_json(target, response->kvs[i]);
+    }
+    buf_printf(target->out, "]%s,\"count\":%lld}\n", response->more ? ",\"more\":true" : "",
+               (long long)response->count);
 }
 
 static void get_fields(struct print_target *target, const void *message, const void *detail)
@@ -44,14 +72,20 @@ static void get_fields(struct print_target *target, const void *message, const v
 }
 
 /* The value on one line of a table: its text, its kind or its size. */
-static const char *value_cell(struct arena *arena, struct bytes value)
+static const char *value_cell(const struct print_target *target, struct arena *arena,
+                              const Mvccpb__KeyValue *kv)
 {
     enum { LONGEST = 60 };
     struct buf cell = {0};
-    if (value_form_of(value) == VALUE_BINARY && !kind_describe(value, &cell))
-        buf_printf(&cell, "%zu bytes", value.size);
-    else if (cell.size == 0)
-        value_format_line(value, &cell);
+    struct value *value =
+        value_decode(message_bytes(kv->key), message_bytes(kv->value), 0, &target->style.values);
+    if (!value_is_as_stored(value))
+        value_write_label(value, &cell);
+    else if (value_form(value) == VALUE_BINARY)
+        buf_printf(&cell, "%zu bytes", kv->value.len);
+    else
+        value_format_line(message_bytes(kv->value), &cell);
+    value_free(value);
     size_t size = cell.size < LONGEST ? cell.size : LONGEST;
     while (size < cell.size && size > 0 && (cell.data[size] & 0xc0) == 0x80) size--;
     const char *text =
@@ -75,7 +109,7 @@ static void get_table(struct print_target *target, const void *message, const vo
         value_format_line(message_bytes(kv->key), &key);
         row[0] = arena_string(arena, buf_bytes(&key));
         buf_deinit(&key);
-        row[1] = value_cell(arena, message_bytes(kv->value));
+        row[1] = value_cell(target, arena, kv);
         row[2] = arena_printf(arena, "%lld", (long long)kv->version);
         row[3] = arena_printf(arena, "%lld", (long long)kv->mod_revision);
         row[4] = kv->lease == 0 ? "" : arena_printf(arena, "%llx", (unsigned long long)kv->lease);
@@ -85,7 +119,7 @@ static void get_table(struct print_target *target, const void *message, const vo
 }
 
 const struct presentation present_get = {
-    {get_simple, get_fields, print_message_json, print_message_protobuf, NULL, get_table},
+    {get_simple, get_fields, get_json, print_message_protobuf, NULL, get_table},
 };
 
 static void del_simple(struct print_target *target, const void *message, const void *detail)
@@ -187,20 +221,36 @@ static void watch_fields(struct print_target *target, const void *message, const
     }
 }
 
+static void event_json(struct print_target *target, const Mvccpb__Event *event, enum json_dialect dialect)
+{
+    if (!target->style.decodes || event->kv == NULL) {
+        struct arena *arena = arena_new();
+        json_write(target->out, present_masked(target, event, arena), dialect);
+        arena_free(arena);
+        return;
+    }
+    buf_printf(target->out, "{\"type\":\"%s\",\"kv\":", event_name(event));
+    present_value_json(target, event->kv);
+    if (event->prev_kv != NULL) {
+        buf_append_string(target->out, ",\"prev_kv\":");
+        present_value_json(target, event->prev_kv);
+    }
+    buf_append_byte(target->out, '}');
+}
+
 /* Go's client prints a struct of its own here, with other names and all members present. */
 static void watch_json(struct print_target *target, const void *message, const void *detail)
 {
     (void)detail;
     const Etcdserverpb__WatchResponse *response = message;
     struct buf *out = target->out;
-    static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     buf_append_string(out, "{\"Header\":");
     enum json_dialect dialect = target->style.readable ? JSON_READABLE : JSON_GO;
-    json_write(out, response->header != NULL ? &response->header->base : &none.base, dialect);
+    json_write(out, header_of(response->header), dialect);
     buf_append_string(out, ",\"Events\":[");
     for (size_t i = 0; i < response->n_events; i++) {
         if (i > 0) buf_append_byte(out, ',');
-        json_write(out, &response->events[i]->base, dialect);
+        event_json(target, response->events[i], dialect);
     }
     buf_printf(out, "],\"CompactRevision\":%lld,\"Canceled\":%s,\"Created\":%s}\n",
                (long long)response->compact_revision, response->canceled ? "true" : "false",

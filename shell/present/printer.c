@@ -4,8 +4,7 @@
 #include "api/message.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "shell/present/kind.h"
-#include "shell/present/value_text.h"
+#include "shell/present/present_value.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -37,14 +36,19 @@ bool output_format_parse(const char *name, enum output_format *format)
 void print_message_json(struct print_target *target, const void *response, const void *detail)
 {
     (void)detail;
-    json_write(target->out, response, target->style.readable ? JSON_READABLE : JSON_GO);
+    struct arena *arena = arena_new();
+    json_write(target->out, present_masked(target, response, arena),
+               target->style.readable ? JSON_READABLE : JSON_GO);
     buf_append_byte(target->out, '\n');
+    arena_free(arena);
 }
 
 void print_message_protobuf(struct print_target *target, const void *response, const void *detail)
 {
     (void)detail;
-    message_pack(target->out, response);
+    struct arena *arena = arena_new();
+    message_pack(target->out, present_masked(target, response, arena));
+    arena_free(arena);
 }
 
 void print_header_json_members(struct buf *out, const Etcdserverpb__ResponseHeader *header)
@@ -102,44 +106,14 @@ static void print_line_of_bytes(struct print_target *target, ProtobufCBinaryData
     buf_append_byte(target->out, '\n');
 }
 
-/* Formats JSON over several lines and writes text unchanged. Of other values it writes the kind or the first
- * bytes. */
-static void print_value_for_people(struct print_target *target, struct bytes value)
-{
-    enum { BYTES_SHOWN = 128, COLUMNS = 80 };
-    enum value_form form = value_form_of(value);
-    /* Text may contain control characters, because they are made visible when it is written to a terminal. */
-    bool is_text = form != VALUE_BINARY || (text_is_utf8(value) && memchr(value.data, 0, value.size) == NULL);
-    if (form == VALUE_JSON) {
-        value_format(value, COLUMNS, target->out);
-    } else if (is_text) {
-        buf_append_bytes(target->out, value);
-        buf_append_byte(target->out, '\n');
-    }
-    if (is_text) return;
-    struct buf kind = {0};
-    if (kind_describe(value, &kind)) {
-        buf_printf(target->out, "(%s, ", buf_string(&kind));
-        text_humanize_bytes(target->out, value.size);
-        buf_append_string(target->out, " of protobuf)\n");
-    } else {
-        value_format(bytes_of(value.data, value.size < BYTES_SHOWN ? value.size : BYTES_SHOWN), COLUMNS,
-                     target->out);
-        if (value.size > BYTES_SHOWN)
-            buf_printf(target->out, "(%zu further bytes; > FILE writes them all)\n",
-                       value.size - BYTES_SHOWN);
-    }
-    buf_deinit(&kind);
-}
-
 void print_kv_simple(struct print_target *target, const Mvccpb__KeyValue *kv)
 {
     if (!target->style.value_only) print_line_of_bytes(target, kv->key);
     if (target->style.key_only) return;
-    if (target->style.on_terminal && !target->style.hex)
-        print_value_for_people(target, message_bytes(kv->value));
+    if (present_decodes(&target->style) && !target->style.hex)
+        present_value(target, kv);
     else
-        print_line_of_bytes(target, kv->value);
+        print_line_of_bytes(target, present_masked_value(target, kv));
 }
 
 /* ---- fields ---- */
@@ -203,7 +177,7 @@ void print_kv_fields(struct print_target *target, const char *prefix, const Mvcc
     print_field_int(target, NAME("CreateRevision"), kv->create_revision);
     print_field_int(target, NAME("ModRevision"), kv->mod_revision);
     print_field_int(target, NAME("Version"), kv->version);
-    print_field_quoted(target, NAME("Value"), message_bytes(kv->value));
+    print_field_quoted(target, NAME("Value"), message_bytes(present_masked_value(target, kv)));
     print_field_lease(target, NAME("Lease"), kv->lease);
 #undef NAME
 }

@@ -6,6 +6,7 @@
 #define SHELL_PRESENT_PRINTER_H
 
 #include "base/buf.h"
+#include "value/value.h"
 
 #include "kv.pb-c.h"
 #include "rpc.pb-c.h"
@@ -30,11 +31,13 @@ struct output_style {
     bool hex;        /* --hex */
     bool value_only; /* get --print-value-only */
     bool readable;   /* json: text as text, and base64 only for other bytes */
+    bool decodes;    /* --decode */
+    struct value_options values;
     /* One-shot commands on a terminal: names of users, roles and members are any bytes (print_name). */
     bool escapes_names;
     /* Never set for one-shot commands, whose output is etcd's, on a terminal as well. */
     bool for_people;  /* replaces a format that a command does not support by a similar one */
-    bool on_terminal; /* prints values by kind: JSON over several lines, descriptions of binary values */
+    bool on_terminal; /* decodes values, and masks Secrets in every format */
     bool key_only;    /* get --keys-only: no empty line for the value */
     bool expanded;    /* prints tables record by record */
     /* width of the terminal; wider tables are turned or printed record by record. 0: no limit */
@@ -45,6 +48,12 @@ struct output_style {
 #define READABLE_FLAG                                                                                        \
     {                                                                                                        \
         "readable", 0, FLAG_BOOL, "false", "with -w json: text as text, base64 only for what is none", NULL  \
+    }
+
+#define DECODE_FLAG                                                                                          \
+    {                                                                                                        \
+        "decode", 0, FLAG_BOOL, "false",                                                                     \
+            "show what values say: Kubernetes objects as YAML, with Secrets masked", NULL                    \
     }
 
 struct print_target {

@@ -5,8 +5,9 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/base/values.h"
 #include "shell/present/difference.h"
-#include "shell/present/value_text.h"
+#include "shell/present/present_value.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -131,16 +132,42 @@ static struct client_error *collect(struct repl *repl, struct bytes key, struct 
     return error;
 }
 
-static bool fits_a_line(struct bytes value)
+static bool fits_a_line(const Mvccpb__KeyValue *kv, const struct value_options *options)
 {
     enum { WIDTH = 40 };
-    return value.size <= WIDTH && value_form_of(value) != VALUE_BINARY &&
-           memchr(value.data, '\n', value.size) == NULL;
+    if (kv->value.len > WIDTH) return false;
+    struct value *value = value_decode(message_bytes(kv->key), message_bytes(kv->value), 0, options);
+    bool fits = value_is_as_stored(value) && value_form(value) != VALUE_BINARY &&
+                (kv->value.len == 0 || memchr(kv->value.data, '\n', kv->value.len) == NULL);
+    value_free(value);
+    return fits;
+}
+
+/* `old` is the version before; NULL: there is none. */
+static void format_version(struct repl *repl, struct buf *line, const Mvccpb__KeyValue *kv,
+                           const Mvccpb__KeyValue *old)
+{
+    enum { WIDTH = 60 };
+    const struct value_options options = values_of_session(repl->shell);
+    const char *arrow = repl->utf8 ? "→" : "->";
+    struct bytes value = message_bytes(kv->value);
+    if (old == NULL) {
+        if (!present_value_summary(line, kv, NULL, &options, arrow))
+            repl_format_value(repl, line, value, WIDTH);
+    } else if (fits_a_line(kv, &options) && fits_a_line(old, &options)) {
+        repl_format_value(repl, line, message_bytes(old->value), WIDTH);
+        buf_printf(line, " %s ", arrow);
+        repl_format_value(repl, line, value, WIDTH);
+    } else {
+        buf_append_byte(line, '\n');
+        difference_values(line, message_bytes(kv->key), message_bytes(old->value), value, &options, arrow);
+        return;
+    }
+    buf_append_byte(line, '\n');
 }
 
 static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvccpb__Event *before)
 {
-    enum { WIDTH = 60 };
     struct buf line = {0};
     const Mvccpb__KeyValue *kv = event->kv;
     bool follows = before != NULL && before->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
@@ -149,17 +176,8 @@ static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvcc
     if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
         buf_append_string(&line, "  deleted\n");
     } else {
-        struct bytes value = message_bytes(kv->value),
-                     old = follows ? message_bytes(before->kv->value) : BYTES_EMPTY;
         buf_printf(&line, "  version %lld   ", (long long)kv->version);
-        bool in_a_line = value.size == 0 || (fits_a_line(value) && (old.size == 0 || fits_a_line(old)));
-        if (follows && in_a_line) {
-            repl_format_value(repl, &line, old, WIDTH);
-            buf_append_string(&line, repl->utf8 ? " → " : " -> ");
-        }
-        if (!follows || in_a_line) repl_format_value(repl, &line, value, WIDTH);
-        buf_append_byte(&line, '\n');
-        if (follows && !in_a_line) difference_values(&line, old, value);
+        format_version(repl, &line, kv, follows ? before->kv : NULL);
     }
     repl_print(repl, "%s", buf_string(&line));
     buf_deinit(&line);

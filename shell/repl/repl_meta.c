@@ -34,6 +34,16 @@ static int set_pager(struct repl *repl, const struct words *words)
     return toggle(repl, "pager", &repl->pager, words);
 }
 
+static int set_secrets(struct repl *repl, const struct words *words)
+{
+    bool shows = flag_bool(&repl->shell->session_flags, "show-secrets");
+    struct buf reason = {0};
+    int status = toggle(repl, "secrets", &shows, words);
+    shell_set_option(repl->shell, "show-secrets", shows ? "true" : "false", &reason);
+    buf_deinit(&reason);
+    return status;
+}
+
 static int set_expanded(struct repl *repl, const struct words *words)
 {
     static const char *const names[] = {
@@ -192,6 +202,8 @@ static const struct meta {
     {"\\x", "[on|off|auto]", "show tables record by record: always, never, if too wide", set_expanded,
      WORD_TEXT, "on off auto"},
     {"\\pager", "[on|off]", "long output goes through $PAGER", set_pager, WORD_TEXT, "on off"},
+    {"\\secrets", "[on|off]", "show the values of Kubernetes' Secrets instead of masking them", set_secrets,
+     WORD_TEXT, "on off"},
     {"\\timing", "[on|off]", "show how long each command took", set_timing, WORD_TEXT, "on off"},
     {"\\endpoints", "[LIST]", "show or change where commands go", set_endpoints, WORD_TEXT, NULL},
     {"\\login", "[USER]", "become another user; asks for the password", login, WORD_USER, NULL},

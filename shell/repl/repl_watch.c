@@ -9,6 +9,8 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/base/values.h"
+#include "shell/present/present_value.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -307,8 +309,10 @@ static void show_event(struct repl *repl, const struct repl_watch *watch, const 
     bool deleted = event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE;
     buf_printf(&line, "[watch %u] %s ", watch->number, deleted ? "DELETE" : "PUT");
     repl_format_value(repl, &line, message_bytes(event->kv->key), VALUE_WIDTH);
-    if (!deleted) {
-        buf_append_byte(&line, ' ');
+    const struct value_options options = values_of_session(repl->shell);
+    if (!deleted) buf_append_byte(&line, ' ');
+    if (!deleted &&
+        !present_value_summary(&line, event->kv, event->prev_kv, &options, repl->utf8 ? "→" : "->")) {
         if (event->prev_kv != NULL) {
             repl_format_value(repl, &line, message_bytes(event->prev_kv->value), VALUE_WIDTH);
             buf_append_string(&line, repl->utf8 ? " → " : " -> ");

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "shell/base/text_file.h"
+#include "shell/present/difference.h"
 
 #include <ctype.h>
 #include <jansson.h>
@@ -79,13 +80,35 @@ static void write_member(struct buf *out, const char *name, struct bytes value, 
     }
 }
 
+static void write_decoded(struct buf *out, const struct value *value, enum record_form form)
+{
+    struct buf text = {0};
+    value_write_label(value, &text);
+    write_member(out, "form", buf_bytes(&text), form);
+    buf_append_string(out, form == RECORD_JSON ? ",\"decoded\":" : "\n  decoded:");
+    if (form == RECORD_YAML && value_can_compare(value, value)) {
+        buf_clear(&text);
+        value_write(value, 0, &text);
+        buf_append_byte(out, '\n');
+        difference_indent(out, buf_bytes(&text), 4);
+        out->size--; /* the caller ends the line */
+    } else {
+        if (form == RECORD_YAML) buf_append_byte(out, ' ');
+        value_write_json(value, out);
+    }
+    buf_deinit(&text);
+}
+
 void record_write(struct buf *out, const struct record *record, enum record_form form, bool revisions)
 {
     const char *next = form == RECORD_JSON ? ",\"" : "\n  ", *colon = form == RECORD_JSON ? "\":" : ": ";
     buf_append_string(out, form == RECORD_JSON ? "{" : "- ");
     write_member(out, "key", record->key, form);
     buf_append_string(out, form == RECORD_JSON ? "," : "\n  ");
-    write_member(out, "value", record->value, form);
+    if (record->decoded != NULL)
+        write_decoded(out, record->decoded, form);
+    else
+        write_member(out, "value", record->value, form);
     if (record->lease != 0)
         buf_printf(out, "%slease%s\"%016llx\"", next, colon, (unsigned long long)record->lease);
     if (record->ttl != 0) buf_printf(out, "%sttl%s%lld", next, colon, (long long)record->ttl);
@@ -205,6 +228,8 @@ static const char *take_member(struct record *record, const char *name, struct b
 {
     const struct member_name *known = member_names;
     while (known->name != NULL && strcmp(known->name, name) != 0) known++;
+    if (strcmp(name, "form") == 0 || strcmp(name, "decoded") == 0)
+        return "a decoded value does not give its bytes back: export without --decode";
     if (known->name == NULL) return "there is a member that is none of key, value, lease, ttl";
     if (known->member == MEMBER_IGNORED) return NULL;
     if ((*seen & 1U << known->member) != 0)

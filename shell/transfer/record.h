@@ -7,7 +7,10 @@
  *
  * or the same members as a YAML sequence, in which text of several lines keeps its lines. A key or value that
  * is not UTF-8 is written in base64 as key_base64 or value_base64. A missing value is empty. With revisions,
- * there are also version, create_revision and mod_revision, which `import` ignores. */
+ * there are also version, create_revision and mod_revision, which `import` ignores.
+ *
+ * A decoded value has the members `form` and `decoded` instead. They do not give the bytes back, so `import`
+ * refuses them. */
 #ifndef SHELL_TRANSFER_RECORD_H
 #define SHELL_TRANSFER_RECORD_H
 
@@ -20,6 +23,7 @@ struct record {
     int64_t lease; /* 0: none */
     int64_t ttl;   /* granted time of the lease in seconds; 0: unknown */
     int64_t version, create_revision, mod_revision;
+    const struct value *decoded; /* written instead of `value`; NULL: none */
 };
 
 enum record_form { RECORD_JSON, RECORD_YAML };

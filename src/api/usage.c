@@ -15,16 +15,20 @@ struct usage usage_of(const Cetcdpb__Usage *message)
                           message->history, message->history_bytes, message->bytes_before};
 }
 
-/* `sign` is 1 or -1. */
-static void add(struct usage *sum, const struct usage *part, int sign)
+void usage_add(struct usage *sum, const struct usage *part)
 {
-    uint64_t factor = (uint64_t)(int64_t)sign;
-    sum->keys += factor * part->keys;
-    sum->bytes += factor * part->bytes;
-    sum->value_bytes += factor * part->value_bytes;
-    sum->history += factor * part->history;
-    sum->history_bytes += factor * part->history_bytes;
-    sum->bytes_before += factor * part->bytes_before;
+    sum->keys += part->keys;
+    sum->bytes += part->bytes;
+    sum->value_bytes += part->value_bytes;
+    sum->history += part->history;
+    sum->history_bytes += part->history_bytes;
+    sum->bytes_before += part->bytes_before;
+}
+
+void usage_subtract(struct usage *sum, const struct usage *part)
+{
+    usage_add(sum, &(struct usage){-part->keys, -part->bytes, -part->value_bytes, -part->history,
+                                   -part->history_bytes, -part->bytes_before});
 }
 
 static Cetcdpb__Usage *message_of(struct bytes path, const struct usage *usage, struct arena *arena)
@@ -144,7 +148,7 @@ static void close_directory(struct usage_tally *tally)
 {
     const struct usage *usage = &tally->open[tally->depth].usage;
     offer(&tally->directories, innermost(tally), usage);
-    add(&tally->open[--tally->depth].usage, usage, 1);
+    usage_add(&tally->open[--tally->depth].usage, usage);
 }
 
 /* A name is not empty, so a separator at its start belongs to it: "/a/b" is in "/a/". */
@@ -168,7 +172,7 @@ void usage_tally_add(struct usage_tally *tally, struct bytes key, const struct u
     struct bytes path = bytes_of(key.data + tally->prefix_size, key.size - tally->prefix_size);
     while (!bytes_starts_with(path, innermost(tally))) close_directory(tally);
     open_directories(tally, path);
-    add(&tally->open[tally->depth].usage, usage, 1);
+    usage_add(&tally->open[tally->depth].usage, usage);
     if (!tally->own_keys || tally->depth == 0) offer(&tally->keys, path, usage);
 }
 
@@ -214,14 +218,14 @@ struct usage_share *usage_shares(const Cetcdpb__UsageResponse *response, uint64_
                                     .usage = usage_of(response->directories[i])};
         if (usage_size(&share.usage) < least) continue;
         while (!bytes_starts_with(share.path, shares[around[depth]].path)) depth--;
-        add(&shares[around[depth]].usage, &share.usage, -1);
+        usage_subtract(&shares[around[depth]].usage, &share.usage);
         shares[around[depth]].is_rest = true;
         around[++depth] = all;
         shares[all++] = share;
     }
     *count = 0;
     for (size_t i = 0; i < all; i++)
-        if (usage_size(&shares[i].usage) > 0) shares[(*count)++] = shares[i];
+        if (usage_size(&shares[i].usage) + shares[i].usage.bytes_before > 0) shares[(*count)++] = shares[i];
     qsort(shares, *count, sizeof(*shares), compare_shares);
     return shares;
 }

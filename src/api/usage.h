@@ -26,6 +26,8 @@ struct usage {
 };
 
 struct usage usage_of(const Cetcdpb__Usage *message);
+void usage_add(struct usage *sum, const struct usage *part);
+void usage_subtract(struct usage *sum, const struct usage *part);
 /* What it takes in the database. */
 static inline uint64_t usage_size(const struct usage *usage)
 {

@@ -9,6 +9,7 @@ import sys
 ROOMS = """
 src/base
 src/api          base
+src/value        base api
 src/raft         base
 src/fs           base
 src/wal          base raft fs
@@ -51,19 +52,20 @@ server/proxy     base api net tls http grpc client server/process server/log ser
 server           base api fs backend cluster member net tls http grpc server/log server/options server/engine server/login server/services
                  server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process server/accounting
                  server/conditions
-shell/present    base api
-shell/base       base api host fs net client source shell/present
-shell/transfer   base api fs client shell/base
+shell/present    base api value
+shell/base       base api value host fs net client source shell/present
+shell/transfer   base api value fs client shell/present shell/base
 shell/offline    base fs backend mvcc member shell/base
-shell/commands   base api host accounting fs net tls http client source triage shell/present shell/base shell/transfer shell/offline
-shell/repl       base api accounting fs mvcc client shell/present shell/base shell/commands
+shell/commands   base api value host accounting fs net tls http client source triage shell/present shell/base
+                 shell/transfer shell/offline
+shell/repl       base api value accounting fs mvcc client shell/present shell/base shell/commands
 shell            base shell/base shell/repl
 tui/screen       base net triage
-tui/data         base api host fs net client triage shell/present shell/commands tui/screen
-tui/app          base api host fs net http client triage shell/base shell/commands tui/screen tui/data
-tui/views        base api host accounting triage shell/present tui/screen tui/data tui/app
+tui/data         base api value host fs net client triage shell/present shell/commands tui/screen
+tui/app          base api value host fs net http client triage shell/base shell/commands tui/screen tui/data
+tui/views        base api value host accounting triage shell/present tui/screen tui/data tui/app
 tui/lab          base api raft fs wal mvcc node sim net client shell/base tui/screen tui/app
-tui              base api host fs net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab
+tui              base api value host fs net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab
 """
 
 

@@ -4,7 +4,6 @@
 #include "shell/base/advice.h"
 #include "shell/base/progress.h"
 #include "shell/present/difference.h"
-#include "shell/present/kind.h"
 #include "shell/present/printer.h"
 #include "shell/transfer/record.h"
 
@@ -44,21 +43,6 @@ static void control_characters_become_visible(void **state)
     buf_deinit(&text);
 }
 
-static void the_names_of_kubernetes_objects_are_shown(void **state)
-{
-    (void)state;
-    /* runtime.Unknown { typeMeta { "v1", "Pod" }, raw { metadata { name "web", namespace "default" } } } */
-    static const char pod[] = "k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x10\x0a\x0e\x0a\x03web\x1a\x07"
-                              "default";
-    struct buf text = {0};
-    assert_true(kind_describe(bytes_of(pod, sizeof(pod) - 1), &text));
-    expect_text(&text, "Pod v1 default/web");
-    assert_false(kind_describe(BYTES_LITERAL("k8s\0\xff\xff"), &text));
-    assert_false(kind_describe(BYTES_LITERAL("text"), &text));
-    assert_int_equal(text.size, 0);
-    buf_deinit(&text);
-}
-
 static void expect_signs(const char *before, const char *after, size_t lines_max, const char *expected)
 {
     struct difference difference =
@@ -90,9 +74,11 @@ static void differences_show_the_changes_and_little_else(void **state)
     expect_text(&text, "");
     difference_lines(&text, BYTES_LITERAL(""), BYTES_LITERAL("x"));
     expect_text(&text, "+ x\n");
-    difference_values(&text, BYTES_LITERAL("{\"a\":1,\"b\":2}"), BYTES_LITERAL("{\"a\":1,\"b\":3}"));
+    difference_values(&text, BYTES_EMPTY, BYTES_LITERAL("{\"a\":1,\"b\":2}"),
+                      BYTES_LITERAL("{\"a\":1,\"b\":3}"), &(struct value_options){0}, "->");
     expect_text(&text, "  {\n    \"a\": 1,\n-   \"b\": 2\n+   \"b\": 3\n  }\n");
-    difference_values(&text, BYTES_LITERAL("{\"a\":1}"), BYTES_LITERAL("{ \"a\": 1 }"));
+    difference_values(&text, BYTES_EMPTY, BYTES_LITERAL("{\"a\":1}"), BYTES_LITERAL("{ \"a\": 1 }"),
+                      &(struct value_options){0}, "->");
     expect_text(&text, "  (only blanks differ)\n");
     buf_deinit(&text);
 }
@@ -168,7 +154,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(advice_names_the_nearest_command),
         cmocka_unit_test(control_characters_become_visible),
-        cmocka_unit_test(the_names_of_kubernetes_objects_are_shown),
         cmocka_unit_test(differences_mark_gaps_and_limit_their_search),
         cmocka_unit_test(differences_show_the_changes_and_little_else),
         cmocka_unit_test(progress_shows_percentage_rate_and_time),

@@ -248,28 +248,6 @@ static void earlier_lines_can_be_recalled(void **state)
     prompt_history_deinit(&history);
 }
 
-static void expect_shown(struct bytes value, int columns, enum value_form form, const char *text)
-{
-    struct buf out = {0};
-    assert_int_equal(value_format(value, columns, &out), form);
-    assert_string_equal(buf_string(&out), text);
-    buf_deinit(&out);
-}
-
-static void values_are_shown_for_people(void **state)
-{
-    (void)state;
-    expect_shown(BYTES_EMPTY, 80, VALUE_EMPTY, "");
-    expect_shown(BYTES_LITERAL("plain\ttext"), 80, VALUE_TEXT, "plain\ttext\n");
-    expect_shown(BYTES_LITERAL("{\"a\":[1, 12345678901234567890,{}] ,\"b\" : \"x{,}\\\"\",\"c\":[]}"), 80,
-                 VALUE_JSON,
-                 "{\n  \"a\": [\n    1,\n    12345678901234567890,\n    {}\n  ],\n  \"b\": \"x{,}\\\"\",\n  "
-                 "\"c\": []\n}\n");
-    expect_shown(BYTES_LITERAL("{\"a\":"), 80, VALUE_TEXT, "{\"a\":\n");
-    expect_shown(BYTES_LITERAL("\x00\x01\xff ABCDEF"), 39, VALUE_BINARY,
-                 "0000  00 01 ff 20 41 42 43 44  ... ABCD\n0008  45 46                    EF\n");
-}
-
 static void values_survive_being_edited(void **state)
 {
     (void)state;
@@ -305,7 +283,6 @@ int main(void)
         cmocka_unit_test(changed_values_are_bold),
         cmocka_unit_test(lines_are_edited),
         cmocka_unit_test(earlier_lines_can_be_recalled),
-        cmocka_unit_test(values_are_shown_for_people),
         cmocka_unit_test(values_survive_being_edited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,6 +13,16 @@ struct view *app_current(const struct app *app)
 
 /* ---- For views ---- */
 
+struct value_options app_values(const struct app *app)
+{
+    return app->edges.values;
+}
+
+const struct glyphs *app_glyphs(const struct app *app)
+{
+    return app->glyphs;
+}
+
 const struct model *app_model(const struct app *app)
 {
     return app->model;

@@ -32,6 +32,7 @@ enum app_place { APP_HERE, APP_TERMINAL, APP_FORM, APP_WATCH, APP_NOWHERE };
 
 struct app_edges {
     void *context;
+    struct value_options values; /* as the command line has set them */
     void (*quit)(void *context);
     void (*copy)(struct bytes text); /* to the terminal's clipboard */
     /* redraws everything, because another program may have written to the terminal */
@@ -93,6 +94,8 @@ void app_command_ended(struct app *app, int status);
 /* ---- For views ---- */
 
 const struct model *app_model(const struct app *app);
+struct value_options app_values(const struct app *app);
+const struct glyphs *app_glyphs(const struct app *app);
 struct stream_list *app_streams(struct app *app);
 struct view *app_view(struct app *app, const struct view_type *type);
 /* Opens the view. app_leave returns to the present one. */

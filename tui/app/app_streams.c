@@ -18,6 +18,7 @@ static void add_stream(struct app *app, struct stream *stream)
         stream_free(stream);
         return;
     }
+    stream->values = app->edges.values;
     streams->items[streams->count] = stream;
     app->edges.follow(app->edges.context, stream);
     show_stream(app, streams->count++);

@@ -57,9 +57,17 @@ static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
     }
 }
 
+static void write_masked(struct buf *out, struct bytes key, struct bytes stored, int64_t revision)
+{
+    struct value *value = value_decode(key, stored, revision, &(const struct value_options){0});
+    buf_append_string(out, ",\"value_masked\":");
+    value_write_json(value, out);
+    value_free(value);
+}
+
 /* `value` may be only the beginning of a value of `value_size` bytes. */
-static void write_event(FILE *file, bool is_put, int64_t revision, int64_t wall, struct bytes key,
-                        struct bytes value, size_t value_size)
+static void write_event(FILE *file, const struct value_options *options, bool is_put, int64_t revision,
+                        int64_t wall, struct bytes key, struct bytes value, size_t value_size)
 {
     struct buf line = {0};
     buf_printf(&line, "{\"revision\":%" PRId64 ",\"type\":\"%s\"", revision, is_put ? "PUT" : "DELETE");
@@ -70,7 +78,10 @@ static void write_event(FILE *file, bool is_put, int64_t revision, int64_t wall,
     }
     write_bytes(&line, "key", key);
     bool is_cut = value.size < value_size;
-    if (is_put) write_bytes(&line, is_cut ? "value_start" : "value", value);
+    if (is_put && !options->shows_secrets && value_holds_secret(key, value))
+        write_masked(&line, key, value, revision);
+    else if (is_put)
+        write_bytes(&line, is_cut ? "value_start" : "value", value);
     if (is_cut) buf_printf(&line, ",\"value_size\":%zu", value_size);
     buf_append_string(&line, "}\n");
     fwrite(line.data, 1, line.size, file);
@@ -113,8 +124,8 @@ static void save_response(struct followed *followed, const Etcdserverpb__WatchRe
         const Mvccpb__Event *event = response->events[i];
         if (event->kv == NULL) continue;
         bool is_put = event->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
-        write_event(followed->file, is_put, event->kv->mod_revision, wall, message_bytes(event->kv->key),
-                    message_bytes(event->kv->value), event->kv->value.len);
+        write_event(followed->file, &followed->stream->values, is_put, event->kv->mod_revision, wall,
+                    message_bytes(event->kv->key), message_bytes(event->kv->value), event->kv->value.len);
     }
     flush_file(followed);
 }
@@ -135,7 +146,7 @@ struct error *follower_save(struct follower *follower, struct stream *stream, co
         if (event->kind == STREAM_GAP)
             write_gap(file, event->revision);
         else
-            write_event(file, is_put, event->revision, event->wall, buf_bytes(&event->key),
+            write_event(file, &stream->values, is_put, event->revision, event->wall, buf_bytes(&event->key),
                         buf_bytes(&event->value), event->value_size);
     }
     if (fflush(file) != 0 || ferror(file)) {

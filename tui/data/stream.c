@@ -1,5 +1,6 @@
 #include "tui/data/stream.h"
 
+#include "api/message.h"
 #include "base/memory.h"
 #include "tui/data/key_request.h"
 
@@ -22,6 +23,7 @@ static void drop_first(struct stream *stream)
     buf_deinit(&event->key);
     buf_deinit(&event->value);
     buf_deinit(&event->before);
+    buf_deinit(&event->summary);
     *event = (struct stream_event){.revision = 0};
 }
 
@@ -57,9 +59,12 @@ void stream_name(const struct stream *stream, struct buf *out)
 
 /* ---- What comes ---- */
 
-static void keep(struct buf *to, ProtobufCBinaryData from)
+static void keep(struct buf *to, const Mvccpb__KeyValue *kv)
 {
-    buf_append(to, from.data, from.len > STREAM_VALUE_MAX ? STREAM_VALUE_MAX : from.len);
+    struct bytes value = message_bytes(kv->value);
+    if (value.size > STREAM_VALUE_MAX && value_is_plain(message_bytes(kv->key), value))
+        value.size = STREAM_VALUE_MAX;
+    buf_append_bytes(to, value);
 }
 
 static struct stream_event *add_event(struct stream *stream)
@@ -83,11 +88,11 @@ static void take_event(struct stream *stream, const Mvccpb__Event *from, int64_t
     if (event->doubt == STREAM_DOUBTED) stream->doubts++;
     event->value_size = kv->value.len;
     buf_append(&event->key, kv->key.data, kv->key.len);
-    keep(&event->value, kv->value);
+    keep(&event->value, kv);
     event->has_before = before != NULL;
     if (before != NULL) {
         event->before_size = before->value.len;
-        keep(&event->before, before->value);
+        keep(&event->before, before);
     }
     stream->bytes += event->key.size + event->value.size + event->before.size;
     while (stream->bytes > STREAM_BYTES_MAX && stream->first + 1 < stream->next) drop_first(stream);
@@ -135,6 +140,23 @@ const struct stream_event *stream_at(const struct stream *stream, uint64_t numbe
 {
     return number < stream->first || number >= stream->next ? NULL
                                                             : &stream->events[number % STREAM_EVENTS_MAX];
+}
+
+void stream_summarize(struct stream *stream, uint64_t number, const char *arrow)
+{
+    struct stream_event *event = &stream->events[number % STREAM_EVENTS_MAX];
+    if (event->is_summarized) return;
+    struct bytes key = buf_bytes(&event->key);
+    struct value *before = value_decode(key, buf_bytes(&event->before), 0, &stream->values);
+    struct value *after = value_decode(key, buf_bytes(&event->value), 0, &stream->values);
+    if (event->kind != STREAM_CREATED && event->kind != STREAM_CHANGED) {
+        if (!value_is_as_stored(before)) value_write_label(before, &event->summary);
+    } else if (!value_is_as_stored(before) || !value_is_as_stored(after)) {
+        value_write_summary(before, after, arrow, &event->summary);
+    }
+    value_free(before);
+    value_free(after);
+    event->is_summarized = true;
 }
 
 const char *stream_kind_name(enum stream_kind kind)

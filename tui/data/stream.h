@@ -8,13 +8,14 @@
 
 #include "base/buf.h"
 #include "triage/ring.h"
+#include "value/value.h"
 
 #include "rpc.pb-c.h"
 
 enum {
     STREAM_EVENTS_MAX = 2000,
     STREAM_BYTES_MAX = 4 * 1024 * 1024, /* of the stored keys and values */
-    STREAM_VALUE_MAX = 16 * 1024,       /* of one stored value */
+    STREAM_VALUE_MAX = 16 * 1024,       /* of one stored value, unless all of it is needed to decode it */
 };
 
 enum stream_kind {
@@ -36,6 +37,8 @@ struct stream_event {
     int64_t version, lease;
     struct buf key, value, before; /* values are cut at STREAM_VALUE_MAX */
     size_t value_size, before_size;
+    struct buf summary; /* of a value that has to be decoded: its changes, or its label */
+    bool is_summarized;
     bool has_before;
     enum stream_doubt doubt;
 };
@@ -52,7 +55,8 @@ struct stream_window {
 struct stream {
     /* The watched range, set by the creator. */
     struct buf key, range_end;
-    int64_t start_revision; /* 0: from the current revision */
+    int64_t start_revision;      /* 0: from the current revision */
+    struct value_options values; /* for summaries and the file */
 
     enum stream_state state;
     char *why;                                     /* for ENDED: the reason */
@@ -93,6 +97,9 @@ void stream_tick(struct stream *stream, double seconds);
 
 /* The event with this number; NULL if it is no longer in memory. */
 const struct stream_event *stream_at(const struct stream *stream, uint64_t number);
+/* Makes the summary of an event in memory, unless it has one. Most events of a busy stream are never seen, so
+ * this is left to the view. */
+void stream_summarize(struct stream *stream, uint64_t number, const char *arrow);
 /* "PUT", "NEW", "DELETE", "LEASE ENDED" ... */
 const char *stream_kind_name(enum stream_kind kind);
 

@@ -3,11 +3,12 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "shell/commands/txn_grammar.h"
+#include "value/value.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { VALUE_FILLED_MAX = 4096 }; /* larger values are not filled in */
+enum { VALUE_FILLED_MAX = 4096 }; /* larger values, and Secrets, are not filled in */
 
 static void line_deinit(struct txn_line *line)
 {
@@ -153,7 +154,7 @@ void txn_form_add_key(struct txn_form *form, struct bytes key, int64_t mod_revis
     buf_printf(&line, ") = \"%" PRId64 "\"", mod_revision);
     txn_form_insert(form, TXN_IF, SIZE_MAX, buf_bytes(&line));
     buf_deinit(&line);
-    if (value.size <= VALUE_FILLED_MAX)
+    if (value.size <= VALUE_FILLED_MAX && !value_holds_secret(key, value))
         add_operation(form, TXN_THEN, has_lease ? "put --ignore-lease" : "put", words, 2);
     add_operation(form, TXN_ELSE, "get", words, 1);
 }

@@ -1,6 +1,8 @@
 #include "tui/data/value_lines.h"
 
 #include "base/memory.h"
+#include "shell/present/difference.h"
+#include "shell/present/value_text.h"
 #include "triage/units.h"
 
 #include <inttypes.h>
@@ -30,60 +32,98 @@ struct bytes value_lines_at(const struct value_lines *lines, size_t line)
     return bytes_of(lines->text.data + start, end - start);
 }
 
-static void append_version(struct buf *out, const struct key_version *version)
+static void append_stored(struct buf *out, struct bytes value)
 {
-    struct bytes value = buf_bytes(&version->value);
     bool is_cut = value.size > HISTORY_VALUE_SHOWN;
     if (is_cut) value.size = HISTORY_VALUE_SHOWN;
-    buf_printf(out, "rev %s  version %" PRId64 "\n    ", units_grouped(version->mod_revision).text,
-               version->version);
     value_format_line(value, out);
-    buf_append_string(out, is_cut ? " ...\n" : "\n");
+    if (is_cut) buf_append_string(out, " ...");
 }
 
-static void make_history(const struct key_detail *detail, struct buf *out)
+/* A version that has to be decoded is shown by what it has changed in the `older` one, which may be NULL. */
+static void append_version(struct buf *out, struct bytes key, const struct key_version *version,
+                           const struct key_version *older, const struct value_look *look)
 {
-    append_version(out, &detail->now);
-    for (size_t i = 0; i < detail->history_count; i++) append_version(out, &detail->history[i]);
-    if (!detail->history_ended)
-        buf_append_string(out, "(older ones are being read)\n");
-    else
-        buf_printf(out, "(%s)\n", detail->history_end);
+    struct bytes stored = buf_bytes(&version->value);
+    struct value *value = value_decode(key, stored, 0, &look->options);
+    struct buf text = {0};
+    buf_printf(out, "rev %s  version %" PRId64 "\n", units_grouped(version->mod_revision).text,
+               version->version);
+    if (value_is_as_stored(value))
+        append_stored(&text, stored);
+    else if (older != NULL)
+        difference_values(&text, key, buf_bytes(&older->value), stored, &look->options, look->arrow);
+    if (text.size == 0 && !value_is_as_stored(value)) value_write_label(value, &text);
+    if (text.size == 0) buf_append_byte(&text, '\n');
+    difference_indent(out, buf_bytes(&text), 4);
+    buf_deinit(&text);
+    value_free(value);
 }
 
-static bool is_current(const struct value_lines *lines, const struct key_detail *detail, bool with_history,
-                       int columns)
+/* Versions arrive one by one, so only the last one and the new ones are written anew. */
+static void extend_history(struct value_lines *lines, const struct key_detail *detail,
+                           const struct value_look *look)
 {
-    return lines->made_of.state == detail->state && lines->made_of.revision == detail->now.mod_revision &&
-           lines->made_of.columns == columns && lines->made_of.is_history == with_history &&
-           lines->made_of.versions == detail->history_count &&
-           lines->made_of.ended == detail->history_ended &&
-           bytes_equal(buf_bytes(&lines->made_of.key), buf_bytes(&detail->key));
+    struct buf *out = &lines->text;
+    out->size = lines->last_version_at;
+    for (size_t i = lines->made_of.versions; i <= detail->history_count; i++) {
+        lines->last_version_at = out->size;
+        append_version(out, buf_bytes(&detail->key), i == 0 ? &detail->now : &detail->history[i - 1],
+                       i < detail->history_count ? &detail->history[i] : NULL, look);
+    }
+    buf_printf(out, "(%s)\n", detail->history_ended ? detail->history_end : "older ones are being read");
 }
 
-static void make(struct value_lines *lines, const struct key_detail *detail, bool with_history, int columns)
+static void make_value(struct value_lines *lines, const struct key_detail *detail,
+                       const struct value_look *look)
+{
+    struct value *value = value_decode(buf_bytes(&detail->key), buf_bytes(&detail->now.value),
+                                       detail->now.mod_revision, &look->options);
+    value_write_label(value, &lines->label);
+    lines->is_masked = value_is_masked(value);
+    if (!look->with_history) value_write(value, look->columns, &lines->text);
+    value_free(value);
+}
+
+static bool looks_alike(const struct value_look *a, const struct value_look *b)
+{
+    return a->with_history == b->with_history && a->columns == b->columns && a->arrow == b->arrow &&
+           a->options.shows_secrets == b->options.shows_secrets &&
+           a->options.shows_managed_fields == b->options.shows_managed_fields;
+}
+
+void value_lines_make(struct value_lines *lines, const struct key_detail *detail,
+                      const struct value_look *look)
 {
     bool same_key = bytes_equal(buf_bytes(&lines->made_of.key), buf_bytes(&detail->key));
-    if (!same_key || lines->made_of.is_history != with_history) lines->top = 0;
-    buf_clear(&lines->text);
-    if (detail->state == KEY_DETAIL_THERE && with_history) make_history(detail, &lines->text);
-    if (detail->state == KEY_DETAIL_THERE && !with_history)
-        lines->form = value_format(buf_bytes(&detail->now.value), columns, &lines->text);
+    bool same_value = same_key && lines->made_of.state == detail->state &&
+                      looks_alike(&lines->made_of.look, look) &&
+                      lines->made_of.revision == detail->now.mod_revision &&
+                      lines->made_of.versions <= detail->history_count;
+    if (same_value && lines->made_of.versions == detail->history_count &&
+        lines->made_of.ended == detail->history_ended)
+        return;
+    if (!same_key || lines->made_of.look.with_history != look->with_history) lines->top = 0;
+    if (!same_value) {
+        buf_clear(&lines->text);
+        buf_clear(&lines->label);
+        lines->is_masked = false;
+        lines->last_version_at = lines->made_of.versions = 0;
+        if (detail->state == KEY_DETAIL_THERE) make_value(lines, detail, look);
+    }
+    if (detail->state == KEY_DETAIL_THERE && look->with_history) extend_history(lines, detail, look);
     split_lines(lines);
     lines->made_of.state = detail->state;
     lines->made_of.revision = detail->now.mod_revision;
-    lines->made_of.columns = columns;
-    lines->made_of.is_history = with_history;
+    lines->made_of.look = *look;
     lines->made_of.versions = detail->history_count;
     lines->made_of.ended = detail->history_ended;
     buf_clear(&lines->made_of.key);
     buf_append_bytes(&lines->made_of.key, buf_bytes(&detail->key));
 }
 
-void value_lines_make(struct value_lines *lines, const struct key_detail *detail, bool with_history,
-                      int columns, size_t height)
+void value_lines_fit(struct value_lines *lines, size_t height)
 {
-    if (!is_current(lines, detail, with_history, columns)) make(lines, detail, with_history, columns);
     lines->height = height;
     size_t last = lines->count > height ? lines->count - height : 0;
     if (lines->top > last) lines->top = last;
@@ -95,12 +135,30 @@ void value_lines_scroll(struct value_lines *lines, long rows)
     if (rows < 0)
         lines->top = lines->top > by ? lines->top - by : 0;
     else
-        lines->top += by; /* value_lines_make keeps the offset within the text */
+        lines->top += by; /* value_lines_fit keeps the offset within the text */
+}
+
+const char *value_lines_copy(struct bytes key, struct bytes stored, int64_t revision,
+                             const struct value_options *options, struct buf *out)
+{
+    enum { COLUMNS = 80 };
+    struct value *value = value_decode(key, stored, revision, options);
+    bool is_bytes = value_is_as_stored(value) || value_form(value) == VALUE_ENCRYPTED;
+    const char *name = is_bytes                 ? "the value"
+                       : value_is_masked(value) ? "the masked value"
+                                                : "the decoded value";
+    if (is_bytes)
+        buf_append_bytes(out, stored);
+    else
+        value_write(value, COLUMNS, out);
+    value_free(value);
+    return name;
 }
 
 void value_lines_deinit(struct value_lines *lines)
 {
     buf_deinit(&lines->text);
+    buf_deinit(&lines->label);
     buf_deinit(&lines->made_of.key);
     free(lines->starts);
 }

@@ -27,6 +27,9 @@ struct keys_view {
     struct buf facts; /* lines about the selected key */
     int pane_header;  /* rows above the value */
     bool focus_value, with_history;
+    struct value_options values; /* as the user has started the program, but for the managed fields */
+    const char *arrow;
+    struct buf revealed;                  /* the key whose Secret is shown, as long as it stays selected */
     bool has_moved;                       /* since the last page was loaded */
     int tree_width, value_x, value_width; /* a width of 0: the pane is hidden */
     /* The key and value that a question refers to. */
@@ -95,6 +98,15 @@ static void follow_selection(struct keys_view *keys)
         key_detail_select_nothing(&keys->detail);
     else
         key_detail_select(&keys->detail, key_node_path(node));
+    if (node == NULL || !bytes_equal(key_node_path(node), buf_bytes(&keys->revealed)))
+        buf_clear(&keys->revealed);
+}
+
+static struct value_options value_options_of(const struct keys_view *keys)
+{
+    struct value_options options = keys->values;
+    options.shows_secrets |= keys->revealed.size > 0;
+    return options;
 }
 
 /* ---- Going to a key ---- */
@@ -163,7 +175,7 @@ static void write_facts(struct keys_view *keys, const struct model *model)
     if (detail->failure != NULL) {
         add_fact(keys, "? %s%s(%s)", age < 0 ? "" : units_age(age).text, age < 0 ? "" : " ", detail->failure);
     } else if (detail->state == KEY_DETAIL_THERE) {
-        add_fact(keys, "%s %s", value_form_name(value_form_of(buf_bytes(&detail->now.value))),
+        add_fact(keys, "%s %s", buf_string(&keys->lines.label),
                  units_bytes((double)detail->now.value.size).text);
         add_fact(keys, "rev %s", units_grouped(detail->now.mod_revision).text);
         add_fact(keys, "version %" PRId64, detail->now.version);
@@ -195,9 +207,11 @@ static void keys_layout(struct view *view, const struct model *model, int width,
     if (keyspace_set_visible(keys->keyspace, keys->rows.top, visible, keys->has_moved))
         keys->has_moved = false;
     follow_selection(keys);
+    const struct value_look look = {keys->with_history, keys->value_width, value_options_of(keys),
+                                    keys->arrow};
+    value_lines_make(&keys->lines, &keys->detail, &look);
     write_facts(keys, model);
-    value_lines_make(&keys->lines, &keys->detail, keys->with_history, keys->value_width,
-                     rows > keys->pane_header ? (size_t)(rows - keys->pane_header) : 1);
+    value_lines_fit(&keys->lines, rows > keys->pane_header ? (size_t)(rows - keys->pane_header) : 1);
 }
 
 /* ---- Drawing ---- */
@@ -441,6 +455,24 @@ static void run_history(struct view *view, struct app *app)
     key_detail_want_history(&keys->detail, keys->with_history);
 }
 
+static void run_reveal(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    if (keys->revealed.size > 0)
+        buf_clear(&keys->revealed);
+    else if (keys->lines.is_masked)
+        buf_append_bytes(&keys->revealed, buf_bytes(&keys->detail.key));
+    else
+        app_message(app, MODEL_NOTE, "nothing is masked here");
+}
+
+static void run_fold(struct view *view, struct app *app)
+{
+    bool *shows = &keys_of(view)->values.shows_managed_fields;
+    *shows = !*shows;
+    app_message(app, MODEL_NOTE, "managed fields are %s", *shows ? "shown" : "folded");
+}
+
 /* Closes the history first, then the value pane. */
 static bool keys_back(struct view *view)
 {
@@ -483,8 +515,12 @@ static void run_copy(struct view *view, struct app *app)
     struct keys_view *keys = keys_of(view);
     const struct key_node *node = selected_node(keys);
     if (keys->detail.state == KEY_DETAIL_THERE) {
-        app_copy(app, buf_bytes(&keys->detail.now.value), "the value, %zu bytes",
-                 keys->detail.now.value.size);
+        const struct value_options options = value_options_of(keys);
+        struct buf text = {0};
+        const char *name = value_lines_copy(buf_bytes(&keys->detail.key), buf_bytes(&keys->detail.now.value),
+                                            keys->detail.now.mod_revision, &options, &text);
+        app_copy(app, buf_bytes(&text), "%s, %zu bytes", name, text.size);
+        buf_deinit(&text);
     } else if (node != NULL) {
         app_copy(app, key_node_path(node), "the prefix");
     }
@@ -555,6 +591,10 @@ static void run_edit(struct view *view, struct app *app)
     struct keys_view *keys = keys_of(view);
     if (keys->detail.state != KEY_DETAIL_THERE) {
         app_message(app, MODEL_NOTE, "select a key to edit its value");
+        return;
+    }
+    if (keys->lines.is_masked) {
+        app_message(app, MODEL_NOTE, "editing would show the Secret: R reveals it first");
         return;
     }
     struct buf line = {0};
@@ -679,14 +719,23 @@ static void run_watch(struct view *view, struct app *app)
 /* Only a key has a value and a history, not a prefix. */
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
-    const struct key_node *node = selected_node((const struct keys_view *)view);
+    const struct keys_view *keys = (const struct keys_view *)view;
+    const struct key_node *node = selected_node(keys);
     (void)model;
+    if (binding->run == run_reveal)
+        return keys->revealed.size > 0 ? "mask" : keys->lines.is_masked ? binding->label : NULL;
     bool needs_key = binding->run == run_history || binding->run == run_edit;
     if (needs_key && (node == NULL || node->is_directory)) return NULL;
     return node == NULL && (binding->flags & BINDING_CHANGES) != 0 ? NULL : binding->label;
 }
 
 static const struct binding bindings[] = {
+    {{'R'},
+     "R",
+     "reveal",
+     "show the values of this Secret, until another key is selected",
+     BINDING_BOTTOM,
+     run_reveal},
     {{'h'},
      "h",
      "history",
@@ -727,6 +776,7 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM,
      run_open_prefix},
     {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "list and count again", 0, run_reload},
+    {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, run_fold},
     {{'Y'}, "Y", "copy key", "copy the key itself", 0, run_copy_key},
     {{INPUT_ENTER}, "Enter", "open", "open or close a prefix; go to the value of a key", 0, run_enter},
     {{INPUT_RIGHT}, "Right", "open", "open a prefix, or go into it", 0, run_right},
@@ -831,6 +881,8 @@ static void keys_init(struct view *view, struct app *app)
 {
     keys_of(view)->keyspace = keyspace_new();
     keys_of(view)->app = app;
+    keys_of(view)->values = app_values(app);
+    keys_of(view)->arrow = app_glyphs(app)->arrow;
 }
 
 static void keys_deinit(struct view *view)
@@ -841,6 +893,7 @@ static void keys_deinit(struct view *view)
     key_detail_deinit(&keys->detail);
     value_lines_deinit(&keys->lines);
     buf_deinit(&keys->facts);
+    buf_deinit(&keys->revealed);
     buf_deinit(&keys->wanted);
     buf_deinit(&keys->change_key);
     buf_deinit(&keys->change_value);

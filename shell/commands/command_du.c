@@ -1,0 +1,164 @@
+/* du: shows which prefixes and keys fill the database. */
+#include "api/message.h"
+#include "client/usage_pages.h"
+#include "shell/base/progress.h"
+#include "shell/commands/commands.h"
+#include "shell/present/present_usage.h"
+
+static const struct flag du_flags[] = {
+    {"depth", 0, FLAG_INT, "0", "levels below the prefix (0: down to where a prefix has 1 % of all)", NULL},
+    {"limit", 0, FLAG_INT, "20", "rows of prefixes; the smaller ones are summed up (0: up to 10000)", NULL},
+    {"largest", 0, FLAG_INT, "5", "how many of the largest keys to show", NULL},
+    {"separator", 0, FLAG_STRING, "/", "the character between the levels of a key", NULL},
+    {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
+    {"since", 0, FLAG_INT, "0", "count growth from this revision (0: the oldest that is not compacted)",
+     NULL},
+    {"consistency", 0, FLAG_STRING, "l", "l: linearizable; s: one member's own data, also without a quorum",
+     "l s"},
+    {"progress", 0, FLAG_BOOL, "true", "on a terminal, show how far the work is", NULL},
+    {0},
+};
+
+static int read_request(struct shell *shell, const struct invocation *line, Cetcdpb__UsageRequest *request)
+{
+    static const struct {
+        const char *flag;
+        int64_t most;
+    } numbers[] = {{"depth", USAGE_DEPTH_MAX},
+                   {"limit", USAGE_ROWS_MAX},
+                   {"largest", USAGE_ROWS_MAX},
+                   {"rev", INT64_MAX},
+                   {"since", INT64_MAX}};
+    const struct flag_set *flags = &line->flags;
+    const char *separator = flag_string(flags, "separator"), *consistency = flag_string(flags, "consistency");
+    if (line->words.count > 1)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "du takes one prefix, or none for all keys");
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        if (flag_int(flags, numbers[i].flag) < 0 || flag_int(flags, numbers[i].flag) > numbers[i].most)
+            return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--%s must be between 0 and %lld", numbers[i].flag,
+                              (long long)numbers[i].most);
+    if (strlen(separator) != 1)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--separator must be one ASCII character");
+    if (strcmp(consistency, "l") != 0 && strcmp(consistency, "s") != 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--consistency must be l or s");
+    if (line->words.count == 1) request->prefix = message_binary(line->words.items[0]);
+    request->depth = (uint32_t)flag_int(flags, "depth");
+    request->directories = USAGE_ROWS_MAX;
+    request->keys = (uint32_t)flag_int(flags, "largest");
+    request->separator = (uint8_t)separator[0];
+    request->revision = flag_int(flags, "rev");
+    request->since = flag_int(flags, "since");
+    request->serializable = consistency[0] == 's';
+    return SHELL_OK;
+}
+
+/* After each page it rests for as long as the page took, so it keeps the member busy half of the time at most. */
+static struct client_error *read_pages(struct shell *shell, struct usage_pages *pages,
+                                       struct progress *progress)
+{
+    struct arena *arena = arena_new();
+    struct client_error *error = NULL;
+    int64_t took = 0;
+    for (const Etcdserverpb__RangeRequest *range;
+         error == NULL && (range = usage_pages_next(pages)) != NULL;) {
+        if (took > 0 && !shell_sleep(shell, took)) {
+            error = client_error_canceled();
+            break;
+        }
+        const struct client_call_options options = {.deadline =
+                                                        client_deadline_after(shell->command_timeout)};
+        Etcdserverpb__RangeResponse *page = NULL;
+        int64_t start = client_now();
+        error = blocking_call_into(shell->client, CLIENT_RANGE, &range->base, &options, arena, (void *)&page);
+        took = client_now() - start;
+        if (error == NULL) usage_pages_take(pages, page);
+        arena_reset(arena);
+        uint64_t done, total;
+        usage_pages_progress(pages, &done, &total);
+        progress_set(progress, done, total);
+    }
+    arena_free(arena);
+    return error;
+}
+
+static struct client_error *sum_up_here(struct shell *shell, const Cetcdpb__UsageRequest *request,
+                                        struct progress *progress, Cetcdpb__UsageResponse **response)
+{
+    struct usage_pages *pages = usage_pages_new(request);
+    struct client_error *error = read_pages(shell, pages, progress);
+    if (error == NULL)
+        *response = usage_pages_finish(pages, shell->arena);
+    else
+        usage_pages_free(pages);
+    return error;
+}
+
+/* A large store on a slow disk takes longer than a short command may. So that a cluster which does not answer
+ * is still noticed in time, a count comes first: it needs all that the sums need. */
+static struct client_error *ask_member(struct shell *shell, const struct invocation *line,
+                                       const Cetcdpb__UsageRequest *request,
+                                       Cetcdpb__UsageResponse **response)
+{
+    Etcdserverpb__RangeRequest probe = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    ProtobufCMessage *answer = NULL;
+    probe.key = request->prefix.len > 0 ? request->prefix : message_binary(BYTES_LITERAL("\0"));
+    probe.count_only = true;
+    probe.serializable = request->serializable;
+    struct client_error *error = shell_call(shell, CLIENT_RANGE, &probe.base, SHELL_BOUNDED, NULL, &answer);
+    if (error != NULL) return error;
+    enum shell_patience patience =
+        flag_changed(&line->flags, "command-timeout") ? SHELL_BOUNDED : SHELL_PATIENT;
+    error = shell_call(shell, CLIENT_USAGE, &request->base, patience, NULL, &answer);
+    *response = (Cetcdpb__UsageResponse *)answer;
+    return error;
+}
+
+static int run_du(struct shell *shell, const struct invocation *line)
+{
+    enum { LEAST_PART = 100 };
+    Cetcdpb__UsageRequest request = CETCDPB__USAGE_REQUEST__INIT;
+    Cetcdpb__UsageResponse *response = NULL;
+    int status = read_request(shell, line, &request);
+    if (status == SHELL_OK) status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    struct progress progress;
+    progress_begin(&progress, shell, line, "summing up", PROGRESS_KEYS);
+    struct client_error *error = ask_member(shell, line, &request, &response);
+    bool is_original = error != NULL && error->code == GRPC_UNIMPLEMENTED;
+    if (is_original) {
+        client_error_free(error);
+        error = sum_up_here(shell, &request, &progress, &response);
+    }
+    progress_end(&progress);
+    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    struct usage total = usage_of(response->total);
+    int64_t limit = flag_int(&line->flags, "limit");
+    const struct usage_detail detail = {.prefix = message_bytes(request.prefix),
+                                        .least = request.depth == 0 ? usage_size(&total) / LEAST_PART : 0,
+                                        .rows = limit == 0 ? SIZE_MAX : (size_t)limit,
+                                        .knows_history = !is_original,
+                                        .knows_growth = response->since != 0};
+    status = shell_show(shell, &present_usage, response, &detail);
+    if (status == SHELL_OK && is_original && shell->style.format != OUTPUT_JSON)
+        shell_print_error(shell,
+                          "An original etcd does not tell the size of history; du --from SNAPSHOT does.%s\n",
+                          detail.knows_growth ? "" : " --since REVISION gives the growth.");
+    return status;
+}
+
+const struct command command_du = {
+    .name = "du",
+    .topic = TOPIC_KEYS,
+    .usage = "[options] [prefix]",
+    .summary = "Shows which prefixes and keys take the most space",
+    .description = "Each key counts in one row, so the rows add up to the total. NOW is the bytes of keys "
+                   "and values, HISTORY\n"
+                   "those of older versions, which a compaction would free, GROWTH the change of NOW. Rows "
+                   "are sorted by NOW\n"
+                   "and HISTORY together. Our members compute this without sending values; from an original "
+                   "etcd all values\n"
+                   "are read, in pages with pauses. --from reads a snapshot. -w json has exact numbers.",
+    .flags = du_flags,
+    .run = run_du,
+    .takes = {WORD_KEY},
+};

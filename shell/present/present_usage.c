@@ -1,0 +1,170 @@
+#include "shell/present/present_usage.h"
+
+#include "api/message.h"
+#include "api/usage.h"
+#include "base/text.h"
+#include "shell/present/value_text.h"
+
+#include <inttypes.h>
+
+/* The rows of a response. `others` is the sum of the shares beyond the limit. */
+struct report {
+    const Cetcdpb__UsageResponse *response;
+    const struct usage_detail *detail;
+    struct arena *arena;
+    struct usage_share *shares;
+    size_t count;
+    struct usage total, others;
+};
+
+static struct report report_of(const Cetcdpb__UsageResponse *response, const struct usage_detail *detail)
+{
+    struct report report = {response, detail, arena_new(), .total = usage_of(response->total)};
+    report.shares = usage_shares(response, detail->least, report.arena, &report.count);
+    while (report.count > detail->rows) usage_add(&report.others, &report.shares[--report.count].usage);
+    return report;
+}
+
+static struct bytes whole_path(const struct report *report, struct bytes path)
+{
+    struct buf whole = {0};
+    buf_append_bytes(&whole, report->detail->prefix);
+    buf_append_bytes(&whole, path);
+    struct bytes copy = arena_copy(report->arena, buf_bytes(&whole));
+    buf_deinit(&whole);
+    return copy;
+}
+
+static int64_t revision_of(const struct report *report)
+{
+    return report->response->header != NULL ? report->response->header->revision : 0;
+}
+
+/* ---- for people ---- */
+
+enum { SIZE_COLUMN = 8 };
+
+static void print_size(struct buf *out, const char *sign, uint64_t size, bool is_known)
+{
+    struct buf text = {0};
+    buf_append_string(&text, is_known ? sign : "?");
+    if (is_known) text_humanize_bytes(&text, size);
+    buf_printf(out, "%*s ", SIZE_COLUMN, buf_string(&text));
+    buf_deinit(&text);
+}
+
+/* All columns but the name. */
+static void print_numbers(struct buf *out, const struct report *report, const struct usage *usage)
+{
+    int64_t growth = usage_growth(usage);
+    uint64_t whole = usage_size(&report->total);
+    print_size(out, "", usage->bytes, true);
+    print_size(out, "", usage->history_bytes, report->detail->knows_history);
+    print_size(out,
+               growth > 0   ? "+"
+               : growth < 0 ? "-"
+                            : "",
+               growth < 0 ? -(uint64_t)growth : (uint64_t)growth, report->detail->knows_growth);
+    buf_printf(out, "%9" PRIu64 " %5.1f%%  ", usage->keys,
+               whole == 0 ? 0 : 100 * (double)usage_size(usage) / (double)whole);
+}
+
+static void print_heading(struct buf *out, const char *name)
+{
+    buf_printf(out, "%*s %*s %*s %9s %6s  %s\n", SIZE_COLUMN, "NOW", SIZE_COLUMN, "HISTORY", SIZE_COLUMN,
+               "GROWTH", "KEYS", "SHARE", name);
+}
+
+static void print_row(struct buf *out, const struct report *report, const struct usage *usage,
+                      struct bytes path, const char *remark)
+{
+    struct buf name = {0};
+    value_format_line(path, &name);
+    print_numbers(out, report, usage);
+    print_visible(out, buf_bytes(&name));
+    buf_printf(out, "%s%s\n", name.size > 0 && remark[0] != 0 ? " " : "", remark);
+    buf_deinit(&name);
+}
+
+static void usage_simple(struct print_target *target, const void *response, const void *detail)
+{
+    struct report report = report_of(response, detail);
+    struct buf *out = target->out;
+    print_heading(out, "PREFIX");
+    for (size_t i = 0; i < report.count; i++) {
+        const struct usage_share *share = &report.shares[i];
+        struct bytes path = whole_path(&report, share->path);
+        print_row(out, &report, &share->usage, path,
+                  share->is_rest   ? "(the rest)"
+                  : path.size == 0 ? "(all keys)"
+                                   : "");
+    }
+    if (usage_size(&report.others) > 0)
+        print_row(out, &report, &report.others, BYTES_EMPTY, "(smaller ones)");
+    print_numbers(out, &report, &report.total);
+    buf_printf(out, "total at revision %" PRId64, revision_of(&report));
+    if (report.detail->knows_growth) buf_printf(out, ", growth since %" PRId64, report.response->since);
+    buf_append_string(out, report.response->n_keys > 0 ? "\n\n" : "\n");
+    if (report.response->n_keys > 0) print_heading(out, "LARGEST KEYS");
+    for (size_t i = 0; i < report.response->n_keys; i++) {
+        struct usage usage = usage_of(report.response->keys[i]);
+        print_row(out, &report, &usage, whole_path(&report, message_bytes(report.response->keys[i]->path)),
+                  usage.keys == 0 ? "(deleted)" : "");
+    }
+    arena_free(report.arena);
+}
+
+/* ---- for programs ---- */
+
+/* Writes the members that end an object. What is not known is left out. */
+static void print_numbers_json(struct buf *out, const struct report *report, const struct usage *usage)
+{
+    buf_printf(out, "\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"value_bytes\":%" PRIu64, usage->keys,
+               usage->bytes, usage->value_bytes);
+    if (report->detail->knows_history)
+        buf_printf(out, ",\"history_versions\":%" PRIu64 ",\"history_bytes\":%" PRIu64, usage->history,
+                   usage->history_bytes);
+    if (report->detail->knows_growth) buf_printf(out, ",\"growth\":%" PRId64, usage_growth(usage));
+    buf_append_byte(out, '}');
+}
+
+static void begin_row_json(struct buf *out, size_t index, const char *name, struct bytes path)
+{
+    bool is_text = text_is_utf8(path);
+    buf_printf(out, "%s{\"%s%s", index == 0 ? "" : ",", name, is_text ? "\":" : "_base64\":\"");
+    if (is_text)
+        text_json_quote(out, path, false);
+    else
+        text_base64(out, path);
+    buf_append_string(out, is_text ? "," : "\",");
+}
+
+static void usage_json(struct print_target *target, const void *response, const void *detail)
+{
+    struct report report = report_of(response, detail);
+    struct buf *out = target->out;
+    buf_printf(out, "{\"revision\":%" PRId64, revision_of(&report));
+    if (report.detail->knows_growth) buf_printf(out, ",\"since\":%" PRId64, report.response->since);
+    buf_append_string(out, ",\"prefixes\":[");
+    for (size_t i = 0; i < report.count; i++) {
+        begin_row_json(out, i, "prefix", whole_path(&report, report.shares[i].path));
+        if (report.shares[i].is_rest) buf_append_string(out, "\"rest\":true,");
+        print_numbers_json(out, &report, &report.shares[i].usage);
+    }
+    buf_append_string(out, "],\"smaller\":{");
+    print_numbers_json(out, &report, &report.others);
+    buf_append_string(out, ",\"total\":{");
+    print_numbers_json(out, &report, &report.total);
+    buf_append_string(out, ",\"largest_keys\":[");
+    for (size_t i = 0; i < report.response->n_keys; i++) {
+        struct usage usage = usage_of(report.response->keys[i]);
+        begin_row_json(out, i, "key", whole_path(&report, message_bytes(report.response->keys[i]->path)));
+        print_numbers_json(out, &report, &usage);
+    }
+    buf_append_string(out, "]}\n");
+    arena_free(report.arena);
+}
+
+const struct presentation present_usage = {
+    {[OUTPUT_SIMPLE] = usage_simple, [OUTPUT_JSON] = usage_json, [OUTPUT_TABLE] = usage_simple},
+};

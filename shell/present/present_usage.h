@@ -1,0 +1,16 @@
+/* present_usage: prints the result of `du`. The response is a Cetcdpb__UsageResponse. */
+#ifndef SHELL_PRESENT_PRESENT_USAGE_H
+#define SHELL_PRESENT_PRESENT_USAGE_H
+
+#include "shell/present/printer.h"
+
+struct usage_detail {
+    struct bytes prefix;
+    uint64_t least; /* bytes that a directory needs for a row of its own */
+    size_t rows;    /* at most; the others are summed up in one */
+    bool knows_history, knows_growth;
+};
+
+extern const struct presentation present_usage;
+
+#endif

@@ -1,0 +1,20 @@
+/* A decoded value. Private to src/value. */
+#ifndef VALUE_VALUE_STATE_H
+#define VALUE_VALUE_STATE_H
+
+#include "value/tree.h"
+#include "value/value.h"
+
+struct value {
+    enum value_form form;
+    struct bytes content; /* the stored bytes, or `unpacked` */
+    struct buf unpacked;
+    struct buf
+        layers; /* what was unpacked, each followed by ", "; for VALUE_ENCRYPTED, the rest of the label */
+    const char *remark; /* why it is not decoded further, or NULL */
+    /* For the forms with fields. `shown` is `tree` itself, or a copy in which parts are replaced by a string. */
+    json_t *tree, *shown;
+    json_t *folded; /* the managed fields, which were taken out of both */
+};
+
+#endif
