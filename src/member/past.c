@@ -66,19 +66,25 @@ struct error *past_save_origin(const struct member *member)
     return save(member, "origin", mem_printf(ORIGIN_HEAD "%" PRId64 "\n", member->recovery.origin));
 }
 
+struct error *past_read_origin(const struct member *member, int64_t *origin)
+{
+    struct buf content = {0};
+    struct error *error = load(member, "origin", &content);
+    if (error == NULL && bytes_starts_with(buf_bytes(&content), BYTES_LITERAL(ORIGIN_HEAD)))
+        *origin = strtoll(buf_string(&content) + strlen(ORIGIN_HEAD), NULL, 10);
+    buf_deinit(&content);
+    return error;
+}
+
 struct error *past_load_origin(struct member *member)
 {
     int64_t *origin = &member->recovery.origin;
-    struct buf content = {0};
     uint64_t last_term = raft_memory_storage_last_term(member->recovery.log);
     if (last_term == CLUSTER_FIRST_TERM) {
         member->unsaved.has_origin = true;
         return member_newest_revision(member->backend, origin);
     }
-    struct error *error = load(member, "origin", &content);
-    if (error == NULL && bytes_starts_with(buf_bytes(&content), BYTES_LITERAL(ORIGIN_HEAD)))
-        *origin = strtoll(buf_string(&content) + strlen(ORIGIN_HEAD), NULL, 10);
-    buf_deinit(&content);
+    struct error *error = past_read_origin(member, origin);
     /* The log of a restored cluster begins with a snapshot, on every member. */
     if (*origin == 0 && last_term != 0 && member->recovery.snapshot_index == 0) {
         member->unsaved.has_origin = true;

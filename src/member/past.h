@@ -20,6 +20,9 @@ struct error *past_save_origin(const struct member *member) __attribute__((warn_
 /* Sets member->recovery.origin, once log and backend are open. A founder whose log has no entry from a leader yet
  * takes it from the backend. Without the file, it is known only while the log begins with the first entry. */
 struct error *past_load_origin(struct member *member) __attribute__((warn_unused_result));
+/* Sets *origin to what the file says, if it says anything. */
+struct error *past_read_origin(const struct member *member, int64_t *origin)
+    __attribute__((warn_unused_result));
 /* Returns ERROR_FENCED, with reason and advice, if this member was fenced. Its ids must be known. */
 struct error *past_check_fence(const struct member *member) __attribute__((warn_unused_result));
 /* The member starts: saves an origin that is not in the file, and removes the fence of an earlier member. */

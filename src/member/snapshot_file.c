@@ -23,6 +23,11 @@ enum {
 
 /* ---- checking ---- */
 
+bool snapshot_file_has_digest(uint64_t size)
+{
+    return size % SECTOR == SNAPSHOT_DIGEST_SIZE;
+}
+
 struct complaints {
     struct buf text;
     unsigned shown;
@@ -215,7 +220,7 @@ static struct error *copy_opened(struct copy *copy, struct fs *fs, const char *t
 {
     uint64_t size;
     TRY(fs_file_size(copy->from, &size));
-    copy->has_digest = size % SECTOR == SNAPSHOT_DIGEST_SIZE;
+    copy->has_digest = snapshot_file_has_digest(size);
     copy->size = copy->has_digest ? size - SNAPSHOT_DIGEST_SIZE : size;
     if (!copy->has_digest && !skip_digest)
         return error_new(ERROR_CORRUPT, "snapshot missing hash but --skip-hash-check=false");
@@ -267,7 +272,7 @@ struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool sk
     if (skip_digest) TRY(check_pages(fs, path));
     TRY(fs_open(fs, path, FS_WRITE, &file));
     struct error *error = fs_file_size(file, &size);
-    if (error == NULL && size % SECTOR == SNAPSHOT_DIGEST_SIZE)
+    if (error == NULL && snapshot_file_has_digest(size))
         error = fs_file_truncate(file, size - SNAPSHOT_DIGEST_SIZE);
     if (error == NULL) error = fs_file_sync(file);
     error_free(fs_file_close(file)); /* it is synced or of no use */

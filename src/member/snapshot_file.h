@@ -12,6 +12,8 @@
 
 enum { SNAPSHOT_DIGEST_SIZE = 32 };
 
+bool snapshot_file_has_digest(uint64_t size);
+
 struct snapshot_status {
     uint32_t hash;    /* CRC-32C of the names, keys and values of all buckets, in order */
     int64_t revision; /* revision of the last row */

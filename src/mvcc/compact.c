@@ -13,7 +13,6 @@
  *     scheduledCompactRev    written when the compaction is accepted
  *     finishedCompactRev     written with the last removal
  */
-#define META_FINISHED BYTES_LITERAL("finishedCompactRev")
 
 static void put_meta(struct mvcc_store *store, struct bytes name, int64_t revision)
 {
@@ -52,7 +51,7 @@ struct error *mvcc_compact_recover(struct mvcc_store *store)
 {
     int64_t scheduled;
     TRY(get_meta(store, MVCC_META_SCHEDULED, &scheduled));
-    TRY(get_meta(store, META_FINISHED, &store->finished));
+    TRY(get_meta(store, MVCC_META_FINISHED, &store->finished));
     store->compact_revision = store->finished;
     /* The newest rows may have been removed by the compaction, but the revision must never go back. */
     if (store->revision < store->compact_revision) store->revision = store->compact_revision;
@@ -127,7 +126,7 @@ static bool visit_compacted(void *context, const struct mvcc_row *row)
 
 static void finish(struct mvcc_store *store, struct compaction *compaction)
 {
-    put_meta(store, META_FINISHED, compaction->revision);
+    put_meta(store, MVCC_META_FINISHED, compaction->revision);
     store->finished = compaction->revision;
     /* A hash of revision 0 would be mistaken for one of the current revision, as happens in etcd. */
     if (compaction->store_hash && compaction->revision > 0) {

@@ -32,8 +32,9 @@ struct mvcc_row_key {
     uint8_t size;
 };
 
-/* The row in the bucket meta that holds the revision of the last accepted compaction (see compact.c). */
+/* The rows in the bucket meta with the revisions of the last accepted and finished compaction (see compact.c). */
 #define MVCC_META_SCHEDULED BYTES_LITERAL("scheduledCompactRev")
+#define MVCC_META_FINISHED  BYTES_LITERAL("finishedCompactRev")
 
 static inline struct bytes mvcc_row_key_bytes(const struct mvcc_row_key *key)
 {

@@ -11,6 +11,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/wire.h"
+#include "node/replay.h"
 
 #include "membership.pb-c.h"
 
@@ -544,6 +545,12 @@ static struct error *apply_entry(struct node *node, const struct raft_entry *ent
     node->applied_term = entry->term;
     node->applied_bytes += sizeof(*entry) + blob_bytes(entry->data).size;
     return NULL;
+}
+
+struct error *node_replay_entry(struct node *node, const struct raft_entry *entry)
+{
+    node->applied = entry->index - 1;
+    return apply_entry(node, entry);
 }
 
 /* ---- batches ---- */

@@ -18,8 +18,12 @@ static struct error *tell_raft(struct node *node, const struct raft_conf_change 
 {
     struct raft_conf_change_v2 v2 = {0};
     struct raft_conf_state state = {0};
+    struct error *error = NULL;
     raft_conf_change_v2_from_v1(&v2, change);
-    struct error *error = raft_apply_conf_change(node->raft, &v2, &state);
+    if (node->raft != NULL)
+        error = raft_apply_conf_change(node->raft, &v2, &state);
+    else
+        cluster_conf_state(node->cluster, &state); /* replay.h */
     if (error == NULL) cluster_conf_state_store(node->backend, &state);
     raft_conf_change_v2_deinit(&v2);
     raft_conf_state_deinit(&state);

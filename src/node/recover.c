@@ -8,6 +8,7 @@
 
 #include "backend/backend.h"
 #include "base/duration.h"
+#include "node/replay.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -219,8 +220,9 @@ static void init_queues(struct node *node)
     TAILQ_INIT(&node->held_watches);
 }
 
-struct error *node_new(const struct node_config *config, struct node_recovery *recovery, int64_t now,
-                       uint64_t wall_ms, struct node **result)
+/* Takes over the log. */
+static struct node *allocate(const struct node_config *config, struct node_recovery *recovery, int64_t now,
+                             uint64_t wall_ms)
 {
     assert(config->tick > 0 && config->election_ticks > 1 && config->snapshot_count > 0);
     struct node *node = mem_zalloc(1, sizeof(*node));
@@ -246,6 +248,13 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
     rng_init(&node->rng, config->seed);
     init_queues(node);
     node_init_histograms(&node->metrics);
+    return node;
+}
+
+struct error *node_new(const struct node_config *config, struct node_recovery *recovery, int64_t now,
+                       uint64_t wall_ms, struct node **result)
+{
+    struct node *node = allocate(config, recovery, now, wall_ms);
     struct error *error = check_indexes(node, recovery->snapshot_index);
     if (error == NULL) error = build_state(node, recovery->keys);
     mvcc_stored_keys_free(recovery->keys);
@@ -260,4 +269,16 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
     node_log_version(node);
     *result = node;
     return NULL;
+}
+
+struct error *node_replay_new(const struct node_config *config, struct backend *backend, struct node **result)
+{
+    struct node_recovery recovery = {.backend = backend, .log = mem_alloc(sizeof(*recovery.log))};
+    raft_memory_storage_init(recovery.log);
+    struct node *node = allocate(config, &recovery, 0, 0);
+    struct error *error = build_state(node, NULL);
+    if (error == NULL) error = check_versions(node);
+    if (error != NULL) node_free(node);
+    *result = error == NULL ? node : NULL;
+    return error;
 }

@@ -12,13 +12,10 @@ enum {
     HEAD_MAX = 20,       /* maximum size of a body before its data */
     READ_SIZE = 1 << 20, /* bytes read at a time */
     NOTE_FIELD = 4,
-    NOTE_SIZE = 5,
 };
 
 /* Set in a note's number, so that its last byte is never zero. */
 static const uint32_t NOTE_MARK = UINT32_C(1) << 31;
-
-static const uint64_t SIZE_MASK = ((uint64_t)1 << 56) - 1;
 
 /* --- frames --- */
 
@@ -142,12 +139,13 @@ static size_t blanks_of_last(const struct buf *out, size_t mark, uint64_t offset
 void wal_record_note_blanks(struct buf *out, size_t mark, uint64_t offset)
 {
     if (blanks_of_last(out, mark, offset) == 0) return;
-    size_t body = (size_t)(le64_get(out->data + mark) & SIZE_MASK), end = mark + WAL_FRAME_HEADER + body;
+    size_t body = (size_t)(le64_get(out->data + mark) & WAL_FRAME_SIZE_MASK),
+           end = mark + WAL_FRAME_HEADER + body;
     uint32_t number = htole32(NOTE_MARK);
     out->size = end;
     wire_tag(out, NOTE_FIELD, WIRE_FIXED32);
     buf_append(out, &number, sizeof(number));
-    finish_frame(out, mark, body + NOTE_SIZE);
+    finish_frame(out, mark, body + WAL_NOTE_SIZE);
     /* The note itself may have filled one. */
     number = htole32(NOTE_MARK | (uint32_t)blanks_of_last(out, mark, offset));
     memcpy(out->data + end + 1, &number, sizeof(number));
@@ -250,14 +248,14 @@ static enum head judge_head(struct bytes bytes, uint64_t size)
         }
     }
     if (at + value == size) return HEAD_AGREES;
-    return at + value + NOTE_SIZE == size ? HEAD_AGREES_WITH_NOTE : HEAD_DISAGREES;
+    return at + value + WAL_NOTE_SIZE == size ? HEAD_AGREES_WITH_NOTE : HEAD_DISAGREES;
 }
 
 /* Judges the frame at the decoder's offset. It is read from the file, since its size is in doubt. */
 static struct error *check_head(struct wal_decoder *decoder, uint64_t header, enum head *head)
 {
     const uint8_t *at = NULL;
-    uint64_t begin = decoder->offset + WAL_FRAME_HEADER, size = header & SIZE_MASK;
+    uint64_t begin = decoder->offset + WAL_FRAME_HEADER, size = header & WAL_FRAME_SIZE_MASK;
     uint64_t end = (begin / WAL_SECTOR + 2) * WAL_SECTOR, file_size = current_source(decoder)->size;
     size_t rest = (size_t)((end < file_size ? end : file_size) - begin), written = 0;
     TRY(look_at(decoder, begin, rest, &at));
@@ -293,11 +291,11 @@ static struct error *bad_frame(struct wal_decoder *decoder, struct bytes frame, 
                                const char *what)
 {
     enum head head;
-    size_t size = (size_t)(header & SIZE_MASK);
+    size_t size = (size_t)(header & WAL_FRAME_SIZE_MASK);
     size_t blanks = count_blanks(frame, decoder->offset + WAL_FRAME_HEADER);
     if (!in_last_source(decoder) || blanks == 0) return corrupt(decoder, what);
     uint32_t note = 0;
-    if (size >= NOTE_SIZE) memcpy(&note, frame.data + size - sizeof(note), sizeof(note));
+    if (size >= WAL_NOTE_SIZE) memcpy(&note, frame.data + size - sizeof(note), sizeof(note));
     TRY(check_head(decoder, header, &head)); /* `frame` becomes invalid */
     if (head == HEAD_DISAGREES) return damaged_size(decoder);
     if (head == HEAD_AGREES_WITH_NOTE && blanks <= (le32toh(note) & ~NOTE_MARK))
@@ -340,7 +338,7 @@ static struct error *next_in_source(struct wal_decoder *decoder, struct wal_reco
     uint64_t header = le64_get(at);
     *end = header == 0;
     if (*end) return check_end(decoder);
-    uint64_t padding = header >> 63 != 0 ? header >> 56 & 7 : 0, body = header & SIZE_MASK;
+    uint64_t padding = header >> 63 != 0 ? header >> 56 & 7 : 0, body = header & WAL_FRAME_SIZE_MASK;
     rest -= WAL_FRAME_HEADER;
     if (body > rest || padding > rest - body) return too_long(decoder, header);
     /* Cannot exceed the size of the file, so it is safe to allocate. */

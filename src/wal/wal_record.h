@@ -44,7 +44,8 @@ enum wal_record_type {
     WAL_SNAPSHOT = 5, /* walpb.Snapshot */
 };
 
-enum { WAL_SECTOR = 512, WAL_FRAME_HEADER = 8 };
+enum { WAL_SECTOR = 512, WAL_FRAME_HEADER = 8, WAL_NOTE_SIZE = 5 };
+#define WAL_FRAME_SIZE_MASK ((UINT64_C(1) << 56) - 1)
 
 /* Appends a frame. If data.data is NULL, the record has no data field. Updates *chain, the current CRC,
  * unless the type is WAL_CRC, which stores it. */

@@ -1,0 +1,55 @@
+/* salvage: reads what can be read of a damaged bolt file.
+ *
+ * bolt.h stops at the first fault. These functions go on, and say where something is missing. They work on the
+ * bytes of the file, to which all returned keys and values point. A value directly follows its key.
+ *
+ * Pages are never changed in place, so a file holds more than its newest state: the state of the other meta
+ * page, and free pages with rows of still older ones.
+ */
+#ifndef BOLT_SALVAGE_H
+#define BOLT_SALVAGE_H
+
+#include "base/bytes.h"
+
+/* Where a state of the file begins. */
+struct bolt_salvage_root {
+    uint64_t page;
+    bool has_checksum;
+    uint32_t checksum; /* of all its rows */
+};
+
+struct bolt_salvage {
+    struct bytes file;
+    uint32_t page_size; /* guessed if there is no valid meta page */
+    /* Those of the valid meta pages. The first is the state that bolt_open would use. */
+    struct bolt_salvage_root roots[2];
+    size_t root_count;
+    const char *refusal; /* why bolt_open would fail even if all rows are right, or NULL; static */
+};
+
+void bolt_salvage_init(struct bolt_salvage *salvage, struct bytes file);
+
+/* `bucket` is the name of a top-level bucket. It is empty for the list of buckets itself, and where it is
+ * unknown. Nested buckets are left out. */
+struct bolt_salvage_visitor {
+    void (*row)(void *context, struct bytes bucket, struct bytes key, struct bytes value);
+    /* Rows may be missing after the last one that was visited. */
+    void (*fault)(void *context, struct bytes bucket, const char *reason);
+    /* Returns whether its rows and faults are wanted, and count for the checksum. */
+    bool (*bucket)(void *context, struct bytes bucket);
+    void *context;
+};
+
+/* Visits the rows of a state, in order. Returns their checksum. */
+uint32_t bolt_salvage_walk(const struct bolt_salvage *salvage, uint64_t root,
+                           const struct bolt_salvage_visitor *visitor);
+/* Visits the rows of every page that looks like a leaf, whether a state uses it or not, with `row` alone.
+ * `root` is called for the leaves that list buckets, so that a state can be walked without its meta page. */
+void bolt_salvage_scan(const struct bolt_salvage *salvage, const struct bolt_salvage_visitor *visitor,
+                       void (*root)(void *context, uint64_t page));
+
+/* What a row and the name of a bucket add to the checksum. */
+uint32_t bolt_salvage_row_checksum(struct bytes key, struct bytes value);
+uint32_t bolt_salvage_bucket_checksum(struct bytes name);
+
+#endif
