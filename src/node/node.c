@@ -51,6 +51,7 @@ void node_tick(struct node *node, int64_t now, uint64_t wall_ms)
     node->now = now;
     node->wall_ms = wall_ms;
     if (node->started_at == 0) node->started_at = now;
+    node_succeed_when_due(node);
     if (now < node->next_tick && !campaigns_at_once(node)) return;
     /* A late call counts as one tick only: a paused process has not listened in the meantime. */
     node->next_tick = now + node->config.tick;
@@ -200,6 +201,8 @@ static void earlier(int64_t *at, int64_t candidate)
 static int64_t next_wake(const struct node *node)
 {
     int64_t at = campaigns_at_once(node) ? node->now : node->next_tick;
+    if (node->succession.next != 0) earlier(&at, node->succession.next);
+    earlier(&at, node_read_wake_at(node));
     if (node_is_installing(node)) return at;
     if (backend_pending_operations(node->backend) > 0 && !backend_in_flight(node->backend))
         earlier(&at, node->seal_at);
@@ -266,7 +269,7 @@ void node_free(struct node *node)
         raft_message_deinit(&batch->message);
         free(batch);
     }
-    for (size_t i = 0; i < node->proposal_count; i++) blob_unref(node->proposals[i]);
+    for (size_t i = 0; i < node->proposal_count; i++) blob_unref(node->proposals[i].entry);
     free(node->proposals);
     assert(node->waiters == NULL && node->replies.oldest == NULL);
     node_drop_held_watches(node, NULL);

@@ -179,6 +179,10 @@ struct node_request {
         int64_t revision;    /* reads: the revision at which it is answered; Compact: the one it waits for */
         uint64_t batch;      /* the request waits until this many batches are committed; 0: not set yet */
         uint64_t member;     /* MemberAdd: the chosen id */
+        uint64_t term;       /* writes: in which raft took the proposal; 0: it has not yet */
+        struct blob *entry;  /* writes: the proposal, if it can enter the log only with that term */
+        uint64_t round;      /* reads: any round from this one on confirms it */
+        int64_t asked_at;    /* reads: when its round began */
         uint64_t read_index; /* reads: the entry that must be applied first; 0: none */
         uint64_t auth_revision; /* reads: revision of the users and roles that allowed it; 0: not checked */
         void *job;              /* a range, transaction or hash that is read in slices */
@@ -229,8 +233,11 @@ struct node_config {
     int64_t tick; /* nanoseconds per raft tick (--heartbeat-interval) */
     unsigned election_ticks;
     bool pre_vote;
-    bool is_offline;                /* it only reads stored data: see node_submit_offline */
-    bool no_check_quorum;           /* for the laboratory, to show why leaders check their quorum */
+    bool is_offline;      /* it only reads stored data: see node_submit_offline */
+    bool no_check_quorum; /* for the laboratory, to show why leaders check their quorum */
+    /* Saves waiting in ways that the Raft paper does not have: raft_config.shortcuts, overlapping rounds of reads,
+     * requests that are repeated for a new leader, and node_peer_gone. */
+    bool shortcuts;
     bool asks_witnesses;            /* the caller attends to node_needs_witness; otherwise it is never true */
     uint64_t snapshot_count;        /* applied entries between two snapshots on disk */
     uint64_t catch_up_entries;      /* applied entries kept in memory for slow followers */
@@ -365,6 +372,9 @@ void node_witness(struct node *node, uint64_t id, const struct node_testimony *t
 /* A message to this member was not delivered. Entries are sent to it one message at a
  * time until it answers again. */
 void node_peer_unreachable(struct node *node, uint64_t id);
+/* The connections to this member were reset, and it takes no new one. If it leads, another one is elected without
+ * waiting for the timeout. A false report does no harm while a majority still hears the leader. */
+void node_peer_gone(struct node *node, uint64_t id);
 /* A connection to this member has been up since this time; 0: there is no connection. */
 void node_peer_active(struct node *node, uint64_t id, int64_t since);
 /* Reports whether a message of node_ready.snapshots was sent. Call this exactly once for each of them. */

@@ -7,7 +7,8 @@
  *   apply.c     committed entries: dispatch by kind, effects, answers
  *   stand_in.c  keeps raft going during long work
  *   brief.c     which work is known to be short
- *   read.c      linearizable reads in batches, local calls (status, leases)
+ *   read.c      reads and local calls (status, leases): which wait for what, and serving them
+ *   read_rounds.c    the ReadIndex rounds that make reads linearizable
  *   jobs.c      reads of the database: single keys at once; ranges, transactions and hashes in slices
  *   fetch.c     reads that wait for pages from the disk, while the node goes on
  *   persist.c   raft's storage messages, sealing the backend
@@ -17,7 +18,7 @@
  *   snapshot.c  snapshots: saved, sent and received
  *   fence.c     messages from peers, and whether this member may take part
  *   members.c   configuration changes, publishing this member
- *   peers.c     the connections to other members, and their releases
+ *   peers.c     the connections to other members, and their releases; a leader that is gone
  *   versions.c  the cluster version and the version of the database schema
  *   member_change.c  MemberAdd, MemberRemove and so on, on their way into the log
  *   offline.c   requests to a node that only reads stored data
@@ -55,8 +56,8 @@
 #include <protobuf-c/protobuf-c.h>
 
 enum {
-    NODE_APPLY_GAP_MAX = 5000,    /* proposals are refused if committed - applied exceeds this */
-    NODE_READ_INDEX_IDS_MAX = 64, /* ids remembered per ReadIndex round, one for each retry */
+    NODE_APPLY_GAP_MAX = 5000, /* proposals are refused if committed - applied exceeds this */
+    NODE_READ_ASKS_MAX = 64,   /* unanswered requests for a read index that are remembered */
     NODE_ALARMS_MAX = 1024,
     NODE_SNAPSHOTS_MAX = 16, /* RAFT_SNAP messages that may wait */
     NODE_VERSION_SIZE = 40,  /* buffer size for a version as text */
@@ -225,6 +226,12 @@ struct node {
     bool membership_changed; /* since node_collect */
     struct node_peer peers[NODE_PEERS_MAX];
     size_t peer_count;
+    /* The campaigns after the leader of `term` has gone. */
+    struct node_succession {
+        uint64_t term;
+        int64_t delay, period; /* before the first, and between two */
+        int64_t next, end;     /* next 0: there are none */
+    } succession;
     int64_t started_at;     /* time of the first tick */
     bool may_advance_ticks; /* the wait for a leader may still be shortened */
     struct alarm alarms[NODE_ALARMS_MAX];
@@ -234,8 +241,13 @@ struct node {
 
     /* Writes */
     uint64_t next_id;
-    struct blob **proposals; /* collected for the next node_run */
+    struct node_proposal {
+        uint64_t id;
+        struct blob *entry;
+        struct node_request *request; /* NULL: the node's own */
+    } * proposals;                    /* collected for the next node_run, in order of their ids */
     size_t proposal_count, proposal_capacity;
+    int64_t doubts_end; /* when writes that may have been lost with a former leader fail; 0: there are none */
     struct node_request *waiters;             /* hash table by node.id */
     struct node_request_queue proposed;       /* all waiters with a timeout, oldest first */
     struct node_request_queue compactions;    /* physical compactions that wait until the rows are removed */
@@ -266,13 +278,18 @@ struct node {
     /* Reads */
     struct node_request_queue reads_local;   /* serializable reads and local calls: served in the next run */
     struct node_request_queue reads_waiting; /* waiting for the next ReadIndex round */
-    struct node_request_queue reads_asked;   /* part of the current round */
-    struct node_request_queue reads_confirmed;  /* waiting until their read_index is applied; ordered by it */
-    uint64_t read_index;                        /* highest index of the confirmed reads */
-    uint64_t read_ids[NODE_READ_INDEX_IDS_MAX]; /* ids sent in the current round */
-    size_t read_id_count;
-    int64_t read_retry, read_deadline;
-    int64_t read_asked_at;
+    struct node_request_queue reads_asked;   /* part of a round that is under way, oldest first */
+    struct node_request_queue reads_confirmed; /* waiting until their read_index is applied; ordered by it */
+    uint64_t read_index;                       /* highest index of the confirmed reads */
+    uint64_t read_rounds;                      /* the number of the latest */
+    struct node_read_ask {
+        uint64_t id, round;
+        int64_t at;
+    } read_asks[NODE_READ_ASKS_MAX]; /* oldest first */
+    size_t read_ask_count;
+    int64_t read_retry;
+    /* The shortest round in the present period and in the one before; 0: there was none. */
+    int64_t read_time, read_time_before, read_period_end;
     struct node_read_round {
         int64_t asked_at, confirmed_at;
         uint64_t index, applied; /* read_index, and the applied index when it was confirmed */
@@ -339,6 +356,8 @@ void node_reply_blob(struct node *node, struct node_request *request, struct blo
 void node_reply_text(struct node *node, struct node_request *request, const char *text);
 void node_queue_put(struct node_request_queue *queue, struct node_request *request);
 void node_queue_remove(struct node_request *request);
+/* Appends all requests of `from`. */
+void node_queue_move_all(struct node_request_queue *from, struct node_request_queue *to);
 struct kv_header node_kv_header(const struct node *node);
 /* Puts a response header with the current revision into node->scratch. */
 void node_begin_response(struct node *node);
@@ -384,6 +403,11 @@ bool node_cannot_propose(const struct node *node);
 /* Passes the collected proposals to raft. */
 void node_flush_proposals(struct node *node);
 void node_expire_proposals(struct node *node);
+/* The first entry of a later term was applied, so proposals that were bound to earlier ones are lost. Proposes them
+ * again. */
+void node_repeat_proposals(struct node *node);
+/* Entries were skipped, so any proposal may have been applied. */
+void node_doubt_proposals(struct node *node);
 
 /* ---- apply.c ---- */
 /* The id in the header of an encoded InternalRaftRequest; 0 if there is none. */
@@ -484,6 +508,8 @@ void node_read_submit(struct node *node, struct node_request *request);
 void node_read_advance(struct node *node);
 void node_read_state(struct node *node, const struct raft_read_state *state);
 void node_read_leader_changed(struct node *node);
+/* When node_read_advance can begin the next round without an input; INT64_MAX: never. */
+int64_t node_read_wake_at(const struct node *node);
 /* All renewals that have arrived before this time are served. Leases that expire later must not end yet. */
 int64_t node_renewed_until(const struct node *node);
 struct error *node_read_serve(struct node *node) __attribute__((warn_unused_result));
@@ -611,6 +637,8 @@ bool node_has_good_urls(const Etcdserverpb__MemberAddRequest *request);
 void node_answer_member_change(struct node *node, struct node_request *request);
 
 /* ---- peers.c ---- */
+/* Campaigns if the leader has gone and it is this member's turn. */
+void node_succeed_when_due(struct node *node);
 /* NULL: nothing was reported about this id. */
 struct node_peer *node_find_peer(struct node *node, uint64_t id);
 /* NULL: there is no room. */

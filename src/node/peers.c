@@ -79,6 +79,51 @@ void node_peer_active(struct node *node, uint64_t id, int64_t since)
     if (since != 0) advance_initial_ticks(node);
 }
 
+/* ---- a leader that is gone ----
+ *
+ * All followers learn of it at about the same time. Each forgets the leader, so that it grants pre-votes. They campaign
+ * one after the other, in the order of their ids, so that the votes are not split. One whose log is behind loses its
+ * pre-vote, and so do all while a majority still hears the leader. */
+
+void node_peer_gone(struct node *node, uint64_t id)
+{
+    struct raft_status status = raft_status(node->raft);
+    if (!node->config.shortcuts || !node->config.pre_vote) return;
+    if (status.soft_state.role != RAFT_FOLLOWER || status.soft_state.lead != id) return;
+    (void)raft_forget_leader(node->raft);
+    if (status.is_learner) return;
+    int64_t step = node->config.tick / 2, before = 0, others = 0;
+    for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
+        struct raft_progress_status other = raft_progress_at(node->raft, i);
+        if (!other.voter || other.id == id || other.id == status.id) continue;
+        others++;
+        before += other.id < status.id;
+    }
+    node->succession = (struct node_succession){
+        .term = status.hard_state.term,
+        .delay = step / 5 + before * step, /* the first gives the others time to notice */
+        .period = (others + 1) * step,
+        .next = node->now,
+    };
+}
+
+void node_succeed_when_due(struct node *node)
+{
+    struct node_succession *succession = &node->succession;
+    if (succession->next == 0 || node->now < succession->next) return;
+    if (succession->end == 0) { /* only a tick tells the time of the report */
+        succession->next = node->now + succession->delay;
+        succession->end = node->now + node->config.tick * node->config.election_ticks;
+        return;
+    }
+    struct raft_status status = raft_status(node->raft);
+    bool is_vacant = status.hard_state.term == succession->term && status.soft_state.lead == RAFT_NONE;
+    succession->next = is_vacant && node->now < succession->end ? node->now + succession->period : 0;
+    if (succession->next != 0) (void)raft_campaign(node->raft);
+}
+
+/* ---- versions ---- */
+
 void node_peer_version(struct node *node, uint64_t id, const char *version)
 {
     struct version parsed;

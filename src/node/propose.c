@@ -7,6 +7,9 @@
  * client has given up cannot replace newer ones. Once raft has it, the client gets an error, but the entry
  * may still be applied.
  *
+ * A proposal that is bound to a term (raft/shortcuts.c) is repeated if a later term begins without it. Any other one
+ * may still be on its way to the new leader. Its client is told of the doubt after an election timeout.
+ *
  * etcd drops the ranges in a transaction's own two lists unless it has to answer it. So no entry may be refused
  * for such a range alone: etcd would apply it, in a mixed cluster or when it replays this log. A transaction
  * without permission is not proposed, and a range that names a revision is nested in the entry.
@@ -17,6 +20,7 @@
 #include "base/wire.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 enum {
     HEADER_ID_FIELD = 1,
@@ -34,13 +38,13 @@ uint64_t node_next_id(struct node *node)
     return node->next_id++;
 }
 
-static void gather(struct node *node, struct blob *entry)
+static void gather(struct node *node, uint64_t id, struct blob *entry, struct node_request *request)
 {
     if (node->proposal_count == node->proposal_capacity) {
         node->proposal_capacity = node->proposal_capacity == 0 ? 64 : node->proposal_capacity * 2;
         node->proposals = mem_realloc(node->proposals, node->proposal_capacity * sizeof(*node->proposals));
     }
-    node->proposals[node->proposal_count++] = entry;
+    node->proposals[node->proposal_count++] = (struct node_proposal){id, entry, request};
 }
 
 static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
@@ -84,7 +88,7 @@ uint64_t node_propose_internal(struct node *node, uint32_t field, struct bytes m
 {
     uint64_t id = node_next_id(node);
     struct auth_identity root = node_root_identity(node);
-    gather(node, encode(field, message, BYTES_EMPTY, id, &root));
+    gather(node, id, encode(field, message, BYTES_EMPTY, id, &root), NULL);
     return id;
 }
 
@@ -141,6 +145,8 @@ struct node_request *node_take_waiter(struct node *node, uint64_t id)
     if (request == NULL) return NULL;
     HASH_DELETE(node.waiter, node->waiters, request);
     request->node.registered = false;
+    blob_unref(request->node.entry);
+    request->node.entry = NULL;
     node_queue_remove(request);
     return request;
 }
@@ -325,8 +331,19 @@ void node_propose(struct node *node, struct node_request *request)
         blob_unref(entry);
         entry = encode_nested(request, id, &identity);
     }
-    gather(node, entry);
+    gather(node, id, entry, request);
     node_register_waiter(node, request, id, &node->proposed);
+}
+
+static void refuse_dropped(struct node *node, uint64_t id, enum raft_result result)
+{
+    struct node_request *request = node_take_waiter(node, id);
+    /* This member will stop soon; clients retry on another one. */
+    if (request != NULL && node->removed)
+        node_reply(node, request, API_ERROR_STOPPED);
+    else if (request != NULL)
+        node_reply_text(node, request, raft_result_text(result));
+    metric_add(&node->metrics.proposals_failed, 1);
 }
 
 /* While there is no leader, proposals wait here until there is one or they time out. Clients of etcd see the
@@ -335,22 +352,63 @@ void node_propose(struct node *node, struct node_request *request)
  * they fail at once. */
 void node_flush_proposals(struct node *node)
 {
-    if (node->proposal_count == 0 || node_cannot_propose(node)) return;
-    enum raft_result result = raft_propose(node->raft, node->proposals, node->proposal_count);
-    for (size_t i = 0; i < node->proposal_count; i++) {
-        if (result != RAFT_OK) {
-            struct node_request *request =
-                node_take_waiter(node, node_entry_id(blob_bytes(node->proposals[i])));
-            /* This member will stop soon; clients retry on another one. */
-            if (request != NULL && node->removed)
-                node_reply(node, request, API_ERROR_STOPPED);
-            else if (request != NULL)
-                node_reply_text(node, request, raft_result_text(result));
-            metric_add(&node->metrics.proposals_failed, 1);
-        }
-        blob_unref(node->proposals[i]);
+    size_t count = node->proposal_count;
+    if (count == 0 || node_cannot_propose(node)) return;
+    struct blob **entries = mem_alloc(count * sizeof(struct blob *));
+    for (size_t i = 0; i < count; i++) entries[i] = node->proposals[i].entry;
+    enum raft_result result = raft_propose(node->raft, entries, count);
+    free(entries);
+    uint64_t term = raft_status(node->raft).hard_state.term;
+    bool is_bound = result == RAFT_OK && node->config.shortcuts && raft_binds_proposals(node->raft);
+    for (size_t i = 0; i < count; i++) {
+        struct node_request *request = node->proposals[i].request;
+        if (request != NULL) request->node.term = term;
+        if (request != NULL && is_bound)
+            request->node.entry = node->proposals[i].entry;
+        else
+            blob_unref(node->proposals[i].entry);
+        if (result != RAFT_OK) refuse_dropped(node, node->proposals[i].id, result);
     }
     node->proposal_count = 0;
+}
+
+static int by_id(const void *one, const void *other)
+{
+    uint64_t a = ((const struct node_proposal *)one)->id, b = ((const struct node_proposal *)other)->id;
+    return (a > b) - (a < b);
+}
+
+static bool is_of_earlier_term(const struct node *node, const struct node_request *request)
+{
+    return request->node.term != 0 && request->node.term < node->applied_term;
+}
+
+void node_repeat_proposals(struct node *node)
+{
+    struct node_request *request;
+    TAILQ_FOREACH (request, &node->proposed, node.link) {
+        if (!is_of_earlier_term(node, request)) continue;
+        if (request->node.entry == NULL) {
+            node->doubts_end = node->now + node->config.tick * node->config.election_ticks;
+            continue;
+        }
+        gather(node, request->node.id, request->node.entry, request);
+        request->node.entry = NULL;
+        request->node.term = 0;
+        node->more = true; /* this run has already passed its proposals to raft */
+    }
+    if (node->proposal_count > 1)
+        qsort(node->proposals, node->proposal_count, sizeof(*node->proposals), by_id);
+    node->publishing = false; /* that entry may be lost, too, and may be repeated */
+}
+
+void node_doubt_proposals(struct node *node)
+{
+    struct node_request *request;
+    TAILQ_FOREACH (request, &node->proposed, node.link) {
+        blob_unref(request->node.entry);
+        request->node.entry = NULL;
+    }
 }
 
 /* Chooses the error for a timeout, which depends on whether the leader failed in the meantime. */
@@ -364,21 +422,19 @@ static enum api_error timeout_reason(const struct node *node, const struct node_
     return API_ERROR_TIMEOUT;
 }
 
-/* Removes a collected proposal. Returns false if raft already has it. The proposals are in order
- * of their ids. */
+/* Removes a collected proposal. Returns false if raft already has it. */
 static bool withdraw(struct node *node, uint64_t id)
 {
     size_t first = 0, end = node->proposal_count;
     while (first < end) {
         size_t middle = first + (end - first) / 2;
-        if (node_entry_id(blob_bytes(node->proposals[middle])) < id)
+        if (node->proposals[middle].id < id)
             first = middle + 1;
         else
             end = middle;
     }
-    if (first == node->proposal_count || node_entry_id(blob_bytes(node->proposals[first])) != id)
-        return false;
-    blob_unref(node->proposals[first]);
+    if (first == node->proposal_count || node->proposals[first].id != id) return false;
+    blob_unref(node->proposals[first].entry);
     node->proposal_count--;
     memmove(node->proposals + first, node->proposals + first + 1,
             (node->proposal_count - first) * sizeof(*node->proposals));
@@ -393,9 +449,23 @@ bool node_withdraw(struct node *node, struct node_request *request)
     return withdraw(node, id);
 }
 
+static void fail_doubtful(struct node *node)
+{
+    node->doubts_end = 0;
+    for (struct node_request *request = TAILQ_FIRST(&node->proposed), *next; request != NULL;
+         request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (!is_of_earlier_term(node, request)) continue;
+        (void)node_withdraw(node, request);
+        metric_add(&node->metrics.proposals_failed, 1);
+        node_reply(node, request, API_ERROR_TIMEOUT_LEADER_FAIL);
+    }
+}
+
 void node_expire_proposals(struct node *node)
 {
     struct node_request *request;
+    if (node->doubts_end != 0 && node->now >= node->doubts_end) fail_doubtful(node);
     while ((request = TAILQ_FIRST(&node->proposed)) != NULL) {
         if (node->now - request->submitted_at < node->request_timeout) return;
         bool never_proposed = node_withdraw(node, request);

@@ -1,18 +1,12 @@
-/* Reads. A linearizable read must see everything that was acknowledged before it began. One ReadIndex round
- * through the leader returns an index for all waiting reads (Raft dissertation, 6.4). They are served once
- * this index is applied.
+/* Reads and local calls. A linearizable read waits for a round (read_rounds.c), and is served once its index is
+ * applied.
  *
  *     linearizable          ─▶ reads_waiting ─▶ reads_asked ─▶ reads_confirmed ─┬─▶ served at once, or
  *     serializable, local   ─▶ reads_local, served in the same run ─────────────┘   jobs: slice by slice
- *
- * Every ReadIndex request has its own id, even if it repeats another one. An answer counts only if its
- * id belongs to the current round and the leader has not changed. Otherwise a late answer could confirm
- * a later read.
  */
 #include "node/node_internal.h"
 
 #include "api/message.h"
-#include "base/duration.h"
 #include "base/wire.h"
 
 #include <assert.h>
@@ -20,9 +14,7 @@
 
 #include "usage.pb-c.h"
 
-#define READ_RETRY (500 * MILLISECOND)
-
-/* ---- rounds ---- */
+/* ---- submission ---- */
 
 /* Whether a request must wait for a ReadIndex round. For leases, only a round proves that this member still
  * leads, and a missing lease may be in an entry that is not applied yet. Other members answer requests for
@@ -65,108 +57,6 @@ void node_read_submit(struct node *node, struct node_request *request)
         node_reply(node, request, error);
     else
         node_queue_put(needs_round(node, request) ? &node->reads_waiting : &node->reads_local, request);
-}
-
-static void move_all(struct node_request_queue *from, struct node_request_queue *to)
-{
-    struct node_request *request;
-    TAILQ_FOREACH (request, from, node.link) request->node.queue = to;
-    TAILQ_CONCAT(to, from, node.link);
-}
-
-static void fail_all(struct node *node, struct node_request_queue *queue, enum api_error error)
-{
-    struct node_request *request;
-    while ((request = TAILQ_FIRST(queue)) != NULL) {
-        node_queue_remove(request);
-        if (node_is_member_change(request)) { /* it has no timeout */
-            node_queue_put(&node->changes_held, request);
-            continue;
-        }
-        node_trace_given_up(node, request);
-        bool is_lease =
-            request->operation == NODE_LEASE_KEEP_ALIVE || request->operation == NODE_LEASE_TIME_TO_LIVE;
-        request->for_leader = is_lease && error == API_ERROR_LEADER_CHANGED;
-        request->leader = node->soft.lead;
-        node_reply(node, request, error);
-    }
-    metric_add(&node->metrics.read_indexes_failed, 1);
-}
-
-static void ask(struct node *node)
-{
-    /* Without a leader raft would drop the request, so leave it to the retry. */
-    node->read_retry = node->now + READ_RETRY;
-    if (node->soft.lead == RAFT_NONE) return;
-    if (node->read_id_count == NODE_READ_INDEX_IDS_MAX) {
-        memmove(node->read_ids, node->read_ids + 1,
-                (NODE_READ_INDEX_IDS_MAX - 1) * sizeof(node->read_ids[0]));
-        node->read_id_count--;
-    }
-    uint64_t id = node_next_id(node);
-    node->read_ids[node->read_id_count++] = id;
-    struct blob *context = blob_new(sizeof(id));
-    be64_put(context->data, id);
-    raft_read_index(node->raft, context);
-    blob_unref(context);
-}
-
-void node_read_advance(struct node *node)
-{
-    if (!TAILQ_EMPTY(&node->reads_asked)) {
-        if (node->now >= node->read_deadline) {
-            log_warn(node->logger,
-                     "timed out waiting for read index response (local node might have slow network)",
-                     LOG_DURATION("timeout", node->request_timeout));
-            fail_all(node, &node->reads_asked, API_ERROR_TIMEOUT);
-        } else if (node->now >= node->read_retry) {
-            log_warn(node->logger, "waiting for ReadIndex response took too long, retrying",
-                     LOG_UINT("sent-request-id",
-                              node->read_id_count == 0 ? 0 : node->read_ids[node->read_id_count - 1]),
-                     LOG_DURATION("retry-timeout", READ_RETRY));
-            metric_add(&node->metrics.slow_read_indexes, 1);
-            ask(node);
-        }
-        return;
-    }
-    if (TAILQ_EMPTY(&node->reads_waiting)) return;
-    move_all(&node->reads_waiting, &node->reads_asked);
-    node->read_deadline = node->now + node->request_timeout;
-    node->read_asked_at = node->now;
-    node->read_id_count = 0;
-    ask(node);
-}
-
-void node_read_state(struct node *node, const struct raft_read_state *state)
-{
-    if (TAILQ_EMPTY(&node->reads_asked) || state->context == NULL || state->context->size != sizeof(uint64_t))
-        return;
-    uint64_t id = be64_get(state->context->data);
-    for (size_t i = 0; i < node->read_id_count; i++) {
-        if (node->read_ids[i] != id) continue;
-        if (state->index > node->read_index) node->read_index = state->index;
-        if (!node->read_round.waits)
-            node->read_round = (struct node_read_round){.asked_at = node->read_asked_at,
-                                                        .confirmed_at = node->now,
-                                                        .index = node->read_index,
-                                                        .applied = node->applied,
-                                                        .waits = true};
-        struct node_request *request;
-        TAILQ_FOREACH (request, &node->reads_asked, node.link) request->node.read_index = node->read_index;
-        move_all(&node->reads_asked, &node->reads_confirmed);
-        node->read_id_count = 0;
-        return;
-    }
-}
-
-void node_read_leader_changed(struct node *node)
-{
-    if (TAILQ_EMPTY(&node->reads_asked)) return;
-    /* If the round has only waited for a leader, send it to the new one. */
-    if (node->read_id_count == 0)
-        ask(node);
-    else
-        fail_all(node, &node->reads_asked, API_ERROR_LEADER_CHANGED);
 }
 
 int64_t node_renewed_until(const struct node *node)
@@ -430,8 +320,8 @@ static struct error *serve_queue(struct node *node, struct node_request_queue *q
     }
     if (request == NULL) return NULL;
     node->more = true;
-    move_all(queue, &now);
-    move_all(&now, queue);
+    node_queue_move_all(queue, &now);
+    node_queue_move_all(&now, queue);
     return NULL;
 }
 

@@ -61,8 +61,11 @@ void node_take_states(struct node *node, const struct raft_ready *ready)
         if (node->term != ready->hard_state.term)
             watch_hub_set_header(node->watches, node->config.cluster_id, node->config.member_id,
                                  ready->hard_state.term);
+        bool is_elected_again = node->term != ready->hard_state.term && !ready->has_soft_state;
         node->term = ready->hard_state.term;
         node->committed = ready->hard_state.commit;
+        if (is_elected_again && node->soft.lead != RAFT_NONE && node->config.shortcuts)
+            node_read_leader_changed(node);
     }
     for (size_t i = 0; i < ready->read_states.count; i++) node_read_state(node, &ready->read_states.items[i]);
 }

@@ -185,6 +185,7 @@ static struct error *build_raft(struct node *node)
         .pre_vote = node->config.pre_vote,
         .pace_probes = true,
         .checks_history = true,
+        .shortcuts = node->config.shortcuts,
         .seed = rng_next(&node->rng),
         .logger = &node->raft_logger,
     };

@@ -34,6 +34,13 @@ void node_queue_remove(struct node_request *request)
     request->node.queue = NULL;
 }
 
+void node_queue_move_all(struct node_request_queue *from, struct node_request_queue *to)
+{
+    struct node_request *request;
+    TAILQ_FOREACH (request, from, node.link) request->node.queue = to;
+    TAILQ_CONCAT(to, from, node.link);
+}
+
 /* ---- replies ---- */
 
 /* Counts the promotion of a learner. If the request is forwarded, the leader counts it. */

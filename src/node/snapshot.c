@@ -288,6 +288,7 @@ void node_installed(struct node *node, struct node_state *state)
     watch_hub_restore(node->watches, node->store);
     if (node->config.observer != NULL)
         node->config.observer->on_installed(node->config.observer->context, node);
+    node_doubt_proposals(node);
     node->removed = cluster_is_removed(node->cluster, node->config.member_id);
     node->schema = (struct version){0};
     node->publishing = false; /* the entry may be among the skipped ones; publishing twice is harmless */

@@ -125,6 +125,14 @@ static void on_watch(void *context, struct watch_message *message)
     place->cluster->options.on_watch(place->cluster->options.context, place->number, message);
 }
 
+static void report_gone(struct place *told, const struct place *gone)
+{
+    if (!told->cluster->options.shortcuts || !sim_member_is_up(told->member) || told->paused) return;
+    if (sim_member_is_busy(told->member)) return; /* the stand-in takes no such report */
+    node_peer_gone(sim_member_node(told->member), sim_member_id(gone->member));
+    sim_member_wake(told->member);
+}
+
 static void on_peer_message(void *context, const struct raft_message *message)
 {
     struct place *place = context;
@@ -137,8 +145,9 @@ static void on_peer_message(void *context, const struct raft_message *message)
         return;
     }
     happen_between(place, to, SIM_EVENT_SEND, message);
-    if (sim_network_send(cluster->network, place->number, to, message, cluster->now) == SIM_UNREACHABLE)
-        node_peer_unreachable(node, message->to);
+    if (sim_network_send(cluster->network, place->number, to, message, cluster->now) == SIM_SENT) return;
+    node_peer_unreachable(node, message->to);
+    report_gone(place, &cluster->places[to]); /* falsely, as behind a firewall that rejects */
 }
 
 static void on_snapshot(void *context, const struct raft_message *message, struct blob *image)
@@ -214,6 +223,8 @@ static void make_member(struct place *place, const char *initial_cluster,
         .read_time = options->read_time,
         .install_time = options->install_time,
         .long_one_in = options->long_one_in,
+        .shortcuts = options->shortcuts,
+        .plain_one_in = options->plain_one_in,
         .logger = options->logger,
         .on_reply = on_reply,
         .on_watch = on_watch,
@@ -424,6 +435,7 @@ static void refuse(struct sim_cluster *cluster, const struct sim_packet *packet)
     if (!sim_member_is_up(sender->member)) return;
     node_peer_unreachable(sim_member_node(sender->member), sim_member_id(cluster->places[packet->to].member));
     sim_member_wake(sender->member);
+    report_gone(sender, &cluster->places[packet->to]);
 }
 
 static bool is_intercepted(const struct sim_cluster *cluster, const struct sim_packet *packet)
@@ -605,6 +617,7 @@ void sim_cluster_kill(struct sim_cluster *cluster, size_t member)
     sim_member_kill(place->member);
     goes_down(place);
     happen_to(cluster, member, SIM_EVENT_CRASH);
+    for (size_t i = 0; i < cluster->options.members; i++) report_gone(&cluster->places[i], place);
 }
 
 struct error *sim_cluster_stop(struct sim_cluster *cluster, size_t member)

@@ -77,6 +77,8 @@ struct sim_cluster_options {
     int64_t write_time, read_time, install_time;
     uint64_t evicts_one_in; /* fs_sim_evict, for all disks */
     uint64_t long_one_in;   /* see sim_member_options */
+    uint64_t plain_one_in;  /* the same */
+    bool shortcuts;         /* the same; members are then also told when a connection is refused */
     const struct logger *logger;
     /* As in struct sim_member_options, with the number of the member. */
     void (*on_reply)(void *context, size_t member, struct node_request *request);

@@ -252,6 +252,9 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
     member->id = member->member.id;
     member->cluster_id = member->member.cluster_id;
     configure(member, &member->config);
+    uint64_t plain_one_in = member->options.plain_one_in;
+    member->config.shortcuts =
+        member->options.shortcuts && (plain_one_in == 0 || !rng_chance(&member->rng, 1, plain_one_in));
     member->now = now;
     struct error *error =
         node_new(&member->config, &member->member.recovery, now, wall_ms(now), &member->node);

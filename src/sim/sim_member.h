@@ -54,6 +54,8 @@ struct sim_member_options {
     /* One in this many entries and reads makes its run long, by up to three seconds; 0: none. If it is set, half
      * of all runs are brief ones. */
     uint64_t long_one_in;
+    bool shortcuts;        /* as in node_config */
+    uint64_t plain_one_in; /* at one of this many starts it has none after all, like an etcd; 0: never */
     const struct logger *logger;
     /* Receive returned requests and watch responses. Called inside sim_member_run, _crash and _stop. */
     void (*on_reply)(void *context, struct node_request *request);

@@ -1,7 +1,7 @@
 /* Whole clusters under random faults, on simulated time: no guarantee may be broken (sim/checker.h), and the
  * cluster must recover when the faults end.
  *
- *     test_sim_cluster                        fixed seeds from 1, PLAN_SEED_OLD_ROWS and PLAN_SEED_MISTAKES on
+ *     test_sim_cluster                        fixed seeds from 1 on, and from each PLAN_SEED_*
  *     test_sim_cluster SEED                   one seed
  *     test_sim_cluster FIRST COUNT [JOBS]     many seeds in parallel processes, until one fails
  *     test_sim_cluster FIRST 0 [JOBS]         endless, until a seed fails or SIM_SECONDS have passed
@@ -159,6 +159,7 @@ int main(int argc, char **argv)
     uint64_t jobs = argc > 3 ? strtoull(argv[3], NULL, 10) : argc > 1 ? 1 : 2;
     if (jobs < 1 || jobs > JOBS_MAX) jobs = 1;
     int status = run_many(first, count, jobs);
+    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_SHORTCUTS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_OLD_ROWS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;

@@ -267,6 +267,8 @@ static void set_up(struct world *world, struct plan *plan)
         .install_time = rng_chance(&rng, 1, 2) ? (int64_t)rng_below(&rng, 2 * SECOND) : 0,
         .evicts_one_in = plan->seed % 4 == 0 ? 3 : 0,
         .long_one_in = plan->seed % 4 == 2 ? 200 : 0,
+        .shortcuts = plan->seed >= PLAN_SEED_SHORTCUTS,
+        .plain_one_in = 8,
         .logger = &log_discard,
         .on_reply = on_reply,
         .on_watch = on_watch,

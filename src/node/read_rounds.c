@@ -1,0 +1,209 @@
+/* A linearizable read must see everything that was acknowledged before it began. One ReadIndex round through the
+ * leader returns an index for all waiting reads (Raft dissertation, 6.4).
+ *
+ *     reads_waiting ─▶ a round begins ─▶ reads_asked ─▶ its answer, or that of a later round ─▶ reads_confirmed
+ *
+ * Every request for an index has its own id, even if it repeats another one. Its answer confirms only the reads that
+ * had begun when it was sent.
+ *
+ * If members are close, one round is under way at a time, which makes large batches. But then a read waits for half
+ * of the round before its own. So if rounds take long, a new one begins after a tenth of that time.
+ */
+#include "node/node_internal.h"
+
+#include "base/duration.h"
+
+#define READ_RETRY   (500 * MILLISECOND)
+#define LONG_ROUND   (700 * MICROSECOND)
+#define TIMED_PERIOD SECOND /* the shortest round of two such periods tells the distance */
+
+enum { OVERLAP = 10, UNDER_WAY_MAX = 3 * OVERLAP };
+
+/* ---- asking ---- */
+
+static void forget_asks(struct node *node, size_t count)
+{
+    node->read_ask_count -= count;
+    memmove(node->read_asks, node->read_asks + count, node->read_ask_count * sizeof(node->read_asks[0]));
+}
+
+static void ask(struct node *node)
+{
+    /* Without a leader raft would drop the request, so leave it to the retry. */
+    node->read_retry = node->now + READ_RETRY;
+    if (node->soft.lead == RAFT_NONE) return;
+    if (node->read_ask_count == NODE_READ_ASKS_MAX) forget_asks(node, 1);
+    uint64_t id = node_next_id(node);
+    node->read_asks[node->read_ask_count++] =
+        (struct node_read_ask){.id = id, .round = node->read_rounds, .at = node->now};
+    struct blob *context = blob_new(sizeof(id));
+    be64_put(context->data, id);
+    raft_read_index(node->raft, context);
+    blob_unref(context);
+}
+
+static void begin_round(struct node *node)
+{
+    struct node_request *request;
+    if (TAILQ_EMPTY(&node->reads_asked)) node->read_ask_count = 0;
+    node->read_rounds++;
+    TAILQ_FOREACH (request, &node->reads_waiting, node.link) {
+        request->node.round = node->read_rounds;
+        request->node.asked_at = node->now;
+    }
+    node_queue_move_all(&node->reads_waiting, &node->reads_asked);
+    ask(node);
+}
+
+/* ---- overlapping rounds ---- */
+
+static void note_round_time(struct node *node, int64_t time)
+{
+    if (node->now >= node->read_period_end) {
+        node->read_time_before = node->read_time;
+        node->read_time = 0;
+        node->read_period_end = node->now + TIMED_PERIOD;
+    }
+    if (node->read_time == 0 || time < node->read_time) node->read_time = time > 0 ? time : 1;
+}
+
+int64_t node_read_wake_at(const struct node *node)
+{
+    int64_t time = node->read_time, before = node->read_time_before;
+    if (before != 0 && before < time) time = before;
+    if (!node->config.shortcuts || time < LONG_ROUND || TAILQ_EMPTY(&node->reads_waiting)) return INT64_MAX;
+    if (node->soft.lead == RAFT_NONE || node->read_ask_count == 0 || node->read_ask_count >= UNDER_WAY_MAX)
+        return INT64_MAX;
+    return node->read_asks[node->read_ask_count - 1].at + time / OVERLAP;
+}
+
+/* ---- failures ---- */
+
+static bool is_for_lease(const struct node_request *request)
+{
+    return request->operation == NODE_LEASE_KEEP_ALIVE || request->operation == NODE_LEASE_TIME_TO_LIVE;
+}
+
+static void fail(struct node *node, struct node_request *request, enum api_error error)
+{
+    node_queue_remove(request);
+    if (node_is_member_change(request)) { /* it has no timeout */
+        node_queue_put(&node->changes_held, request);
+        return;
+    }
+    node_trace_given_up(node, request);
+    request->for_leader = is_for_lease(request) && error == API_ERROR_LEADER_CHANGED;
+    request->leader = node->soft.lead;
+    node_reply(node, request, error);
+}
+
+static bool is_overdue(const struct node *node, const struct node_request *request)
+{
+    return request != NULL && node->now >= request->node.asked_at + node->request_timeout;
+}
+
+static void fail_overdue(struct node *node)
+{
+    log_warn(node->logger, "timed out waiting for read index response (local node might have slow network)",
+             LOG_DURATION("timeout", node->request_timeout));
+    metric_add(&node->metrics.read_indexes_failed, 1);
+    while (is_overdue(node, TAILQ_FIRST(&node->reads_asked)))
+        fail(node, TAILQ_FIRST(&node->reads_asked), API_ERROR_TIMEOUT);
+}
+
+static void ask_again(struct node *node)
+{
+    log_warn(node->logger, "waiting for ReadIndex response took too long, retrying",
+             LOG_UINT("sent-request-id",
+                      node->read_ask_count == 0 ? 0 : node->read_asks[node->read_ask_count - 1].id),
+             LOG_DURATION("retry-timeout", READ_RETRY));
+    metric_add(&node->metrics.slow_read_indexes, 1);
+    ask(node);
+}
+
+void node_read_advance(struct node *node)
+{
+    if (TAILQ_EMPTY(&node->reads_asked)) {
+        if (!TAILQ_EMPTY(&node->reads_waiting)) begin_round(node);
+    } else if (is_overdue(node, TAILQ_FIRST(&node->reads_asked))) {
+        fail_overdue(node);
+    } else if (node->now >= node_read_wake_at(node)) {
+        begin_round(node);
+    } else if (node->now >= node->read_retry) {
+        ask_again(node);
+    }
+}
+
+/* ---- answers ---- */
+
+static void confirm(struct node *node, uint64_t round, uint64_t index)
+{
+    struct node_request *request = TAILQ_FIRST(&node->reads_asked);
+    if (request == NULL || request->node.round > round) return;
+    if (index > node->read_index) node->read_index = index;
+    if (!node->read_round.waits)
+        node->read_round = (struct node_read_round){.asked_at = request->node.asked_at,
+                                                    .confirmed_at = node->now,
+                                                    .index = node->read_index,
+                                                    .applied = node->applied,
+                                                    .waits = true};
+    while ((request = TAILQ_FIRST(&node->reads_asked)) != NULL && request->node.round <= round) {
+        request->node.read_index = node->read_index;
+        node_queue_remove(request);
+        node_queue_put(&node->reads_confirmed, request);
+    }
+}
+
+void node_read_state(struct node *node, const struct raft_read_state *state)
+{
+    if (state->context == NULL || state->context->size != sizeof(uint64_t)) return;
+    uint64_t id = be64_get(state->context->data);
+    for (size_t i = 0; i < node->read_ask_count; i++) {
+        if (node->read_asks[i].id != id) continue;
+        uint64_t round = node->read_asks[i].round;
+        note_round_time(node, node->now - node->read_asks[i].at);
+        while (i < node->read_ask_count && node->read_asks[i].round <= round) i++;
+        forget_asks(node, i);
+        confirm(node, round, state->index);
+        return;
+    }
+}
+
+/* ---- another leader ---- */
+
+/* The former leader may have given an index that it had not committed, and that the log does not reach again. */
+static void take_back_confirmed(struct node *node)
+{
+    struct node_request *request;
+    while ((request = TAILQ_LAST(&node->reads_confirmed, node_request_queue)) != NULL &&
+           request->node.read_index > node->committed) {
+        node_queue_remove(request);
+        request->node.queue = &node->reads_asked;
+        TAILQ_INSERT_HEAD(&node->reads_asked, request, node.link);
+    }
+    if (node->read_index > node->committed) node->read_index = node->committed;
+    if (node->read_round.index > node->committed) node->read_round.waits = false;
+}
+
+/* A round for a lease has to prove that this member leads, so another leader's answer is of no use. */
+static void fail_for_new_leader(struct node *node)
+{
+    bool has_failed = false;
+    for (struct node_request *request = TAILQ_FIRST(&node->reads_asked), *next; request != NULL;
+         request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (node->config.shortcuts && !is_for_lease(request) && !node_is_member_change(request)) continue;
+        fail(node, request, API_ERROR_LEADER_CHANGED);
+        has_failed = true;
+    }
+    if (has_failed) metric_add(&node->metrics.read_indexes_failed, 1);
+}
+
+void node_read_leader_changed(struct node *node)
+{
+    if (node->config.shortcuts) take_back_confirmed(node);
+    /* Otherwise the round has only waited for a leader. */
+    if (node->read_ask_count > 0) fail_for_new_leader(node);
+    node->read_ask_count = 0;
+    if (!TAILQ_EMPTY(&node->reads_asked)) ask(node);
+}

@@ -1,0 +1,223 @@
+/* How long requests take between distant members and across the death of a leader, on simulated time. */
+#include "api/message.h"
+#include "story.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define ROUND_TRIP (20 * MILLISECOND)
+#define SYNC       (4 * MILLISECOND) /* the most that a write of the log takes */
+
+enum { NEVER = 1 << 30 };
+
+static bool loses_entries;
+
+static bool intercept(void *context, size_t member, const struct raft_message *message)
+{
+    (void)context, (void)member;
+    return loses_entries && message->type == RAFT_APP;
+}
+
+struct distant {
+    struct story *story;
+    size_t leader, follower, third;
+};
+
+static struct distant distant_mixed(uint64_t seed, size_t members, uint64_t plain_one_in)
+{
+    const struct sim_cluster_options options = {.seed = seed,
+                                                .members = members,
+                                                .snapshot_count = NEVER,
+                                                .write_time = MILLISECOND,
+                                                .shortcuts = true,
+                                                .plain_one_in = plain_one_in,
+                                                .intercept = intercept};
+    struct distant distant = {.story = story_of(&options)};
+    struct sim_network *network = sim_cluster_network(distant.story->cluster);
+    for (size_t from = 0; from < members; from++)
+        for (size_t to = 0; to < members; to++)
+            if (from != to) *sim_network_link(network, from, to) = (struct sim_link){.delay = ROUND_TRIP / 2};
+    distant.leader = story_leader(distant.story);
+    distant.follower = (distant.leader + 1) % members;
+    distant.third = (distant.leader + 2) % members;
+    story_put(distant.story, distant.follower, "key", "old", 0);
+    story_run(distant.story, SECOND);
+    return distant;
+}
+
+static struct distant distant_new(uint64_t seed, size_t members)
+{
+    return distant_mixed(seed, members, 0);
+}
+
+static int64_t now(const struct distant *distant)
+{
+    return sim_cluster_now(distant->story->cluster);
+}
+
+static int64_t time_of_get(const struct distant *distant, size_t member)
+{
+    int64_t began = now(distant);
+    assert_non_null(story_get(distant->story, member, "key", false));
+    return now(distant) - began;
+}
+
+static int64_t time_of_put(const struct distant *distant, size_t member)
+{
+    int64_t began = now(distant);
+    story_put(distant->story, member, "key", "new", 0);
+    return now(distant) - began;
+}
+
+static Etcdserverpb__RangeRequest get_request(void)
+{
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    range.key = message_binary(BYTES_LITERAL("key"));
+    return range;
+}
+
+static Etcdserverpb__PutRequest put_request(void)
+{
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = message_binary(BYTES_LITERAL("key"));
+    return put;
+}
+
+static void a_follower_of_three_needs_one_round_trip_and_one_of_five_two(void **state)
+{
+    (void)state;
+    for (int64_t trips = 1; trips <= 2; trips++) {
+        struct distant distant = distant_new(1, trips == 1 ? 3 : 5);
+        assert_int_equal(time_of_get(&distant, distant.follower), trips * ROUND_TRIP);
+        assert_in_range(time_of_put(&distant, distant.follower), trips * ROUND_TRIP,
+                        trips * ROUND_TRIP + SYNC);
+        story_free(distant.story);
+    }
+}
+
+static void a_read_does_not_wait_for_the_round_before_it(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    const Etcdserverpb__RangeRequest range = get_request();
+    time_of_get(&distant, distant.leader); /* shows the distance */
+    for (int i = 0; i < 10; i++) {
+        story_submit_aside(distant.story, distant.leader, NODE_RANGE, &range.base);
+        story_run(distant.story, MILLISECOND / 2);
+    }
+    assert_in_range(time_of_get(&distant, distant.leader), ROUND_TRIP, ROUND_TRIP * 11 / 10);
+    story_free(distant.story);
+}
+
+/* The leader dies at each millisecond of the request's way. */
+static void a_write_outlives_its_leader_and_takes_effect_once(void **state)
+{
+    (void)state;
+    for (int64_t after = 0; after < 2 * ROUND_TRIP; after += MILLISECOND) {
+        struct distant distant = distant_new((uint64_t)after, after % (2 * MILLISECOND) == 0 ? 3 : 5);
+        const Etcdserverpb__PutRequest put = put_request();
+        int64_t began = now(&distant), revision = story_status(distant.story, distant.follower).revision;
+        story_submit(distant.story, distant.follower, NODE_PUT, &put.base);
+        story_run(distant.story, after);
+        sim_cluster_kill(distant.story->cluster, distant.leader);
+        sim_network_lose(sim_cluster_network(distant.story->cluster), distant.leader);
+        assert_non_null(story_answer(distant.story));
+        assert_in_range(now(&distant) - began, ROUND_TRIP, 300 * MILLISECOND);
+        story_run(distant.story, 10 * SECOND);
+        assert_int_equal(story_status(distant.story, distant.third).revision, revision + 1);
+        story_free(distant.story);
+    }
+}
+
+/* A leader without shortcuts passes it on to its successor, so the follower must not repeat it. */
+static void a_write_that_reaches_a_former_leader_takes_effect_once(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 16; seed++) {
+        struct distant distant = distant_mixed(seed, 3, 2);
+        struct story *story = distant.story;
+        struct sim_link *link =
+            sim_network_link(sim_cluster_network(story->cluster), distant.follower, distant.leader);
+        const Etcdserverpb__PutRequest put = put_request();
+        int64_t revision = story_status(story, distant.follower).revision;
+        link->delay = 500 * MILLISECOND;
+        story_submit(story, distant.follower, NODE_PUT, &put.base);
+        story_run(story, MILLISECOND);
+        link->delay = ROUND_TRIP / 2;
+        assert_int_equal(node_hand_over(story_node(story, distant.leader)), NODE_HANDING_OVER);
+        assert_non_null(story_answer(story));
+        story_run(story, 10 * SECOND);
+        assert_int_equal(story_status(story, distant.third).revision, revision + 1);
+        story_free(story);
+    }
+}
+
+static void a_read_is_asked_again_of_the_new_leader(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    const Etcdserverpb__RangeRequest range = get_request();
+    int64_t began = now(&distant);
+    story_submit(distant.story, distant.follower, NODE_RANGE, &range.base);
+    story_run(distant.story, MILLISECOND);
+    sim_cluster_kill(distant.story->cluster, distant.leader);
+    assert_non_null(story_answer(distant.story));
+    assert_in_range(now(&distant) - began, ROUND_TRIP, 300 * MILLISECOND);
+    story_free(distant.story);
+}
+
+static void a_read_does_not_wait_for_announced_entries_that_were_lost(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    struct story *story = distant.story;
+    const Etcdserverpb__PutRequest put = put_request();
+    const Etcdserverpb__RangeRequest range = get_request();
+    loses_entries = true;
+    for (int i = 0; i < 5; i++) {
+        story_submit(story, distant.follower, NODE_PUT, &put.base);
+        story_run(story, ROUND_TRIP);
+        sim_member_cancel(sim_cluster_member(story->cluster, distant.follower), &story->request);
+        assert_null(story_answer(story));
+    }
+    story_submit(story, distant.follower, NODE_RANGE, &range.base);
+    story_run(story, 2 * ROUND_TRIP);
+    assert_false(story->answered);
+    sim_cluster_kill(story->cluster, distant.leader);
+    sim_network_lose(sim_cluster_network(story->cluster), distant.leader);
+    loses_entries = false;
+    assert_non_null(story_answer(story));
+    story_free(story);
+}
+
+static void a_leader_that_one_follower_cannot_reach_keeps_its_place(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    struct story *story = distant.story;
+    uint64_t term = story_status(story, distant.leader).term;
+    sim_network_cut(sim_cluster_network(story->cluster), distant.leader, distant.follower, true);
+    node_peer_gone(story_node(story, distant.follower),
+                   sim_member_id(sim_cluster_member(story->cluster, distant.leader)));
+    story_run(story, 5 * SECOND);
+    sim_network_heal(sim_cluster_network(story->cluster));
+    assert_int_equal(story_leader(story), distant.leader);
+    assert_int_equal(story_status(story, distant.follower).term, term);
+    story_free(story);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_follower_of_three_needs_one_round_trip_and_one_of_five_two),
+        cmocka_unit_test(a_read_does_not_wait_for_the_round_before_it),
+        cmocka_unit_test(a_write_outlives_its_leader_and_takes_effect_once),
+        cmocka_unit_test(a_write_that_reaches_a_former_leader_takes_effect_once),
+        cmocka_unit_test(a_read_is_asked_again_of_the_new_leader),
+        cmocka_unit_test(a_read_does_not_wait_for_announced_entries_that_were_lost),
+        cmocka_unit_test(a_leader_that_one_follower_cannot_reach_keeps_its_place),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
