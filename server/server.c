@@ -87,6 +87,7 @@ static void configure_node(struct server *server)
         .tick = (int64_t)options->heartbeat_interval * MILLISECOND,
         .election_ticks = (unsigned)(options->election_timeout / options->heartbeat_interval),
         .pre_vote = options->pre_vote,
+        .shortcuts = true,
         .asks_witnesses = true,
         .calls_roll = true,
         .snapshot_count = options->snapshot_count,

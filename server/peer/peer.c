@@ -33,6 +33,7 @@ struct peer_report {
     uint64_t id;
     enum {
         REPORT_UNREACHABLE,
+        REPORT_GONE,
         REPORT_SNAPSHOT_SENT,
         REPORT_SNAPSHOT_FAILED,
         REPORT_VERSION,
@@ -175,6 +176,9 @@ static void run_report(struct engine *engine, struct node *node, struct engine_t
     case REPORT_UNREACHABLE:
         node_peer_unreachable(node, report->id);
         break;
+    case REPORT_GONE:
+        node_peer_gone(node, report->id);
+        break;
     case REPORT_SNAPSHOT_SENT:
     case REPORT_SNAPSHOT_FAILED:
         node_snapshot_reported(node, report->id, report->kind == REPORT_SNAPSHOT_SENT);
@@ -204,6 +208,13 @@ void peer_report_unreachable(struct peer *peer)
     if (now - peer->reported_at < PEER_REPORT_INTERVAL || peer->peers->closed) return;
     peer->reported_at = now;
     engine_post(peer->peers->engine, &report_new(peer->id, REPORT_UNREACHABLE)->task);
+}
+
+void peer_report_gone(struct peer *peer)
+{
+    if (peer->peers->closed) return;
+    post_batch(peer->peers, engine_post);
+    engine_post(peer->peers->engine, &report_new(peer->id, REPORT_GONE)->task);
 }
 
 void peers_report_snapshot(struct peers *peers, uint64_t id, bool success)

@@ -89,10 +89,11 @@ struct peer_reader {
     struct peer_codec codec;
     struct loop_timer retry;
     struct backoff backoff;
-    int64_t heard_at;
+    int64_t attached_at, heard_at;
     bool attached;
-    bool is_replaced; /* the connection is being replaced; the member itself is fine */
-    char *why;        /* reason, if we closed the connection */
+    bool was_attached; /* the attempt under way is the first since then */
+    bool is_replaced;  /* the connection is being replaced; the member itself is fine */
+    char *why;         /* reason, if we closed the connection */
 };
 
 struct peer_post {
@@ -223,6 +224,8 @@ void peer_became_active(struct peer *peer, const char *why);
 void peer_became_inactive(struct peer *peer, const char *why);
 /* Tells the node, but not more often than every PEER_REPORT_INTERVAL. */
 void peer_report_unreachable(struct peer *peer);
+/* Tells the node, after the messages that were received. */
+void peer_report_gone(struct peer *peer);
 void peers_report_snapshot(struct peers *peers, uint64_t id, bool success);
 void peer_report_version(struct peer *peer, const char *version); /* NULL: unknown */
 /* A URL has failed. Switches to the next one, unless that has already happened. */

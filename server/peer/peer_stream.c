@@ -189,6 +189,7 @@ static void reader_attached(struct peer_reader *reader)
     if (reader->stream == PEER_STREAM_MESSAGE) peer->link_state.dial_error[0] = 0;
     peer->link_state.heard_at = reader->heard_at;
     peer_conditions_hurry(peer->peers);
+    reader->attached_at = reader->heard_at;
     backoff_reset(&reader->backoff);
     peer_codec_init(&reader->codec, reader->stream, peer->id, peer->peers->config.member_id);
     peer_became_active(peer, stream_names[reader->stream]);
@@ -257,6 +258,18 @@ static void note_dial_error(struct peer *peer, const char *why)
     snprintf(link->dial_error, sizeof(link->dial_error), "%s", why);
 }
 
+/* Nothing listens, or a relay has closed the connection for that reason. Silence says nothing about the process. */
+static bool is_rejection(const struct error *error)
+{
+    return error != NULL && error->kind != ERROR_TIMEOUT && error->kind != ERROR_UNREACHABLE;
+}
+
+static bool is_flapping(const struct peer_reader *reader)
+{
+    return loop_now(reader->peer->peers->config.loop) - reader->attached_at < PEER_RETRY;
+}
+
+/* A broken stream is opened again at once. If that is rejected, the member's process has ended. */
 static void on_done(struct http1_client_request *request, const struct error *error)
 {
     struct peer_reader *reader = http1_client_request_context(request);
@@ -274,12 +287,18 @@ static void on_done(struct http1_client_request *request, const struct error *er
     if (!orderly) peer_became_inactive(peer, why);
     if (!orderly) peer_url_failed(peer, reader->url);
     if (reader->attached) peer_codec_deinit(&reader->codec);
+    bool has_broken = !orderly && reader->why == NULL, is_lost = has_broken && reader->attached;
+    if (has_broken && reader->was_attached && !is_lost && is_rejection(error)) peer_report_gone(peer);
+    reader->was_attached = reader->attached;
     reader->attached = reader->is_replaced = false;
     free(reader->why);
     reader->why = NULL;
     http1_client_free(reader->client);
     reader->client = NULL;
-    dial_later(reader);
+    if (is_lost && !is_flapping(reader))
+        dial(reader);
+    else
+        dial_later(reader);
 }
 
 static const struct http1_client_handler reader_handler = {
