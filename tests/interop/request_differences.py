@@ -235,6 +235,13 @@ def _(request, generator):
     return request.method == "HashKV" and (request.fields.get("revision") or generator.revision) in generator.rewrites
 
 
+@tolerated("last")
+def _(request, mine, other):
+    """Right after a compaction at the current revision, it gives the hash of that compaction for the current one."""
+    is_current = request.method == "HashKV" and not request.fields.get("revision")
+    return is_current and "hash" in mine.fields and mine.fields.get("compact_revision") == mine.fields.get("hash_revision")
+
+
 @splitting("last")
 def _(request, generator, to_ours):
     """It logs odd encodings as they came, or refuses them, and logs unknown alarms."""
