@@ -105,6 +105,7 @@ def main():
     parser.add_argument("--loader", help="the bench_load program, for --keys")
     parser.add_argument("--watcher", help="the bench_watch program; also measures the fan-out of events")
     parser.add_argument("--events", help="the bench_events program; also measures the delay of events during large reads")
+    parser.add_argument("--kubernetes", help="the bench_kubernetes program; also measures the load of an API server")
     parser.add_argument("--tls", action="store_true", help="also measure over TLS")
     options = parser.parse_args()
     if not shutil.which("h2load"):
@@ -149,6 +150,8 @@ def run(servers, options, work, steps):
         steps.attempt("10000 watchers", watch_fan_out, servers, options)
     if options.events:
         steps.attempt("events beside large reads", events_beside_reads, servers, options)
+    if options.kubernetes:
+        steps.attempt("the load of Kubernetes", kubernetes_load, servers, options)
     after = [[server.resident()] for server in servers]
     row("resident after load, MB", after[0], after[1] if len(after) > 1 else None, "%.1f", True)
     if options.keys and options.loader:
@@ -210,6 +213,14 @@ def watch_fan_out(servers, options):
             out = run_program([options.watcher, server.address, 100, 10000, 11])
             times[i].append(float(out))
     row("1 put to 10000 watchers, ms", times[0], times[1] if len(servers) > 1 else None, "%.1f", True)
+
+
+def kubernetes_load(servers, options):
+    rates = [[] for _ in servers]
+    for _ in range(options.rounds):
+        for i, server in enumerate(servers):
+            rates[i].append(float(run_program([options.kubernetes, server.address, 100, options.seconds]).split()[0]))
+    row("Kubernetes, 100 clients, updates/s", rates[0], rates[1] if len(servers) > 1 else None, "%.0f")
 
 
 def events_beside_reads(servers, options):
