@@ -11,18 +11,18 @@
 
 /* ---- who ---- */
 
-static void name_connection(struct accounting *accounting, struct connection *connection, struct bytes user,
-                            struct bytes agent)
+static void rename_connection(struct accounting *accounting, struct connection *connection, struct bytes user,
+                              struct bytes agent)
 {
-    if (connection->account == NULL) {
-        struct caller_names names = connection->names->names;
-        names.user = user;
-        names.agent = agent;
+    struct caller_names names = connection->names->names;
+    names.user = user;
+    names.agent = agent;
+    if (connection->account == NULL)
         connection->account = ledger_connect(accounting->ledger, &names, connection);
-    } else if (!ledger_identify(accounting->ledger, connection->account, user, agent)) {
-        return;
-    }
-    user = ledger_caller(connection->account)->names.user;
+    else
+        ledger_rename(accounting->ledger, connection->account, &names);
+    connection->caller = ledger_caller(connection->account);
+    user = connection->caller->names.user;
     buf_clear(&connection->token);
     pthread_mutex_lock(&accounting->users);
     memcpy(connection->user, user.data, user.size);
@@ -30,9 +30,19 @@ static void name_connection(struct accounting *accounting, struct connection *co
     pthread_mutex_unlock(&accounting->users);
 }
 
+/* The agent is cut off already. */
+static inline void name_connection(struct accounting *accounting, struct connection *connection,
+                                   struct bytes user, struct bytes agent)
+{
+    const struct caller *known = connection->caller;
+    if (known == NULL || !bytes_equal(known->names.user, caller_cut(user)) ||
+        !bytes_equal(known->names.agent, agent))
+        rename_connection(accounting, connection, user, agent);
+}
+
 static struct bytes latest_user(const struct connection *connection)
 {
-    return connection->account == NULL ? BYTES_EMPTY : ledger_caller(connection->account)->names.user;
+    return connection->caller == NULL ? BYTES_EMPTY : connection->caller->names.user;
 }
 
 static void name_by_user(struct accounting *accounting, struct connection *connection,
@@ -46,8 +56,9 @@ static void name_by_user(struct accounting *accounting, struct connection *conne
 
 /* The connection remembers its token. That saves looking it up, and names the user even if the request has ended
  * the token. */
-static void name_by_identity(struct accounting *accounting, struct node *node, struct connection *connection,
-                             const struct node_identity *identity, struct bytes agent)
+static inline void name_by_identity(struct accounting *accounting, struct node *node,
+                                    struct connection *connection, const struct node_identity *identity,
+                                    struct bytes agent)
 {
     if (identity->kind == NODE_IDENTITY_NONE)
         name_connection(accounting, connection, BYTES_EMPTY, agent);
@@ -280,7 +291,7 @@ static bool find_author(struct accounting *accounting, const struct node_effect 
     if (connection == NULL) return effect->kind == NODE_APPLY_COMPACTION;
     if (accounting_ends_on_loop(origin->method)) return false;
     name_by_user(accounting, connection, &request->identity, effect->user, origin->agent);
-    *author = (struct unawaited){.method = origin->method, .caller = ledger_caller(connection->account)};
+    *author = (struct unawaited){.method = origin->method, .caller = connection->caller};
     if (effect->kind == NODE_APPLY_LEASE_GRANT && effect->lease != 0)
         ledger_lease_granted(accounting->ledger, connection->account, effect->lease);
     return true;
@@ -363,9 +374,12 @@ static void on_watch_request(void *context, struct node *node, const struct node
                                      });
 }
 
-void accounting_stream_sent(struct accounting_stream *stream, size_t bytes)
+void accounting_stream_sent(struct accounting_stream *stream, const struct watch_message *message)
 {
-    if (stream->account != NULL) ledger_stream_sent(stream->accounting->ledger, stream->account, bytes);
+    if (stream->account == NULL) return;
+    /* The entry of a new event has just told the time. */
+    if (message->is_history) ledger_advance(stream->accounting->ledger, clock_monotonic());
+    ledger_stream_sent(stream->accounting->ledger, stream->account, message->size);
 }
 
 void accounting_stream_close(struct accounting_stream *stream)
@@ -397,7 +411,7 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
         name_by_identity(accounting, node, connection, end->identity, note->agent);
     else
         name_connection(accounting, connection, latest_user(connection), note->agent);
-    struct caller *caller = ledger_caller(connection->account);
+    struct caller *caller = connection->caller;
     bool is_stream_closed = end->code == GRPC_CANCELED && api_method(end->method)->kind != GRPC_UNARY;
     const struct cost cost = {{
         [COST_CALLS] = 1,
@@ -460,7 +474,8 @@ static void answer(void *context, struct node *node, const struct node_request *
         struct killing killing = {.request = request->message,
                                   .asker = origin->connection,
                                   .response = response};
-        ledger_match(accounting->ledger, killing.request->target, kill_connection, &killing);
+        killing.response->client =
+            ledger_match(accounting->ledger, killing.request->target, kill_connection, &killing, arena);
     }
     message_pack(out, response);
     arena_free(arena);

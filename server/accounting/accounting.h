@@ -21,6 +21,7 @@
 struct accounting;
 struct engine;
 struct ledger_stream;
+struct watch_message;
 
 /* `audit` is borrowed, and may be NULL. */
 struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
@@ -75,7 +76,7 @@ void accounting_stream_init(struct accounting_stream *stream, struct accounting 
                             const struct grpc_call *call);
 void accounting_stream_deinit(struct accounting_stream *stream);
 /* Node thread. Close it before `watches`. */
-void accounting_stream_sent(struct accounting_stream *stream, size_t bytes);
+void accounting_stream_sent(struct accounting_stream *stream, const struct watch_message *message);
 void accounting_stream_close(struct accounting_stream *stream);
 
 #endif

@@ -26,6 +26,7 @@ struct connection {
 
     /* Node thread. */
     struct ledger_connection *account; /* NULL until its first request */
+    struct caller *caller;             /* the account's */
     struct buf token;                  /* the simple token that stands for the account's user; or empty */
 
     atomic_bool is_killed;

@@ -108,8 +108,11 @@ static void log_call(struct grpc_call *call, enum grpc_code code, struct bytes t
 /* ---- the methods ---- */
 
 static const struct grpc_method *server_of(const struct api_method *method, enum api_method_id id,
-                                           bool has_owners)
+                                           const struct proxy_config *config)
 {
+    bool has_owners = *config->leasing_prefix != '\0';
+    /* It would show the keys and clients of other namespaces. */
+    if (*config->prefix != '\0' && strcmp(method->service, "cetcdpb.Clients") == 0) return NULL;
     bool writes = id == API_METHOD_PUT || id == API_METHOD_DELETE_RANGE || id == API_METHOD_TXN;
     if (writes && has_owners) return &proxy_guarded_write;
     if (id == API_METHOD_WATCH) return &proxy_watch;
@@ -117,7 +120,7 @@ static const struct grpc_method *server_of(const struct api_method *method, enum
     return method->kind == GRPC_BIDI ? NULL : &proxy_forward;
 }
 
-static const struct grpc_method *const *make_methods(bool has_owners, size_t *count)
+static const struct grpc_method *const *make_methods(const struct proxy_config *config, size_t *count)
 {
     static enum api_method_id ids[API_METHOD_COUNT];
     static struct grpc_method rows[API_METHOD_COUNT];
@@ -125,7 +128,7 @@ static const struct grpc_method *const *make_methods(bool has_owners, size_t *co
     *count = 0;
     for (unsigned id = 0; id < API_METHOD_COUNT; id++) {
         const struct api_method *method = api_method(id);
-        const struct grpc_method *server = server_of(method, id, has_owners);
+        const struct grpc_method *server = server_of(method, id, config);
         if (server == NULL) continue;
         ids[id] = id;
         rows[id] = *server;
@@ -266,7 +269,7 @@ struct error *proxy_run(const struct proxy_config *config)
     proxy.logger = config->logger;
     proxy.prefix = bytes_from_string(config->prefix);
     proxy.keeps_order = config->keeps_order;
-    proxy.methods = make_methods(*config->leasing_prefix != '\0', &proxy.method_count);
+    proxy.methods = make_methods(config, &proxy.method_count);
     TRY(client_new(proxy.loop, &config->members, &proxy.client));
     proxy.cache = read_cache_new();
     proxy.feeds = feeds_new(proxy.loop, proxy.client, proxy.prefix);

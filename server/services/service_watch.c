@@ -143,7 +143,7 @@ void service_watch_on_message(void *context, struct watch_message *message)
     if (message->kind == WATCH_ANSWER) name_user(session);
     if (message->is_history) session->naming = NULL;
     add_pending(session, events_in(message));
-    accounting_stream_sent(&session->account, message->size);
+    accounting_stream_sent(&session->account, message);
     if (mailbox_put(&session->messages, &message->mail)) loop_post(session->loop, &session->wake);
 }
 

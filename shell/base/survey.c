@@ -1,7 +1,5 @@
 #include "shell/base/survey.h"
 
-#include "shell/base/endpoints.h"
-
 #include <inttypes.h>
 #include <pthread.h>
 
@@ -25,10 +23,10 @@ static void *make_call(void *context)
     return NULL;
 }
 
-static void make_calls(struct shell *shell, struct call *calls, size_t count, int64_t timeout)
+static void make_calls(struct survey *survey, struct call *calls, size_t count, int64_t timeout)
 {
     for (size_t i = 0; i < count; i++) {
-        calls[i].client = shell->client;
+        calls[i].client = survey->client;
         calls[i].options.deadline = client_deadline_after(timeout);
         calls[i].arena = arena_new();
         calls[i].has_thread = pthread_create(&calls[i].thread, NULL, make_call, &calls[i]) == 0;
@@ -36,7 +34,7 @@ static void make_calls(struct shell *shell, struct call *calls, size_t count, in
     }
     for (size_t i = 0; i < count; i++) {
         if (calls[i].has_thread) pthread_join(calls[i].thread, NULL);
-        arena_adopt(shell->arena, calls[i].arena);
+        arena_adopt(survey->arena, calls[i].arena);
     }
 }
 
@@ -73,32 +71,36 @@ static void *grown(const void *items, size_t count, size_t size, struct arena *a
     return count == 0 ? more : memcpy(more, items, count * size);
 }
 
-static void add_failure(struct shell *shell, struct survey *survey, struct survey_failure failure)
+static void add_failure(struct survey *survey, struct survey_failure failure)
 {
-    survey->failures = grown(survey->failures, survey->failure_count, sizeof(failure), shell->arena);
+    survey->failures = grown(survey->failures, survey->failure_count, sizeof(failure), survey->arena);
     survey->failures[survey->failure_count++] = failure;
 }
 
 /* `member`: who should have answered; 0: anyone. */
-static void take_result(struct shell *shell, struct survey *survey, const struct call *call, uint64_t member)
+static void take_result(struct survey *survey, const struct call *call, uint64_t member)
 {
     struct survey_failure failure = {.endpoint = call->options.endpoint, .code = GRPC_UNAVAILABLE};
     if (call->error != NULL) {
         failure.code = call->error->code;
-        failure.text = endpoints_error_text(shell, call->error);
-        add_failure(shell, survey, failure);
+        struct buf text = {0};
+        client_error_format(&text, call->error);
+        failure.text = arena_string(survey->arena, buf_bytes(&text));
+        buf_deinit(&text);
+        client_error_free(call->error);
+        add_failure(survey, failure);
         return;
     }
     Etcdserverpb__ResponseHeader header = header_of(call->response);
     if (member != 0 &&
         (header.member_id != member || header.cluster_id != header_of(&survey->members->base).cluster_id)) {
         failure.text =
-            arena_printf(shell->arena, "%s advertises this address, but another member answers there",
-                         survey_member_name(survey, member, shell->arena));
-        add_failure(shell, survey, failure);
+            arena_printf(survey->arena, "%s advertises this address, but another member answers there",
+                         survey_member_name(survey, member, survey->arena));
+        add_failure(survey, failure);
     } else if (!has_answered(survey, header.member_id)) {
-        survey->responses = grown(survey->responses, survey->count, sizeof(void *), shell->arena);
-        survey->endpoints = grown(survey->endpoints, survey->count, sizeof(void *), shell->arena);
+        survey->responses = grown(survey->responses, survey->count, sizeof(void *), survey->arena);
+        survey->endpoints = grown(survey->endpoints, survey->count, sizeof(void *), survey->arena);
         survey->responses[survey->count] = call->response;
         survey->endpoints[survey->count++] = call->options.endpoint;
     }
@@ -109,29 +111,29 @@ static struct call call_of(const struct survey_question *question, const char *e
     return (struct call){.rpc = question->rpc, .request = question->request, .options.endpoint = endpoint};
 }
 
-static void ask_given(struct shell *shell, const struct survey_question *question, struct survey *survey)
+static void ask_given(const struct survey_question *question, struct survey *survey)
 {
     static const Etcdserverpb__MemberListRequest list = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    size_t count = blocking_endpoint_count(shell->client);
-    struct call *calls = arena_alloc(shell->arena, (count + 1) * sizeof(*calls));
-    for (size_t i = 0; i < count; i++) calls[i] = call_of(question, blocking_endpoint(shell->client, i));
+    size_t count = blocking_endpoint_count(survey->client);
+    struct call *calls = arena_alloc(survey->arena, (count + 1) * sizeof(*calls));
+    for (size_t i = 0; i < count; i++) calls[i] = call_of(question, blocking_endpoint(survey->client, i));
     calls[count] = (struct call){.rpc = CLIENT_MEMBER_LIST, .request = &list.base};
-    make_calls(shell, calls, count + 1, question->timeout);
-    for (size_t i = 0; i < count; i++) take_result(shell, survey, &calls[i], 0);
+    make_calls(survey, calls, count + 1, question->timeout);
+    for (size_t i = 0; i < count; i++) take_result(survey, &calls[i], 0);
     if (calls[count].error == NULL) {
         survey->members = (const void *)calls[count].response;
     } else if (survey->failure_count > 0 || question->only_given) {
         client_error_free(calls[count].error);
     } else {
         calls[count].options.endpoint = "the other members";
-        take_result(shell, survey, &calls[count], 0);
+        take_result(survey, &calls[count], 0);
     }
 }
 
-static void ask_others(struct shell *shell, const struct survey_question *question, struct survey *survey)
+static void ask_others(const struct survey_question *question, struct survey *survey)
 {
-    struct call *calls = arena_alloc(shell->arena, survey->members->n_members * sizeof(*calls));
-    uint64_t *ids = arena_alloc(shell->arena, survey->members->n_members * sizeof(*ids));
+    struct call *calls = arena_alloc(survey->arena, survey->members->n_members * sizeof(*calls));
+    uint64_t *ids = arena_alloc(survey->arena, survey->members->n_members * sizeof(*ids));
     size_t count = 0;
     for (size_t i = 0; i < survey->members->n_members; i++) {
         const Etcdserverpb__Member *member = survey->members->members[i];
@@ -141,18 +143,18 @@ static void ask_others(struct shell *shell, const struct survey_question *questi
         ids[count] = member->id;
         calls[count++] = call_of(question, member->clienturls[0]);
     }
-    make_calls(shell, calls, count, question->timeout);
-    for (size_t i = 0; i < count; i++) take_result(shell, survey, &calls[i], ids[i]);
+    make_calls(survey, calls, count, question->timeout);
+    for (size_t i = 0; i < count; i++) take_result(survey, &calls[i], ids[i]);
 }
 
-struct survey survey_members(struct shell *shell, const struct survey_question *question)
+struct survey survey_members(struct blocking_client *client, const struct survey_question *question,
+                             struct arena *arena)
 {
-    struct survey survey = {0};
-    ask_given(shell, question, &survey);
-    bool is_forbidden =
-        survey.count == 0 && survey.failure_count > 0 && survey.failures[0].code == GRPC_PERMISSION_DENIED;
-    if (survey.members != NULL && !question->only_given && !is_forbidden)
-        ask_others(shell, question, &survey);
+    struct survey survey = {.client = client, .arena = arena};
+    ask_given(question, &survey);
+    enum grpc_code code = survey.count == 0 ? survey.failures[0].code : GRPC_OK;
+    bool is_futile = code == GRPC_PERMISSION_DENIED || code == GRPC_UNIMPLEMENTED;
+    if (survey.members != NULL && !question->only_given && !is_futile) ask_others(question, &survey);
     return survey;
 }
 

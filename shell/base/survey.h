@@ -7,7 +7,9 @@
 #ifndef SHELL_BASE_SURVEY_H
 #define SHELL_BASE_SURVEY_H
 
-#include "shell/base/shell.h"
+#include "client/blocking.h"
+
+#include "rpc.pb-c.h"
 
 struct survey_question {
     enum client_rpc rpc; /* its response begins with a header */
@@ -21,9 +23,10 @@ struct survey_failure {
     enum grpc_code code;
 };
 
-/* The memory is in the shell's arena. */
 struct survey {
-    size_t count; /* of the members that have answered, each once */
+    struct blocking_client *client;
+    struct arena *arena; /* has the rest */
+    size_t count;        /* of the members that have answered, each once */
     void **responses;
     const char **endpoints;
     size_t failure_count;
@@ -31,8 +34,9 @@ struct survey {
     const Etcdserverpb__MemberListResponse *members; /* NULL: unknown */
 };
 
-/* The shell's client must be open. */
-struct survey survey_members(struct shell *shell, const struct survey_question *question);
+/* The result has an answer or a failure at least. */
+struct survey survey_members(struct blocking_client *client, const struct survey_question *question,
+                             struct arena *arena);
 /* The member's name, or else its id. */
 const char *survey_member_name(const struct survey *survey, uint64_t id, struct arena *arena);
 

@@ -64,12 +64,12 @@ static void write_aligned(struct buf *out, const struct table *table, const char
 {
     size_t widths[COLUMNS_MAX] = {0};
     for (size_t i = 0; i < count; i++) {
-        size_t width = print_width(bytes_from_string(cells[i]));
+        size_t width = print_text_width(bytes_from_string(cells[i]));
         if (width > widths[i % table->columns]) widths[i % table->columns] = width;
     }
     for (size_t i = 0; i < count; i++) {
         size_t column = i % table->columns;
-        int space = (int)(widths[column] - print_width(bytes_from_string(cells[i])));
+        int space = (int)(widths[column] - print_text_width(bytes_from_string(cells[i])));
         bool is_last = column + 1 == table->columns, is_right = table->is_right[column];
         buf_printf(out, "%*s%s%*s%s", is_right ? space : 0, "", cells[i], is_right || is_last ? 0 : space, "",
                    is_last ? "\n" : "  ");

@@ -41,11 +41,12 @@ static int ask(struct shell *shell, const struct invocation *line, enum client_r
 {
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
-    *survey =
-        survey_members(shell, &(struct survey_question){.rpc = rpc,
-                                                        .request = request,
-                                                        .timeout = shell->command_timeout,
-                                                        .only_given = !flag_bool(&line->flags, "cluster")});
+    *survey = survey_members(shell->client,
+                             &(struct survey_question){.rpc = rpc,
+                                                       .request = request,
+                                                       .timeout = shell->command_timeout,
+                                                       .only_given = !flag_bool(&line->flags, "cluster")},
+                             shell->arena);
     if (survey->count == 0) return shell_fail(shell, SHELL_FAILED, "%s", explain(&survey->failures[0]));
     for (size_t i = 0; i < survey->failure_count; i++)
         shell_print_error(shell, "Failed to ask %s (%s)\n", survey->failures[i].endpoint,
@@ -218,6 +219,21 @@ static uint64_t connections_at(const struct survey *survey, size_t member)
     return ((const Cetcdpb__ClientKillResponse *)survey->responses[member])->connections;
 }
 
+static bool confirm_kill(struct shell *shell, const struct survey *survey, const char *target, uint64_t count)
+{
+    struct buf name = {0}, visible = {0};
+    for (size_t i = 0; i < survey->count && name.size == 0; i++) {
+        const Cetcdpb__Caller *client = ((const Cetcdpb__ClientKillResponse *)survey->responses[i])->client;
+        if (client != NULL) summary_write_caller(&name, client);
+    }
+    print_visible(&visible, name.size > 0 ? buf_bytes(&name) : bytes_from_string(target));
+    bool yes = shell_confirm(shell, "Close %" PRIu64 " connection%s of %s?", count, count == 1 ? "" : "s",
+                             buf_string(&visible));
+    buf_deinit(&name);
+    buf_deinit(&visible);
+    return yes;
+}
+
 static int run_kill(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__ClientKillRequest request = CETCDPB__CLIENT_KILL_REQUEST__INIT;
@@ -236,9 +252,7 @@ static int run_kill(struct shell *shell, const struct invocation *line)
             shell, SHELL_FAILED,
             "\"%s\" is not the id or the address of a connected client; `client list` shows them",
             request.target);
-    if (!shell_confirm(shell, "Close %" PRIu64 " connection%s of %s?", found, found == 1 ? "" : "s",
-                       request.target))
-        return SHELL_FAILED;
+    if (!confirm_kill(shell, &survey, request.target, found)) return SHELL_FAILED;
     request.dry_run = false;
     for (size_t i = 0; i < survey.count; i++) {
         ProtobufCMessage *response;

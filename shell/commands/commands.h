@@ -17,6 +17,8 @@ extern const struct command command_lock, command_elect, command_make_mirror, co
 extern const struct command command_export, command_import, command_diff;
 /* command_du.c */
 extern const struct command command_du;
+/* command_client.c */
+extern const struct command command_client, command_slow_log;
 /* command_diagnose.c */
 extern const struct command command_diagnose, command_bundle;
 /* command_auth.c */

@@ -190,7 +190,7 @@ enum {
     WRAP_WIDTH = 30,      /* longer cells are wrapped at blanks */
 };
 
-static size_t display_width(struct bytes text)
+size_t print_text_width(struct bytes text)
 {
     size_t width = 0;
     while (text.size > 0) {
@@ -225,7 +225,7 @@ static void wrap_cell(const char *cell, struct cell_lines *wrapped)
 {
     struct bytes rest = bytes_from_string(cell);
     wrapped->count = 0;
-    if (display_width(rest) <= WRAP_WIDTH) {
+    if (print_text_width(rest) <= WRAP_WIDTH) {
         wrapped->lines[wrapped->count++] = rest;
         return;
     }
@@ -233,8 +233,8 @@ static void wrap_cell(const char *cell, struct cell_lines *wrapped)
     for (struct bytes word = next_word(&rest); word.size > 0; word = next_word(&rest)) {
         struct bytes longer =
             bytes_of(line.data, line.data == NULL ? 0 : (size_t)(word.data + word.size - line.data));
-        bool fits =
-            line.data == NULL || display_width(longer) <= WRAP_WIDTH || wrapped->count + 1 == TABLE_LINES_MAX;
+        bool fits = line.data == NULL || print_text_width(longer) <= WRAP_WIDTH ||
+                    wrapped->count + 1 == TABLE_LINES_MAX;
         if (!fits) wrapped->lines[wrapped->count++] = line;
         line = fits && line.data != NULL ? longer : word;
     }
@@ -262,7 +262,7 @@ static void write_header(struct buf *out, size_t columns, const char *const *hea
 {
     for (size_t column = 0; column < columns; column++) {
         struct bytes text = bytes_from_string(header[column]);
-        size_t space = widths[column] - display_width(text);
+        size_t space = widths[column] - print_text_width(text);
         write_padded(out, text, space / 2, space - space / 2);
     }
     buf_append_string(out, "|\n");
@@ -276,7 +276,7 @@ static void write_row(struct buf *out, size_t columns, const struct cell_lines *
     for (size_t i = 0; i < height; i++) {
         for (size_t column = 0; column < columns; column++) {
             struct bytes text = i < cells[column].count ? cells[column].lines[i] : BYTES_EMPTY;
-            write_padded(out, text, widths[column] - display_width(text), 0);
+            write_padded(out, text, widths[column] - print_text_width(text), 0);
         }
         buf_append_string(out, "|\n");
     }
@@ -286,7 +286,7 @@ static size_t widest(const char *const *texts, size_t count)
 {
     size_t width = 0;
     for (size_t i = 0; i < count; i++) {
-        size_t own = display_width(bytes_from_string(texts[i]));
+        size_t own = print_text_width(bytes_from_string(texts[i]));
         if (own > width) width = own;
     }
     return width;
@@ -305,11 +305,11 @@ static bool write_turned(struct buf *out, size_t columns, const char *const *hea
     }
     if (whole > limit) return false;
     for (size_t column = 0; column < columns; column++) {
-        size_t space = names - display_width(bytes_from_string(header[column]));
+        size_t space = names - print_text_width(bytes_from_string(header[column]));
         buf_printf(out, "%s%*s", header[column], (int)space, "");
         for (size_t row = 0; row < rows; row++) {
             const char *cell = cells[row * columns + column];
-            space = row + 1 < rows ? widths[row] - display_width(bytes_from_string(cell)) : 0;
+            space = row + 1 < rows ? widths[row] - print_text_width(bytes_from_string(cell)) : 0;
             buf_printf(out, "%s%s%*s", row == 0 ? " | " : "  ", cell, (int)space, "");
         }
         buf_append_byte(out, '\n');
@@ -329,7 +329,7 @@ static void write_records(struct buf *out, size_t columns, const char *const *he
         while (out->size - start < RULE) buf_append_byte(out, '-');
         buf_append_byte(out, '\n');
         for (size_t column = 0; column < columns; column++) {
-            size_t own = display_width(bytes_from_string(header[column]));
+            size_t own = print_text_width(bytes_from_string(header[column]));
             buf_printf(out, "%s%*s | %s\n", header[column], (int)(width - own), "",
                        cells[row * columns + column]);
         }
@@ -344,12 +344,12 @@ void print_table(struct print_target *target, size_t columns, const char *const 
     struct buf *out = target->out;
     size_t widths[TABLE_COLUMNS_MAX] = {0};
     for (size_t column = 0; column < columns; column++)
-        widths[column] = display_width(bytes_from_string(header[column]));
+        widths[column] = print_text_width(bytes_from_string(header[column]));
     struct cell_lines *wrapped = mem_zalloc(rows * columns + 1, sizeof(*wrapped));
     for (size_t i = 0; i < rows * columns; i++) {
         wrap_cell(cells[i], &wrapped[i]);
         for (size_t line = 0; line < wrapped[i].count; line++) {
-            size_t width = display_width(wrapped[i].lines[line]);
+            size_t width = print_text_width(wrapped[i].lines[line]);
             if (width > widths[i % columns]) widths[i % columns] = width;
         }
     }

@@ -1,10 +1,12 @@
 /* Commands of the interactive shell about keys: listing, earlier values, editing. */
 #include "shell/repl/completions.h"
 
+#include "accounting/summary.h"
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/base/survey.h"
 #include "shell/base/values.h"
 #include "shell/present/difference.h"
 #include "shell/present/present_value.h"
@@ -166,7 +168,38 @@ static void format_version(struct repl *repl, struct buf *line, const Mvccpb__Ke
     buf_append_byte(line, '\n');
 }
 
-static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvccpb__Event *before)
+/* Only our members know them, and only tell root. Any other answer just leaves them out. */
+static struct survey ask_for_authors(struct repl *repl, const struct history *history)
+{
+    enum { NEWEST = 1000 };
+    Cetcdpb__AuthorsRequest request = CETCDPB__AUTHORS_REQUEST__INIT;
+    if (history->count == 0) return (struct survey){0};
+    request.revisions = arena_alloc(history->arena, NEWEST * sizeof(*request.revisions));
+    for (size_t i = history->count; i-- > 0 && request.n_revisions < NEWEST;)
+        request.revisions[request.n_revisions++] = history->events[i]->kv->mod_revision;
+    const struct survey_question question = {.rpc = CLIENT_AUTHORS,
+                                             .request = &request.base,
+                                             .timeout = SECOND};
+    return survey_members(repl->shell->session, &question, history->arena);
+}
+
+/* Prints an event's text, with its author at the end of the first line. */
+static void print_with_author(struct repl *repl, const char *text, const struct survey *authors,
+                              int64_t revision)
+{
+    struct buf author = {0}, visible = {0};
+    size_t first = strcspn(text, "\n");
+    if (summary_write_author(&author, (void *)authors->responses, authors->count, revision)) {
+        buf_append_string(&visible, text[first - 1] == ' ' ? "by " : "   by ");
+        print_visible(&visible, buf_bytes(&author));
+    }
+    repl_print(repl, "%.*s%s%s", (int)first, text, buf_string(&visible), text + first);
+    buf_deinit(&author);
+    buf_deinit(&visible);
+}
+
+static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvccpb__Event *before,
+                       const struct survey *authors)
 {
     struct buf line = {0};
     const Mvccpb__KeyValue *kv = event->kv;
@@ -179,7 +212,7 @@ static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvcc
         buf_printf(&line, "  version %lld   ", (long long)kv->version);
         format_version(repl, &line, kv, follows ? before->kv : NULL);
     }
-    repl_print(repl, "%s", buf_string(&line));
+    print_with_author(repl, buf_string(&line), authors, kv->mod_revision);
     buf_deinit(&line);
 }
 
@@ -188,8 +221,9 @@ int repl_show_history(struct repl *repl, const struct words *words)
     if (words->count != 2) return repl_fail(repl, "\\history needs a key");
     struct history history = {.arena = arena_new()};
     struct client_error *error = collect(repl, words->items[1], &history);
+    const struct survey authors = ask_for_authors(repl, &history);
     for (size_t i = history.count; i-- > 0;)
-        show_event(repl, history.events[i], i > 0 ? history.events[i - 1] : NULL);
+        show_event(repl, history.events[i], i > 0 ? history.events[i - 1] : NULL, &authors);
     if (error != NULL)
         repl_fail_call(repl, error);
     else if (history.count == 0)

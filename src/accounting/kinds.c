@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "base/duration.h"
 
+#include <endian.h>
 #include <stdlib.h>
 
 enum { LEVELS_MAX = 3, NAME_HEAD = 2 };
@@ -36,12 +37,27 @@ static size_t size_of_levels(struct bytes key, size_t most, size_t *levels)
     return size;
 }
 
+/* Looks at eight bytes at a time, because it runs for every request. */
+static size_t size_before_digit(struct bytes key)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101), high = ones * 0x80;
+    size_t size = 0;
+    for (uint64_t word; size + sizeof(word) <= key.size; size += sizeof(word)) {
+        memcpy(&word, key.data + size, sizeof(word));
+        word = le64toh(word) ^ ones * '0'; /* a digit is now below 10 */
+        uint64_t digits = ~(((word & ~high) + ones * (0x80 - 10)) | word) & high;
+        if (digits != 0) return size + (size_t)__builtin_ctzll(digits) / 8;
+    }
+    while (size < key.size && (key.data[size] < '0' || key.data[size] > '9')) size++;
+    return size;
+}
+
 struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end)
 {
     size_t levels, shared = shared_size(key, range_end);
     key.size = shared < KIND_PREFIX_MAX ? shared : KIND_PREFIX_MAX;
     size_t size = size_of_levels(key, LEVELS_MAX, &levels);
-    while (levels == 0 && size < key.size && (key.data[size] < '0' || key.data[size] > '9')) size++;
+    if (levels == 0) size = size_before_digit(key);
     return (struct kind){.method = method, .has_keys = true, .prefix = bytes_of(key.data, size)};
 }
 

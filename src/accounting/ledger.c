@@ -175,24 +175,25 @@ void ledger_disconnect(struct ledger *ledger, struct ledger_connection *connecti
     free(connection);
 }
 
-bool ledger_identify(struct ledger *ledger, struct ledger_connection *connection, struct bytes user,
-                     struct bytes agent)
+void ledger_rename(struct ledger *ledger, struct ledger_connection *connection,
+                   const struct caller_names *names)
 {
-    const struct caller_names *known = &connection->caller->names;
-    if (bytes_equal(known->user, caller_cut(user)) && bytes_equal(known->agent, caller_cut(agent)))
-        return false;
-    struct caller_names names = *known;
-    names.user = user;
-    names.agent = agent;
     struct caller *former = leave(ledger, connection);
-    join(ledger, connection, &names);
+    join(ledger, connection, names);
     caller_unref(former);
-    return true;
 }
 
 struct caller *ledger_caller(const struct ledger_connection *connection)
 {
     return connection->caller;
+}
+
+static inline void meter_all(struct kind_row *row, struct ledger_connection *connection,
+                             struct ledger_client *client, int64_t second, struct cost cost)
+{
+    meter_add(&row->meter, second, &cost);
+    meter_add(&connection->meter, second, &cost);
+    meter_add(&client->meter, second, &cost);
 }
 
 void ledger_count(struct ledger *ledger, struct ledger_connection *connection, const struct kind *kind,
@@ -204,9 +205,7 @@ void ledger_count(struct ledger *ledger, struct ledger_connection *connection, c
         connection->row = ledger_row(ledger, client, kind);
         connection->generation = client->kinds.generation;
     }
-    meter_add(&connection->row->meter, ledger->second, cost);
-    meter_add(&connection->meter, ledger->second, cost);
-    meter_add(&client->meter, ledger->second, cost);
+    meter_all(connection->row, connection, client, ledger->second, *cost);
 }
 
 /* ---- leases ---- */
@@ -244,9 +243,8 @@ static void meter_stream(struct ledger *ledger, struct ledger_stream *stream)
 {
     const struct cost cost = {{[COST_BYTES_OUT] = stream->unmetered}};
     if (stream->unmetered == 0) return;
-    meter_add(&ledger_row(ledger, stream->client, &stream->kind)->meter, ledger->second, &cost);
-    meter_add(&stream->connection->meter, ledger->second, &cost);
-    meter_add(&stream->client->meter, ledger->second, &cost);
+    meter_all(ledger_row(ledger, stream->client, &stream->kind), stream->connection, stream->client,
+              ledger->second, cost);
     stream->unmetered = 0;
     LIST_REMOVE(stream, unmetered_link);
 }

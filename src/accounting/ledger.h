@@ -40,10 +40,10 @@ struct ledger_connection *ledger_connect(struct ledger *ledger, const struct cal
     __attribute__((returns_nonnull, warn_unused_result));
 /* Close its streams first. */
 void ledger_disconnect(struct ledger *ledger, struct ledger_connection *connection);
-/* Says who makes the connection's next requests. Returns true if that is somebody else than before. */
-bool ledger_identify(struct ledger *ledger, struct ledger_connection *connection, struct bytes user,
-                     struct bytes agent);
-/* Borrowed until the next ledger_identify. */
+/* Somebody else makes its next requests. */
+void ledger_rename(struct ledger *ledger, struct ledger_connection *connection,
+                   const struct caller_names *names);
+/* Borrowed until the next ledger_rename. */
 struct caller *ledger_caller(const struct ledger_connection *connection);
 void ledger_count(struct ledger *ledger, struct ledger_connection *connection, const struct kind *kind,
                   const struct cost *cost);
@@ -72,8 +72,9 @@ void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, siz
 /* Fills in all but the header. */
 void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *request, struct arena *arena,
                  Cetcdpb__ClientListResponse *response);
-/* Calls `visit` once with the owner of each connection that ClientKillRequest.target means. */
-void ledger_match(struct ledger *ledger, const char *target, void (*visit)(void *context, void *owner),
-                  void *context);
+/* Calls `visit` once with the owner of each connection that ClientKillRequest.target means. Returns the client
+ * if the target is its id, in `arena`; otherwise NULL. */
+Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
+                              void (*visit)(void *context, void *owner), void *context, struct arena *arena);
 
 #endif

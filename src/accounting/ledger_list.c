@@ -129,6 +129,13 @@ static void list_leases(const struct listing *listing, const struct ledger_clien
         message->leases[message->n_leases++] = lease->id;
 }
 
+static Cetcdpb__Caller *name_of(const struct ledger_client *client, struct arena *arena)
+{
+    Cetcdpb__Caller *caller = caller_to_message(client->caller, arena);
+    caller->address = caller_printable(client->caller->names.host, arena);
+    return caller;
+}
+
 static Cetcdpb__Client *client_to_message(const struct listing *listing, const struct ledger_client *client)
 {
     const struct ledger *ledger = listing->ledger;
@@ -137,8 +144,7 @@ static Cetcdpb__Client *client_to_message(const struct listing *listing, const s
     struct load load = meter_load(&client->meter, ledger->now);
     bool in_detail = *listing->request->id != '\0';
     message->id = arena_string(arena, bytes_from_string(client->id));
-    message->caller = caller_to_message(client->caller, arena);
-    message->caller->address = caller_printable(client->caller->names.host, arena);
+    message->caller = name_of(client, arena);
     message->load = load_to_message(&load, arena);
     message->connection_count = client->connection_count;
     message->idle_seconds = (uint64_t)(ledger->second - client->meter.second);
@@ -208,14 +214,16 @@ void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *reques
 
 /* ---- searching ---- */
 
-void ledger_match(struct ledger *ledger, const char *target, void (*visit)(void *context, void *owner),
-                  void *context)
+Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
+                              void (*visit)(void *context, void *owner), void *context, struct arena *arena)
 {
+    Cetcdpb__Caller *found = NULL;
     struct bytes wanted = bytes_from_string(target);
     struct ledger_connection *connection;
     const struct ledger_stream *stream;
     ledger->searches++;
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
+        if (strcmp(client->id, target) == 0) found = name_of(client, arena);
         bool is_meant = strcmp(client->id, target) == 0 || bytes_equal(client->caller->names.host, wanted);
         LIST_FOREACH (connection, &client->connections, link)
             if (is_meant || bytes_equal(connection->caller->names.address, wanted))
@@ -226,4 +234,5 @@ void ledger_match(struct ledger *ledger, const char *target, void (*visit)(void 
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next)
         LIST_FOREACH (connection, &client->connections, link)
             if (connection->matched_in == ledger->searches) visit(context, connection->owner);
+    return found;
 }

@@ -41,8 +41,9 @@ struct load {
     struct gauges now;
 };
 
-static inline void cost_add(struct cost *sum, const struct cost *cost)
+static inline void cost_add(struct cost *restrict sum, const struct cost *restrict cost)
 {
+#pragma GCC unroll 8
     for (size_t i = 0; i < COST_MEASURES; i++) sum->of[i] += cost->of[i];
 }
 

@@ -170,12 +170,23 @@ void summary_write_caller(struct buf *out, const Cetcdpb__Caller *caller)
     if (*caller->agent != '\0') buf_printf(out, " (%s)", caller->agent);
 }
 
-void summary_write_author(struct buf *out, const Cetcdpb__Author *author)
+bool summary_write_author(struct buf *out, Cetcdpb__AuthorsResponse *const *answers, size_t count,
+                          int64_t revision)
 {
-    if (author->lease_expired)
-        buf_append_string(out, "lease expired");
-    else if (author->caller != NULL)
-        summary_write_caller(out, author->caller);
+    const Cetcdpb__Caller *best = NULL;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < answers[i]->n_authors; k++) {
+            const Cetcdpb__Author *author = answers[i]->authors[k];
+            if (author->revision != revision) continue;
+            if (author->lease_expired) {
+                buf_append_string(out, "the expiry of its lease");
+                return true;
+            }
+            if (best == NULL || (*best->address == '\0' && author->caller != NULL)) best = author->caller;
+        }
+    }
+    if (best != NULL) summary_write_caller(out, best);
+    return best != NULL;
 }
 
 void summary_write_kind(struct buf *out, const Cetcdpb__RequestKind *kind, const char *ellipsis)

@@ -24,8 +24,9 @@ bool summary_stands_out(const Cetcdpb__Connection *connection, const Cetcdpb__Cl
 const char *summary_user(const Cetcdpb__Caller *caller);
 /* "alice at 10.0.0.7 (grpc-go/1.59.0)", without the parts that are unknown. */
 void summary_write_caller(struct buf *out, const Cetcdpb__Caller *caller);
-/* The same, or "lease expired". */
-void summary_write_author(struct buf *out, const Cetcdpb__Author *author);
+/* The same for who has made a revision, or "the expiry of its lease". Returns false if no answer knows it. */
+bool summary_write_author(struct buf *out, Cetcdpb__AuthorsResponse *const *answers, size_t count,
+                          int64_t revision);
 /* "Range /registry/pods/…" with `ellipsis` after the prefix, "Range (any key)", "LeaseGrant". */
 void summary_write_kind(struct buf *out, const Cetcdpb__RequestKind *kind, const char *ellipsis);
 /* "/a", "/a/…" for a prefix, "/a to /b", "from /a", "(all keys)". */

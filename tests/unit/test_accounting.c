@@ -62,6 +62,8 @@ static void a_prefix_has_up_to_three_levels_of_what_all_keys_share(void **state)
         {"service/web/1", "", "service/web/"},
         {"user:1234", "", "user:"},
         {"/key17", "", "/key"},
+        {"bench-key-000001", "", "bench-key-"},
+        {"/:\xb0\xb9.long-name9", "", "/:\xb0\xb9.long-name"},
         {"/", "0", "/"},
         {"a", "z", ""},
     };
@@ -165,7 +167,9 @@ static void count_match(void *context, void *owner)
 static size_t matches(struct ledger *ledger, const char *target)
 {
     size_t count = 0;
-    ledger_match(ledger, target, count_match, &count);
+    struct arena *arena = arena_new();
+    ledger_match(ledger, target, count_match, &count, arena);
+    arena_free(arena);
     return count;
 }
 

@@ -719,13 +719,13 @@ static void every_view_draws_at_any_size_and_changes_nothing(void **state)
 
 /* Words that mean the same action in different views. */
 static const char *const synonyms[][8] = {
-    {"delete", "revoke", "remove", "disarm", "end", NULL}, /* removes the selected item */
+    {"delete", "revoke", "disconnect", "remove", "disarm", "end", NULL}, /* removes the selected item */
     {"start", "first", NULL},
     {"end", "last", NULL},
-    {"open", "page", "member", "key", "next", "down", NULL}, /* Enter: opens the selected item */
+    {"open", "page", "member", "client", "key", "next", "down", NULL}, /* Enter: opens the selected item */
     {"back", "close", "left", NULL},
     {"mark", "page down", NULL}, /* Space: pages down in a text, where nothing can be marked */
-    {"open", "page", "member", "right", NULL},
+    {"open", "page", "member", "client", "right", NULL},
     {"watches", "watch", NULL},
 };
 

@@ -13,6 +13,7 @@
 struct inquiry {
     struct asker *asker;
     uint64_t id;                     /* id of the request */
+    uint64_t member;                 /* the serial of the one that is asked */
     enum key_request_kind asked_for; /* keys, users and roles */
     struct buf body;                 /* for users and roles: the name; for a change: a description */
     const char *conflict;            /* for a change: what it means if its comparison fails */
@@ -209,10 +210,40 @@ static void ask_auth(struct asker *asker, const struct key_request *request)
                 inquiry);
 }
 
+static void on_call(void *context, struct client_reply *reply)
+{
+    struct inquiry *inquiry = context;
+    struct asker *asker = inquiry->asker;
+    struct key_answer answer = {.id = inquiry->id, .kind = KEY_REQUEST_CALL, .now = clock_monotonic()};
+    answer.member = inquiry->member;
+    answer.message = reply->response;
+    if (reply->error != NULL) {
+        answer.error = failure_words(reply->error);
+        answer.code = reply->error->code;
+    }
+    inquiry_free(inquiry);
+    if (!asker->closed) asker->handler.on_answer(asker->handler.context, &answer);
+}
+
+static void ask_call(struct asker *asker, const struct key_request *request)
+{
+    const struct model_member *member = model_member_by_serial(asker->model, request->member);
+    if (member == NULL) return;
+    struct inquiry *inquiry = inquiry_new(asker);
+    struct client_call_options options = within(COLLECT_TIMEOUT_SECONDS);
+    inquiry->id = request->id;
+    inquiry->member = request->member;
+    options.endpoint = member->endpoint;
+    client_call(asker->client, (enum client_rpc)request->method, request->message, &options, on_call,
+                inquiry);
+}
+
 void asker_ask(struct asker *asker, const struct key_request *request)
 {
     if (request->kind == KEY_REQUEST_LEASE)
         ask_lease(asker, request);
+    else if (request->kind == KEY_REQUEST_CALL)
+        ask_call(asker, request);
     else if (request->kind == KEY_REQUEST_METRICS || request->kind == KEY_REQUEST_RAFT)
         ask_page(asker, request);
     else if (request->kind >= KEY_REQUEST_AUTH)

@@ -274,7 +274,7 @@ static const char *const harmless[] = {
     "get",        "watch",           "endpoint health",  "endpoint status", "endpoint hashkv", "member list",
     "alarm list", "version",         "lease timetolive", "lease list",      "user list",       "user get",
     "role list",  "role get",        "auth status",      "diagnose",        "options",         "help",
-    "completion", "snapshot status",
+    "completion", "snapshot status", "client list",      "client get",      "client requests", "slowlog",
 };
 
 static bool is_in(const char *const *list, size_t count, const char *path)

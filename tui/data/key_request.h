@@ -6,6 +6,7 @@
 #ifndef TUI_DATA_KEY_REQUEST_H
 #define TUI_DATA_KEY_REQUEST_H
 
+#include "api/method.h"
 #include "base/buf.h"
 
 #include "kv.pb-c.h"
@@ -17,6 +18,7 @@ enum key_request_kind {
     KEY_REQUEST_LEASE,   /* the remaining time of the lease `lease`, and its keys */
     KEY_REQUEST_METRICS, /* the metrics page of the member `member` */
     KEY_REQUEST_RAFT,    /* its variables, which include the state of raft */
+    KEY_REQUEST_CALL,    /* any call of `method` with `message`, at the member `member` */
     KEY_REQUEST_AUTH,    /* whether authentication is enabled */
     KEY_REQUEST_USERS,   /* the names of all users */
     KEY_REQUEST_ROLES,
@@ -34,6 +36,8 @@ struct key_request {
     int64_t revision;
     int64_t lease;
     uint64_t member; /* the member's serial in the model */
+    enum api_method_id method;
+    const ProtobufCMessage *message;
 };
 
 /* Borrowed for the call. */
@@ -53,7 +57,10 @@ struct key_answer {
     const ProtobufCBinaryData *keys;
     size_t key_count;
     struct bytes page; /* METRICS, RAFT */
-    /* For AUTH to ROLE: the response and the request that it answers. */
+    /* CALL: the member that was asked, and the code of the error. */
+    uint64_t member;
+    enum grpc_code code;
+    /* For CALL and AUTH to ROLE: the response and the request that it answers. */
     const ProtobufCMessage *message;
     struct bytes name;
 };

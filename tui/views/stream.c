@@ -1,10 +1,12 @@
 /* The user's streams with all events of their keys. As many streams are shown side by side as there is room
  * for. */
 #include "tui/data/stream.h"
+#include "accounting/summary.h"
 #include "shell/present/value_text.h"
 #include "triage/units.h"
 #include "tui/app/app.h"
 #include "tui/data/diff.h"
+#include "tui/data/poll.h"
 #include "tui/screen/table.h"
 
 #include <inttypes.h>
@@ -12,21 +14,20 @@
 
 enum {
     HEADER = 2,
-    PANE_HEADER = 2,   /* the name and the column titles */
-    PANE_WIDTH = 78,   /* minimum */
-    DETAIL_LEAST = 16, /* minimum height of a pane that shows details of the selected event */
-    START_SHOWN = 10,  /* columns that are always shown of the value's start */
-    HEAD_SHOWN = 10,   /* columns of unchanged text shown before a change */
+    PANE_HEADER = 2,     /* the name and the column titles */
+    PANE_WIDTH = 78,     /* minimum */
+    AUTHORS_WIDTH = 120, /* minimum for a column of authors */
+    DETAIL_LEAST = 16,   /* minimum height of a pane that shows details of the selected event */
+    START_SHOWN = 10,    /* columns that are always shown of the value's start */
+    HEAD_SHOWN = 10,     /* columns of unchanged text shown before a change */
 };
 
-enum column { COLUMN_TIME, COLUMN_REVISION, COLUMN_KIND, COLUMN_KEY, COLUMN_VALUE, COLUMNS };
+enum column { COLUMN_TIME, COLUMN_REVISION, COLUMN_KIND, COLUMN_KEY, COLUMN_AUTHOR, COLUMN_VALUE, COLUMNS };
 
 static const struct table_column columns[COLUMNS] = {
-    [COLUMN_TIME] = {"TIME", 8, 0, TABLE_LEFT, 1},
-    [COLUMN_REVISION] = {"REVISION", 9, 0, TABLE_RIGHT, 2},
-    [COLUMN_KIND] = {"WHAT", 7, 0, TABLE_LEFT, 0},
-    [COLUMN_KEY] = {"KEY", 14, 28, TABLE_LEFT, 0},
-    [COLUMN_VALUE] = {"VALUE", 28, 400, TABLE_LEFT, 0},
+    [COLUMN_TIME] = {"TIME", 8, 0, TABLE_LEFT, 1},  [COLUMN_REVISION] = {"REVISION", 9, 0, TABLE_RIGHT, 2},
+    [COLUMN_KIND] = {"WHAT", 7, 0, TABLE_LEFT, 0},  [COLUMN_KEY] = {"KEY", 14, 28, TABLE_LEFT, 0},
+    [COLUMN_AUTHOR] = {"BY", 24, 0, TABLE_LEFT, 3}, [COLUMN_VALUE] = {"VALUE", 28, 400, TABLE_LEFT, 0},
 };
 
 /* The content of a pane, computed before each frame. */
@@ -38,14 +39,17 @@ struct pane {
     int x, width;
 };
 
-enum { PANES_MAX = 4 };
+enum { PANES_MAX = 4, AUTHORS_ASKED_MAX = 400 };
 
 struct stream_view {
     struct view view;
     struct stream_list *streams;
     struct pane panes[PANES_MAX];
     size_t pane_count, focus;
-    size_t detail; /* number of rows */
+    size_t detail;       /* number of rows */
+    struct poll authors; /* of the visible events */
+    Cetcdpb__AuthorsRequest authors_request;
+    int64_t revisions[AUTHORS_ASKED_MAX];
 };
 
 static struct stream_view *view_of(struct view *view)
@@ -96,6 +100,18 @@ static void choose_events(struct pane *pane, const char *filter, size_t height)
     if (pane->count > 0) window->selected = pane->shown[pane->rows.selected];
 }
 
+static void note_visible_revisions(struct stream_view *own)
+{
+    Cetcdpb__AuthorsRequest *asked = &own->authors_request;
+    cetcdpb__authors_request__init(asked);
+    asked->revisions = own->revisions;
+    for (const struct pane *pane = own->panes; pane < own->panes + own->pane_count; pane++)
+        for (size_t row = pane->rows.top; row < pane->count && row < pane->rows.top + pane->rows.height;
+             row++)
+            if (asked->n_revisions < AUTHORS_ASKED_MAX)
+                own->revisions[asked->n_revisions++] = stream_at(pane->stream, pane->shown[row])->revision;
+}
+
 static void layout(struct view *view, const struct model *model, int width, int height)
 {
     struct stream_view *own = view_of(view);
@@ -120,6 +136,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
         pane->width = (int)(i + 1) * width / (int)own->pane_count - pane->x - (i + 1 < own->pane_count);
         choose_events(pane, own->view.filter, events);
     }
+    note_visible_revisions(own);
 }
 
 /* ---- Drawing ---- */
@@ -207,8 +224,24 @@ static void draw_value(struct canvas *canvas, int x, int y, int width, const str
                    buf_bytes(&event->value));
 }
 
-static void draw_event(const struct pane *pane, struct canvas *canvas, const struct table_layout *table,
-                       int y, const struct stream_event *event)
+static bool write_author(const struct stream_view *own, const struct stream_event *event, struct buf *out)
+{
+    void *responses[MODEL_MEMBERS_MAX];
+    size_t count = poll_responses(&own->authors, responses);
+    return event->kind != STREAM_GAP && summary_write_author(out, (void *)responses, count, event->revision);
+}
+
+static void draw_author(const struct stream_view *own, struct canvas *canvas, int x, int y, int width,
+                        const char *before, const struct stream_event *event)
+{
+    struct buf text = {0};
+    buf_append_string(&text, before);
+    if (write_author(own, event, &text)) canvas_put(canvas, x, y, width, STYLE_DIM, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
+static void draw_event(const struct stream_view *own, const struct pane *pane, struct canvas *canvas,
+                       const struct table_layout *table, int y, const struct stream_event *event)
 {
     for (size_t place = 0; place < table->count; place++) {
         int x = pane->x + table->shown[place].x, width = table->shown[place].width;
@@ -225,6 +258,9 @@ static void draw_event(const struct pane *pane, struct canvas *canvas, const str
             break;
         case COLUMN_KEY:
             canvas_middle(canvas, x, y, width, STYLE_NORMAL, buf_bytes(&event->key));
+            break;
+        case COLUMN_AUTHOR:
+            draw_author(own, canvas, x, y, width, "", event);
             break;
         default:
             draw_value(canvas, x, y, width, event);
@@ -298,7 +334,8 @@ static void draw_detail(const struct stream_view *own, const struct pane *pane, 
         size += snprintf(text + size, sizeof(text) - (size_t)size, "  deleted or expired");
     if (event->value_size > STREAM_VALUE_MAX || event->before_size > STREAM_VALUE_MAX)
         snprintf(text + size, sizeof(text) - (size_t)size, "  (the beginning of the value)");
-    canvas_put(canvas, x, y++, width, STYLE_DIM, bytes_from_string(text));
+    int used = canvas_put(canvas, x, y, width, STYLE_DIM, bytes_from_string(text));
+    draw_author(own, canvas, x + used, y++, width - used, "  by ", event);
     struct buf lines = {0};
     format_sides(event, width, &lines);
     struct bytes left = buf_bytes(&lines);
@@ -329,14 +366,16 @@ static void draw_pane(const struct stream_view *own, const struct pane *pane, st
             (int)strlen(units_grouped(stream_at(pane->stream, pane->shown[pane->count - 1])->revision).text);
         if (digits > fitted[COLUMN_REVISION].width) fitted[COLUMN_REVISION].width = digits;
     }
-    table_layout(&table, fitted, COLUMNS, 1, pane->width - 2);
+    void *responses[MODEL_MEMBERS_MAX];
+    bool has_authors = poll_responses(&own->authors, responses) > 0 && pane->width >= AUTHORS_WIDTH;
+    table_layout_without(&table, fitted, COLUMNS, has_authors ? 0 : 1U << COLUMN_AUTHOR, 1, pane->width - 2);
     moved = table;
     for (size_t place = 0; place < moved.count; place++) moved.shown[place].x += pane->x;
     draw_pane_header(own, pane, canvas, has_focus);
     table_draw_header(canvas, &moved, columns, HEADER + 1);
     for (size_t i = 0; i < pane->rows.height && pane->rows.top + i < pane->count; i++, y++) {
         size_t row = pane->rows.top + i;
-        draw_event(pane, canvas, &table, y, stream_at(pane->stream, pane->shown[row]));
+        draw_event(own, pane, canvas, &table, y, stream_at(pane->stream, pane->shown[row]));
         if (row == pane->rows.selected) canvas_text(canvas, pane->x, y, STYLE_ACCENT, canvas->glyphs->cursor);
     }
     if (pane->count == 0)
@@ -499,7 +538,7 @@ static bool find(struct view *view, const struct model *model, const char *text,
     return false;
 }
 
-/* ---- Why keys went ---- */
+/* ---- Why keys went, and who has changed them ---- */
 
 static bool next_request(struct view *view, struct key_request *request)
 {
@@ -510,13 +549,16 @@ static bool next_request(struct view *view, struct key_request *request)
         *request = (struct key_request){.kind = KEY_REQUEST_LEASE, .lease = lease};
         return true;
     }
-    return false;
+    const Cetcdpb__AuthorsRequest *asked = &view_of(view)->authors_request;
+    return asked->n_revisions > 0 &&
+           poll_next(&view_of(view)->authors, API_METHOD_AUTHORS, &asked->base, request);
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
 {
     const struct stream_list *streams = view_of(view)->streams;
-    if (answer->error != NULL) return;
+    if (answer->kind == KEY_REQUEST_CALL) poll_answer(&view_of(view)->authors, answer);
+    if (answer->kind != KEY_REQUEST_LEASE || answer->error != NULL) return;
     for (size_t i = 0; i < streams->count; i++)
         stream_lease_told(streams->items[i], answer->lease, answer->left < 0);
 }
@@ -526,6 +568,16 @@ static void init(struct view *view, struct app *app)
     view_of(view)->streams = app_streams(app);
 }
 
+static void tick(struct view *view, struct app *app)
+{
+    poll_refresh(&view_of(view)->authors, app_model(app));
+}
+
+static void deinit(struct view *view)
+{
+    poll_clear(&view_of(view)->authors);
+}
+
 const struct view_type view_stream = {
     .name = "stream",
     .is_unlisted = true,
@@ -533,6 +585,8 @@ const struct view_type view_stream = {
     VIEW_BINDINGS(bindings),
     VIEW_FILTER,
     .init = init,
+    .deinit = deinit,
+    .tick = tick,
     .layout = layout,
     .draw = draw,
     .click = click,

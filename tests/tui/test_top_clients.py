@@ -1,0 +1,84 @@
+"""The clients view finds the few that misbehave among many."""
+import re
+
+import pytest
+from harness import users
+from harness.crowd import Caller, Crowd
+from harness.programs import ETCD35
+from harness.terminal import like
+
+
+def first_rows(top, count):
+    rows = top.text().splitlines()
+    header = next((number for number, row in enumerate(rows) if "CALLS/s" in row), len(rows))
+    return "\n".join(rows[header + 1:header + 1 + count])
+
+
+def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster):
+    crowd = Crowd(cluster.members)
+    top = etcdtop(on=cluster[0].address, width=120, height=40)
+    top.wait("HEALTHY")
+    top.send("W")
+    top.wait("(app-")
+    crowd.misbehave()
+    top.until("they are on top", lambda: all(re.search(pattern, first_rows(top, 4)) for pattern in (
+        r"\(reader\).*Range \(any key\)", r"\(watcher\).*Watch /events/", r"\(leaser\).*LeaseGrant")))
+    top.send("/watcher\r", "\r")
+    top.wait("agent     watcher", like(r"/events/… +\S+ revisions behind"), crowd.watcher.address)
+    top.send("x")
+    top.wait("Close 1 connection of 127.0.0.1 (watcher)?")
+    top.send("y")
+    top.wait("closed 1 connection")
+    while crowd.watcher.socket.recv(1 << 20):
+        pass
+    top.send(":requests\r")
+    top.wait("Range /config/…", "Put /events/…")
+    top.send("\t")
+    top.wait("slow  requests", "steps", "TOOK")
+
+
+def test_connections_of_one_name_that_stand_out_get_rows_of_their_own(etcdtop, member):
+    crowd = Crowd([member], same_agent=True)
+    top = etcdtop(on=member.address)
+    top.wait("HEALTHY")
+    top.send("W")
+    crowd.misbehave()
+    top.until("they are on top", lambda: all(caller.address in first_rows(top, 5) for caller in (crowd.reader, crowd.watcher, crowd.leaser)))
+
+
+def test_sorting_and_read_only(etcdtop, member):
+    for agent, watches in ("few", 1), ("many", 3):
+        caller = Caller(member, agent)
+        member.sandbox.defer(caller.socket.close)
+        for _ in range(watches):
+            caller.watch(b"/w/")
+    top = etcdtop("--read-only", on=member.address, width=160)
+    top.wait("HEALTHY")
+    top.send("W")
+    top.wait("(few)")
+    top.send("s" * 7)
+    top.until("the most watchers are first", lambda: "(many)" in first_rows(top, 1))
+    top.send("x")
+    top.wait("--read-only")
+
+
+@pytest.mark.parametrize("kind", ["original", "no root"])
+def test_the_view_says_what_it_cannot_show(etcdtop, sandbox, kind):
+    if kind == "original":
+        top, text = etcdtop(on=sandbox.member(release=ETCD35).start().address), "do not account for their clients"
+    else:
+        member = sandbox.member().start("--bcrypt-cost=4")
+        users.enable(member).add_user("alice", "pw")
+        top, text = etcdtop("--user=alice:pw", on=member.address), "only a user with the root role"
+    top.wait("q quit")
+    top.send("W")
+    top.wait(text)
+
+
+def test_a_stream_says_who_has_made_a_change(etcdtop, member):
+    top = etcdtop(on=member.address, width=140, height=30)
+    top.wait("HEALTHY")
+    top.send(":watch k\r")
+    top.wait("nothing has happened yet", absent=["opening"])
+    member.http("/v3/kv/put", {"key": "aw=="}, {"User-Agent": "curl/8"})
+    top.wait("BY", like(r"by 127\.0\.0\.1:\d+ \(curl/8\)"))
