@@ -40,6 +40,7 @@ static void catch_signals(struct shell *shell, const struct words *words)
 struct plain_start {
     const char *file; /* file of commands; "" if none was given */
     bool keeps_going;
+    bool is_dry;
     bool wants_version;
 };
 
@@ -57,7 +58,7 @@ static bool is_plain_start(const struct words *words, struct arena *arena, struc
     enum flag_outcome outcome = flag_set_parse(&flags, &rest, &left, &reason);
     buf_deinit(&reason);
     *start = (struct plain_start){flag_string(&flags, "file"), flag_bool(&flags, "keep-going"),
-                                  flag_bool(&flags, "version")};
+                                  flag_bool(&flags, "dry-run"), flag_bool(&flags, "version")};
     return outcome == FLAG_PARSED && left.count == 0;
 }
 
@@ -79,11 +80,14 @@ static int run_without_command(struct shell *shell, const struct words *words,
         shell_print(shell, "%s", help_version(&command_root, true, shell->arena));
         return SHELL_OK;
     }
-    if (start->file[0] != 0) return repl_run_file(shell, words, start->file, start->keeps_going, BYTES_EMPTY);
-    if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) return repl_run(shell, words);
+    struct repl_file file = {.path = start->file, .keeps_going = start->keeps_going, .is_dry = start->is_dry};
+    if (start->file[0] != 0) return repl_run_file(shell, words, &file);
+    if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) return repl_run(shell, words, start->is_dry);
     struct buf input = {0};
-    int status = has_input(&input) ? repl_run_file(shell, words, "-", start->keeps_going, buf_bytes(&input))
-                                   : shell_run(shell, words);
+    bool has_commands = has_input(&input);
+    file.path = "-";
+    file.start = buf_bytes(&input);
+    int status = has_commands ? repl_run_file(shell, words, &file) : shell_run(shell, words);
     buf_deinit(&input);
     return status;
 }

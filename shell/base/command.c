@@ -12,7 +12,7 @@ const struct command *command_child(const struct command *parent, struct bytes n
         const struct command *child = parent->children[i];
         struct bytes full = bytes_from_string(child->name);
         if (bytes_equal(full, name)) return child;
-        if (!bytes_starts_with(full, name)) continue;
+        if (!bytes_starts_with(full, name) || (child->properties & COMMAND_WHOLE_NAME) != 0) continue;
         found = child;
         matches++;
     }

@@ -31,6 +31,8 @@ void invocation_separate(struct invocation *line, const struct words *words, str
 enum command_property {
     COMMAND_ENDLESS = 1,         /* runs until interrupted */
     COMMAND_HANDLES_SIGNALS = 2, /* cleans up when interrupted; other commands simply end with the process */
+    COMMAND_RUNS_DRY = 4,        /* writes only through shell_call or a plan, so a dry run may run it */
+    COMMAND_WHOLE_NAME = 8, /* is never abbreviated, so that abbreviations of older commands stay unique */
 };
 
 /* What a positional word names. Completion offers the existing ones. */
@@ -59,6 +61,9 @@ struct command {
     const struct flag *flags;              /* own flags, or NULL */
     const struct flag *inherited;          /* for groups: flags of all children, or NULL */
     const struct command *const *children; /* for groups; NULL terminated */
+    /* Finds what is wrong with the line itself: before `run`, and before a script begins. Returns NULL if nothing is.
+     * May be NULL. */
+    const char *(*check)(const struct invocation *line);
     int (*run)(struct shell *shell, const struct invocation *line);
     enum command_topic topic;
     unsigned properties;

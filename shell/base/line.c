@@ -2,8 +2,10 @@
 
 #include "api/json.h"
 #include "base/text.h"
+#include "shell/base/array.h"
 
-#include <assert.h>
+#include <ctype.h>
+#include <strings.h>
 
 /* The position of the parser, and its result. */
 struct reader {
@@ -15,6 +17,8 @@ struct reader {
     size_t statement_start;
     enum line_link link; /* for the next statement */
     struct buf *reason;
+    struct line_mark mark; /* of the last word */
+    bool in_parentheses;   /* a closing one ends the word */
 };
 
 static bool is_blank(int byte)
@@ -40,8 +44,15 @@ static enum line_outcome mistake(struct reader *reader, const char *reason)
     return LINE_MISTAKE;
 }
 
-static enum line_outcome stays_open(struct reader *reader, char open)
+static enum line_outcome mistake_at(struct reader *reader, size_t at, const char *reason)
 {
+    reader->at = at;
+    return mistake(reader, reason);
+}
+
+static enum line_outcome stays_open(struct reader *reader, char open, size_t at)
+{
+    reader->at = at;
     reader->line->open = open;
     return LINE_OPEN;
 }
@@ -75,15 +86,20 @@ static enum line_outcome read_quoted(struct reader *reader, struct buf *word)
     size_t start = reader->at;
     for (; peek(reader, 0) >= 0 && peek(reader, 0) != quote; reader->at++)
         if (quote == '"' && peek(reader, 0) == '\\' && peek(reader, 1) >= 0) reader->at++;
-    if (peek(reader, 0) < 0) return stays_open(reader, (char)quote);
+    if (peek(reader, 0) < 0) return stays_open(reader, (char)quote, start - 1);
     struct bytes inside = bytes_of(reader->text.data + start, reader->at++ - start);
-    if (quote == '\'') {
+    /* The quote that seems to close this one opens another text. */
+    if (!ends_word(peek(reader, 0)) && strchr("\"'\\;)", peek(reader, 0)) == NULL &&
+        memchr(inside.data, '\n', inside.size) != NULL)
+        return mistake_at(reader, start - 1, "this quote seems not to be closed on its line");
+    if (reader->mark.quote != '\'') reader->mark.quote = quote == '"' ? '"' : '\'';
+    if (quote != '"') {
         buf_append_bytes(word, inside);
         return LINE_COMPLETE;
     }
     if (unescape(inside, word)) return LINE_COMPLETE;
-    return mistake(reader,
-                   "there is an unknown escape inside \"...\": write \\\\ for a backslash, or use '...'");
+    return mistake_at(reader, start - 1,
+                      "there is an unknown escape inside \"...\": write \\\\ for a backslash, or use '...'");
 }
 
 /* Reads an unquoted JSON value such as `{"a": 1}` as one word. LINE_MISTAKE without a reason means that it is
@@ -94,12 +110,13 @@ static enum line_outcome read_json(struct reader *reader, struct buf *word)
     struct bytes rest = bytes_of(reader->text.data + reader->at, reader->text.size - reader->at);
     size_t used = 0;
     enum json_scan end = json_scan(scanner, rest, &used);
-    if (end == JSON_SCAN_MORE) return stays_open(reader, '{');
+    if (end == JSON_SCAN_MORE) return stays_open(reader, '{', reader->at);
     if (end == JSON_SCAN_ERROR) return LINE_MISTAKE;
     int next = peek(reader, used);
     if (!ends_word(next) && next != ';') return LINE_MISTAKE;
     buf_append(word, rest.data, used);
     reader->at += used;
+    reader->mark.quote = '\'';
     return LINE_COMPLETE;
 }
 
@@ -112,7 +129,8 @@ static bool is_escapable(int byte)
 static enum line_outcome read_backslash(struct reader *reader, struct buf *word)
 {
     int next = peek(reader, 1);
-    if (next < 0 && word->size + reader->at > 0) return stays_open(reader, '\\');
+    bool is_last = next < 0 || (next == '\n' && peek(reader, 2) < 0);
+    if (is_last && word->size + reader->at > 0) return stays_open(reader, '\\', reader->at);
     bool special = next >= 0 && is_escapable(next);
     if (next == '\n') {
         reader->at += 2;
@@ -151,6 +169,7 @@ static enum line_outcome read_word(struct reader *reader, struct buf *word)
     enum line_outcome outcome = LINE_COMPLETE;
     bool after_quoted = false;
     buf_clear(word);
+    reader->mark = (struct line_mark){.at = reader->at};
     if (peek(reader, 0) == '{' || peek(reader, 0) == '[') {
         outcome = read_json(reader, word);
         if (outcome != LINE_MISTAKE) return outcome;
@@ -159,7 +178,7 @@ static enum line_outcome read_word(struct reader *reader, struct buf *word)
     while (outcome == LINE_COMPLETE && !ends_word(peek(reader, 0))) {
         int byte = peek(reader, 0);
         bool quotes = (byte == '"' || byte == '\'') && takes_quote(word, after_quoted);
-        if (byte == ';' && ends_word(peek(reader, 1))) break;
+        if ((byte == ';' && ends_word(peek(reader, 1))) || (byte == ')' && reader->in_parentheses)) break;
         if (is_ambiguous(reader)) return refuse_operator(reader);
         after_quoted = quotes;
         if (quotes) {
@@ -174,12 +193,241 @@ static enum line_outcome read_word(struct reader *reader, struct buf *word)
     return outcome;
 }
 
-/* ---- Statements ---- */
+void line_add_word(struct line_statement *statement, struct arena *arena, struct bytes word,
+                   struct line_mark mark)
+{
+    statement->marks = array_grow(arena, statement->marks, statement->words.count, sizeof(mark));
+    statement->marks[statement->words.count] = mark;
+    words_add(&statement->words, arena, word);
+}
+
+static enum line_outcome add_word(struct reader *reader, struct line_statement *statement, struct buf *word)
+{
+    bool is_backslash = peek(reader, 0) == '\\';
+    enum line_outcome outcome = read_word(reader, word);
+    /* A backslash that only joins two lines is not a word. */
+    if (outcome == LINE_COMPLETE && !(is_backslash && word->size == 0))
+        line_add_word(statement, reader->arena, buf_bytes(word), reader->mark);
+    return outcome;
+}
 
 static void skip_blanks(struct reader *reader)
 {
     while (is_blank(peek(reader, 0)) && peek(reader, 0) != '\n') reader->at++;
 }
+
+static void skip_remark(struct reader *reader)
+{
+    while (peek(reader, 0) >= 0 && peek(reader, 0) != '\n') reader->at++;
+}
+
+/* Within a statement, #fff is a word, and so is # as the value of a put. */
+static bool at_remark(const struct reader *reader, const struct line_statement *statement)
+{
+    if (peek(reader, 0) != '#') return false;
+    if (statement == NULL) return true;
+    size_t positional = 0;
+    bool puts = false;
+    for (size_t i = 0; i < statement->words.count; i++) {
+        const char *word = word_string(&statement->words, i);
+        if (puts && word[0] != '-') positional++;
+        puts = puts || strcasecmp(word, "put") == 0;
+    }
+    return ends_word(peek(reader, 1)) && !(puts && positional == 1);
+}
+
+/* ---- Transactions ---- */
+
+static bool at_keyword(const struct reader *reader, const char *keyword)
+{
+    size_t size = strlen(keyword);
+    int behind = peek(reader, size);
+    return reader->text.size - reader->at >= size &&
+           strncasecmp((const char *)reader->text.data + reader->at, keyword, size) == 0 &&
+           (ends_word(behind) || behind == ';');
+}
+
+static bool take_keyword(struct reader *reader, const char *keyword)
+{
+    bool found = at_keyword(reader, keyword);
+    if (found) reader->at += strlen(keyword);
+    return found;
+}
+
+static bool at_any_keyword(const struct reader *reader)
+{
+    return at_keyword(reader, "then") || at_keyword(reader, "else") || at_keyword(reader, "end");
+}
+
+/* Skips blanks, line breaks, remarks and semicolons. */
+static void skip_space(struct reader *reader)
+{
+    for (int byte = peek(reader, 0);
+         is_blank(byte) || byte == ';' || byte == '#' || (byte == '\\' && peek(reader, 1) == '\n');
+         byte = peek(reader, 0))
+        if (byte == '#')
+            skip_remark(reader);
+        else
+            reader->at++;
+}
+
+struct line_statement *line_add_item(struct line_part *part, struct arena *arena, size_t at)
+{
+    part->items = array_grow(arena, part->items, part->count, sizeof(*part->items));
+    part->items[part->count] = (struct line_statement){.at = at, .text = ""};
+    return &part->items[part->count++];
+}
+
+/* Adds the bytes from here on that are in the set as a word. */
+static bool add_span(struct reader *reader, struct line_statement *item, const char *set)
+{
+    size_t start = reader->at;
+    while (peek(reader, 0) > 0 && strchr(set, peek(reader, 0)) != NULL) reader->at++;
+    line_add_word(item, reader->arena, bytes_of(reader->text.data + start, reader->at - start),
+                  (struct line_mark){.at = start});
+    bool found = reader->at > start;
+    skip_blanks(reader);
+    return found;
+}
+
+/* The key or the value of a comparison. etcd also accepts Go's `...` there. */
+static enum line_outcome add_operand(struct reader *reader, struct line_statement *item, struct buf *word)
+{
+    skip_blanks(reader);
+    if (peek(reader, 0) != '`') return add_word(reader, item, word);
+    buf_clear(word);
+    reader->mark = (struct line_mark){.at = reader->at};
+    enum line_outcome outcome = read_quoted(reader, word);
+    line_add_word(item, reader->arena, buf_bytes(word), reader->mark);
+    return outcome;
+}
+
+/* Reads TARGET(KEY) OPERATOR VALUE. */
+static enum line_outcome read_comparison(struct reader *reader, struct line_part *part, struct buf *word)
+{
+    struct line_statement *item = line_add_item(part, reader->arena, reader->at);
+    if (!add_span(reader, item, "abcdefghijklmnopqrstuvwxyz") || peek(reader, 0) != '(')
+        return mistake_at(reader, item->at, "a comparison such as value(\"key\") = \"text\" was expected");
+    reader->at++;
+    reader->in_parentheses = true;
+    enum line_outcome outcome = add_operand(reader, item, word);
+    reader->in_parentheses = false;
+    if (outcome != LINE_COMPLETE) return outcome;
+    skip_blanks(reader);
+    if (peek(reader, 0) != ')') return mistake(reader, "a ) was expected after the key");
+    reader->at++;
+    skip_blanks(reader);
+    if (!add_span(reader, item, "=!<>")) return mistake(reader, "one of = != < > was expected");
+    bool has_value = !ends_word(peek(reader, 0)) && peek(reader, 0) != ';' && !at_any_keyword(reader);
+    outcome = has_value ? add_operand(reader, item, word) : LINE_COMPLETE;
+    if (outcome == LINE_COMPLETE && item->words.count <= LINE_VALUE)
+        return mistake(reader, "the comparison has no value");
+    /* read_word joins what follows a quote without a blank. */
+    bool is_joined =
+        outcome == LINE_COMPLETE && reader->text.data[reader->mark.at] == '"' &&
+        text_go_unquote(bytes_of(reader->text.data + reader->mark.at, reader->at - reader->mark.at), word) !=
+            reader->at - reader->mark.at;
+    return is_joined
+               ? mistake_at(reader, reader->mark.at, "there is text after the value: use \\\" inside quotes")
+               : outcome;
+}
+
+bool line_parse_comparison(struct bytes text, size_t *at, struct arena *arena, struct line_part *part,
+                           struct buf *reason)
+{
+    struct reader reader = {.text = text, .at = *at, .arena = arena, .reason = reason};
+    struct line line;
+    struct buf word = {0};
+    reader.line = &line;
+    skip_blanks(&reader);
+    enum line_outcome outcome = read_comparison(&reader, part, &word);
+    buf_deinit(&word);
+    if (outcome == LINE_OPEN) mistake(&reader, "this is not closed on its line");
+    if (outcome == LINE_COMPLETE) skip_blanks(&reader);
+    if (outcome == LINE_COMPLETE && peek(&reader, 0) >= 0 && peek(&reader, 0) != '#')
+        outcome = mistake(&reader, "there is text after the value: each comparison has a line of its own");
+    *at = reader.at;
+    return outcome == LINE_COMPLETE;
+}
+
+static enum line_outcome read_operation(struct reader *reader, struct line_part *part, struct buf *word)
+{
+    struct line_statement *item = line_add_item(part, reader->arena, reader->at);
+    enum line_outcome outcome = LINE_COMPLETE;
+    while (outcome == LINE_COMPLETE && !ends_word(peek(reader, 0)) && peek(reader, 0) != ';' &&
+           !at_any_keyword(reader) && !at_remark(reader, item)) {
+        if (peek(reader, 0) > 0 && strchr("|&<>", peek(reader, 0)) != NULL)
+            return mistake(
+                reader,
+                "in a transaction, only ; or a line break stands between operations; is its end missing?");
+        outcome = add_word(reader, item, word);
+        if (outcome == LINE_COMPLETE) skip_blanks(reader);
+    }
+    if (item->words.count == 0) part->count--;
+    return outcome;
+}
+
+static enum line_outcome read_comparisons(struct reader *reader, struct line_part *part, struct buf *word)
+{
+    for (skip_space(reader); peek(reader, 0) >= 0; skip_space(reader)) {
+        if (part->count > 0 && at_keyword(reader, "then")) break;
+        if (part->count > 0 && (take_keyword(reader, "and") || take_keyword(reader, "&&")))
+            skip_space(reader);
+        if (peek(reader, 0) < 0) break;
+        if (part->count > 0 && (at_keyword(reader, "or") || at_keyword(reader, "||")))
+            return mistake(reader, "etcd has no `or`: all comparisons must hold");
+        size_t start = reader->at;
+        enum line_outcome outcome = read_comparison(reader, part, word);
+        if (outcome == LINE_MISTAKE && reader->at == start && part->count > 1)
+            buf_append_string(reader->reason, ", or `then`");
+        if (outcome != LINE_COMPLETE) return outcome;
+    }
+    return LINE_COMPLETE;
+}
+
+/* Reads from `if` or `then` up to `end`. */
+static enum line_outcome read_transaction(struct reader *reader, struct buf *word)
+{
+    struct line_part *parts = arena_zalloc(reader->arena, LINE_PARTS * sizeof(*parts));
+    reader->statement->parts = parts;
+    enum line_outcome outcome =
+        take_keyword(reader, "if") ? read_comparisons(reader, &parts[LINE_IF], word) : LINE_COMPLETE;
+    for (enum line_part_name part = LINE_IF; outcome == LINE_COMPLETE;) {
+        skip_space(reader);
+        if (peek(reader, 0) < 0) return stays_open(reader, 't', reader->statement_start);
+        if (take_keyword(reader, "end")) break;
+        if (part != LINE_ELSE && take_keyword(reader, part == LINE_IF ? "then" : "else"))
+            part++;
+        else if (at_any_keyword(reader))
+            outcome = mistake(reader, "a transaction has one `then`, and after it at most one `else`");
+        else
+            outcome = read_operation(reader, &parts[part], word);
+    }
+    return outcome;
+}
+
+/* Whether the statement so far is `txn` with options, and its explicit form follows. Moves on to that. */
+static bool finds_transaction(struct reader *reader)
+{
+    const struct line_statement *statement = reader->statement;
+    if (statement == NULL || statement->parts != NULL || statement->input_file != NULL ||
+        statement->variable != NULL)
+        return false;
+    size_t at = 0;
+    for (; at < statement->words.count && strcasecmp(word_string(&statement->words, at), "txn") != 0; at++) {
+        const char *word = word_string(&statement->words, at);
+        if (word[0] != '-' && word[0] != '$' && strncasecmp(word, "etcdctl", 7) != 0) return false;
+    }
+    if (at == statement->words.count) return false;
+    if (at_keyword(reader, "then")) return true;
+    struct reader ahead = *reader;
+    skip_space(&ahead);
+    if (!at_keyword(&ahead, "if")) return false;
+    reader->at = ahead.at;
+    return true;
+}
+
+/* ---- Statements ---- */
 
 static struct line_statement *open_statement(struct reader *reader)
 {
@@ -187,7 +435,7 @@ static struct line_statement *open_statement(struct reader *reader)
     struct line *line = reader->line;
     if (line->count == LINE_STATEMENTS_MAX) return NULL;
     reader->statement = &line->statements[line->count++];
-    *reader->statement = (struct line_statement){.link = reader->link};
+    *reader->statement = (struct line_statement){.link = reader->link, .at = reader->at};
     reader->statement_start = reader->at;
     line->ended = false;
     return reader->statement;
@@ -219,6 +467,10 @@ static bool read_separator(struct reader *reader, enum line_outcome *outcome)
         buf_append_string(reader->reason, doubled ? (byte == '&' ? "&&" : "||") : "&");
         return true;
     }
+    if (reader->in_parentheses) {
+        *outcome = mistake(reader, "$( ) takes one command");
+        return true;
+    }
     size_t end = reader->at;
     if (background) reader->statement->in_background = true;
     reader->at += doubled ? 2 : 1;
@@ -247,7 +499,7 @@ static enum line_outcome read_program(struct reader *reader)
             quote = (char)byte;
         reader->at++;
     }
-    if (quote != 0) return stays_open(reader, quote);
+    if (quote != 0) return stays_open(reader, quote, start);
     struct bytes program = bytes_of(reader->text.data + start, reader->at - start);
     while (program.size > 0 && is_blank(program.data[0]))
         program = bytes_of(program.data + 1, program.size - 1);
@@ -278,9 +530,44 @@ static enum line_outcome read_redirection(struct reader *reader, struct buf *wor
     return LINE_COMPLETE;
 }
 
-static void skip_remark(struct reader *reader)
+size_t line_name_size(struct bytes text)
 {
-    while (peek(reader, 0) >= 0 && peek(reader, 0) != '\n') reader->at++;
+    size_t size = 0;
+    while (size < text.size && text.data[size] < 0x80 && (isalnum(text.data[size]) || text.data[size] == '_'))
+        size++;
+    return size > 0 && isdigit(text.data[0]) ? 0 : size;
+}
+
+/* Reads NAME=$( or NAME= at the start of a statement. ETCDCTL_API=3 stands before commands that were copied. */
+static bool read_assignment(struct reader *reader)
+{
+    struct line_statement *statement = reader->statement;
+    struct bytes rest = bytes_of(reader->text.data + reader->at, reader->text.size - reader->at);
+    struct bytes name = bytes_of(rest.data, line_name_size(rest));
+    if (reader->at != statement->at || name.size == 0 || peek(reader, name.size) != '=' ||
+        bytes_starts_with(name, BYTES_LITERAL("ETCDCTL_")))
+        return false;
+    reader->at += name.size + 1;
+    reader->in_parentheses = peek(reader, 0) == '$' && peek(reader, 1) == '(';
+    if (reader->in_parentheses) {
+        statement->variable = arena_string(reader->arena, name);
+        reader->at += 2;
+    } else {
+        line_add_word(statement, reader->arena, BYTES_LITERAL("\\set"),
+                      (struct line_mark){.at = statement->at});
+        line_add_word(statement, reader->arena, name, (struct line_mark){.at = statement->at});
+    }
+    return true;
+}
+
+static enum line_outcome close_parentheses(struct reader *reader)
+{
+    reader->at++;
+    reader->in_parentheses = false;
+    skip_blanks(reader);
+    int byte = peek(reader, 0);
+    bool ends = byte <= 0 || strchr("\n;&#", byte) != NULL || (byte == '|' && peek(reader, 1) == '|');
+    return ends ? LINE_COMPLETE : mistake(reader, "there is text after $( )");
 }
 
 /* Reads one operator or word. */
@@ -289,45 +576,68 @@ static enum line_outcome read_next(struct reader *reader, struct buf *word)
     enum line_outcome outcome;
     if (read_separator(reader, &outcome)) return outcome;
     int byte = peek(reader, 0);
-    if (byte == '#' && reader->statement == NULL) {
+    if (at_remark(reader, reader->statement)) {
+        if (reader->statement != NULL) close_statement(reader, reader->at, LINE_ALWAYS);
         skip_remark(reader);
         return LINE_COMPLETE;
     }
     if (byte == '|' && reader->statement == NULL) return mistake(reader, "a command is missing before |");
     if (open_statement(reader) == NULL) return mistake(reader, "there are too many commands on one line");
+    if (reader->in_parentheses && byte == ')') return close_parentheses(reader);
+    if (reader->in_parentheses && (byte == '|' || byte == '>'))
+        return mistake(reader, "$( ) takes one command, without | or >");
     if (byte == '|') return read_program(reader);
     if (byte == '<' || byte == '>') return read_redirection(reader, word);
-    size_t start = reader->at;
-    outcome = read_word(reader, word);
-    /* A backslash that only joins two lines is not a word. */
-    bool joins = word->size == 0 && reader->text.data[start] == '\\';
-    if (outcome == LINE_COMPLETE && !joins)
-        words_add(&reader->statement->words, reader->arena, buf_bytes(word));
+    return read_assignment(reader) ? LINE_COMPLETE : add_word(reader, reader->statement, word);
+}
+
+static enum line_outcome read_statements(struct reader *reader, bool ends_with_line)
+{
+    struct line *line = reader->line;
+    struct buf word = {0};
+    enum line_outcome outcome = LINE_COMPLETE;
+    while (outcome == LINE_COMPLETE) {
+        skip_blanks(reader);
+        if (finds_transaction(reader))
+            outcome = read_transaction(reader, &word);
+        else if (peek(reader, 0) < 0 || (ends_with_line && peek(reader, 0) == '\n'))
+            break;
+        else
+            outcome = read_next(reader, &word);
+    }
+    buf_deinit(&word);
+    if (outcome != LINE_COMPLETE) return outcome;
+    bool ended = line->ended;
+    if (reader->in_parentheses) return mistake(reader, "a ) is missing");
+    if (reader->statement == NULL && line->count > 0 && reader->link != LINE_ALWAYS)
+        return mistake(reader, "a command is missing at the end");
+    if (reader->statement != NULL) close_statement(reader, reader->at, LINE_ALWAYS);
+    line->ended = ended;
+    for (size_t i = 0; i < line->count; i++)
+        if (line->statements[i].words.count == 0)
+            return mistake_at(reader, line->statements[i].at, "a command is missing");
+    if (peek(reader, 0) == '\n') reader->at++;
+    return LINE_COMPLETE;
+}
+
+static enum line_outcome parse(struct reader reader, bool ends_with_line)
+{
+    *reader.line = (struct line){.ended = true};
+    enum line_outcome outcome = read_statements(&reader, ends_with_line);
+    reader.line->at = reader.at;
     return outcome;
 }
 
 enum line_outcome line_parse(struct bytes text, struct arena *arena, struct line *line, struct buf *reason)
 {
-    *line = (struct line){.ended = true};
-    if (text.size > LINE_SIZE_MAX) {
-        buf_append_string(reason, "the line is too long");
-        return LINE_MISTAKE;
-    }
-    struct reader reader = {.text = text, .arena = arena, .line = line, .reason = reason};
-    struct buf word = {0};
-    enum line_outcome outcome = LINE_COMPLETE;
-    for (skip_blanks(&reader); outcome == LINE_COMPLETE && reader.at < text.size; skip_blanks(&reader))
-        outcome = read_next(&reader, &word);
-    buf_deinit(&word);
-    if (outcome != LINE_COMPLETE) return outcome;
-    bool ended = line->ended;
-    if (reader.statement == NULL && line->count > 0 && reader.link != LINE_ALWAYS)
-        return mistake(&reader, "a command is missing at the end");
-    if (reader.statement != NULL) close_statement(&reader, text.size, LINE_ALWAYS);
-    line->ended = ended;
-    for (size_t i = 0; i < line->count; i++)
-        if (line->statements[i].words.count == 0) return mistake(&reader, "a command is missing");
-    return LINE_COMPLETE;
+    return parse((struct reader){.text = text, .arena = arena, .line = line, .reason = reason}, false);
+}
+
+enum line_outcome line_parse_at(struct bytes text, size_t at, struct arena *arena, struct line *line,
+                                struct buf *reason)
+{
+    return parse((struct reader){.text = text, .at = at, .arena = arena, .line = line, .reason = reason},
+                 true);
 }
 
 bool line_words_before(struct bytes text, struct arena *arena, struct words *words, bool *in_file)

@@ -5,7 +5,9 @@
  *     get /a > FILE   get /a >> FILE             >  >>       into a file
  *     put k < FILE                               <           from a file
  *     watch --prefix /a &                        &           in the background, only at the end
- *     # a remark
+ *     id=$(lease grant 60)   dir=/app            =           sets a variable
+ *     txn if value(k) = 1 then del k end                     a transaction, on one line or many
+ *     get /a   # a remark                        #           after a command, only with a blank behind it
  *
  * A word is "..." with Go's escapes, '...' without escapes, a JSON object or array including its blanks and
  * quotes, or anything else up to the next blank. A backslash escapes a blank, quote, operator or backslash,
@@ -15,6 +17,9 @@
  * An operator counts at the beginning of a word; `;` also counts at the end of one. In the middle of a word,
  * `&` and `=` are text, because URLs contain them. `;`, `|`, `>` and `<` are refused there: both readings are
  * likely, and one of them might delete the wrong keys.
+ *
+ * In a transaction, `and`, `&&`, `;` or a line break stands between comparisons, and `;` or a line break between
+ * operations. Without quotes, `then`, `else` and `end` are always keywords there.
  *
  * There is no I/O here. Any bytes are accepted; the result is statements, a request for more, or a reason. */
 #ifndef SHELL_BASE_LINE_H
@@ -30,21 +35,45 @@ enum {
 /* When a statement runs, by how the one before it ended. */
 enum line_link { LINE_ALWAYS, LINE_AFTER_SUCCESS, LINE_AFTER_FAILURE };
 
+/* How a word was typed. */
+struct line_mark {
+    size_t at;  /* its offset in the text */
+    char quote; /* 0: none; '"'; '\'' also for JSON */
+};
+
+struct line_statement;
+
+enum line_part_name { LINE_IF, LINE_THEN, LINE_ELSE, LINE_PARTS };
+
+/* The operations of a transaction's branch, or its comparisons. Each of those has the words below. */
+struct line_part {
+    struct line_statement *items;
+    size_t count;
+};
+
+enum { LINE_TARGET, LINE_KEY, LINE_OPERATOR, LINE_VALUE };
+
 struct line_statement {
     struct words words;
+    struct line_mark *marks; /* one for each word */
+    size_t at;
     const char *text; /* as it was typed */
     enum line_link link;
     bool in_background;
+    bool appends;            /* to output_file */
     const char *input_file;  /* or NULL */
     const char *output_file; /* or NULL */
-    bool appends;            /* to output_file */
     const char *program;     /* for /bin/sh, or NULL */
+    const char *variable;    /* gets the result of the command, or NULL. NAME=TEXT becomes \set NAME TEXT */
+    struct line_part *parts; /* LINE_PARTS of them for a transaction, else NULL */
 };
 
 struct line {
     struct line_statement statements[LINE_STATEMENTS_MAX];
     size_t count;
-    char open;  /* of LINE_OPEN: '\'' '"' '{' or '\\' */
+    /* The offset of the next line, of the mistake, or of what is open. */
+    size_t at;
+    char open;  /* of LINE_OPEN: '\'' '"' '{' '\\', or 't' for a transaction */
     bool ended; /* the last statement was closed by an operator: what comes next begins a new one */
 };
 
@@ -57,6 +86,19 @@ enum line_outcome {
 /* Memory is taken from the arena. */
 enum line_outcome line_parse(struct bytes text, struct arena *arena, struct line *line, struct buf *reason)
     __attribute__((warn_unused_result));
+
+/* Like line_parse, for the one line of a longer text that begins at `at`. */
+enum line_outcome line_parse_at(struct bytes text, size_t at, struct arena *arena, struct line *line,
+                                struct buf *reason) __attribute__((warn_unused_result));
+/* Adds the comparison that fills the text from *at on. Returns false with the reason, and its offset in *at. */
+bool line_parse_comparison(struct bytes text, size_t *at, struct arena *arena, struct line_part *part,
+                           struct buf *reason);
+
+struct line_statement *line_add_item(struct line_part *part, struct arena *arena, size_t at);
+void line_add_word(struct line_statement *statement, struct arena *arena, struct bytes word,
+                   struct line_mark mark);
+/* The size of the name of a variable at the start of the text; 0 if there is none. */
+size_t line_name_size(struct bytes text);
 
 /* The words of the statement that `text` ends in the middle of, for the completion of the next one. *in_file
  * is set when a file's name comes next (behind > or <); false when a program does (behind |). */

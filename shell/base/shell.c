@@ -14,6 +14,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#define RATE_PAUSE (100 * MILLISECOND)
+
 enum {
     INPUT_MAX = 64 * 1024 * 1024, /* more than any server accepts in a request */
     READ_SIZE = 64 * 1024,
@@ -104,7 +106,28 @@ static int run_found(struct shell *shell, const struct command_path *path, const
     const struct flag_value *decode = flag_find(&line.flags, "decode");
     shell->style.decodes = decode != NULL && decode->boolean;
     invocation_separate(&line, rest, shell->arena);
-    return command->run(shell, &line);
+    const struct flag_value *endpoints = flag_find(&line.flags, "endpoints");
+    shell->own_endpoints = endpoints != NULL && endpoints->changed ? endpoints : NULL;
+    const char *mistake = command->check != NULL ? command->check(&line) : NULL;
+    return mistake != NULL ? shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", mistake)
+                           : command->run(shell, &line);
+}
+
+/* A member answers Status without a quorum. */
+static void explain_timeout(struct shell *shell)
+{
+    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    Etcdserverpb__StatusResponse *status = NULL;
+    const struct client_call_options options = {
+        .deadline = client_deadline_after(shell->command_timeout < SECOND ? shell->command_timeout : SECOND)};
+    struct client_error *error =
+        blocking_call_into(shell->client, CLIENT_STATUS, &request.base, &options, shell->arena, &status);
+    if (error == NULL && status->leader == 0)
+        shell_hint(
+            shell,
+            "the member has no leader: the cluster has lost its quorum, or this member is cut off from it. "
+            "`diagnose` tells which members are missing; `get --consistency=s` still reads");
+    client_error_free(error);
 }
 
 static void close_client(struct shell *shell)
@@ -122,26 +145,32 @@ static void close_client(struct shell *shell)
 
 int shell_run(struct shell *shell, const struct words *words)
 {
+    return shell_run_from(shell, &command_root, words);
+}
+
+int shell_run_from(struct shell *shell, const struct command *root, const struct words *words)
+{
     arena_reset(shell->arena);
     shell->interrupted = 0;
     shell->input_ended = false;
     buf_clear(&shell->input);
-    shell->is_prepared = false;
+    shell->is_prepared = shell->has_timed_out = shell->comparisons_failed = false;
     shell->style = shell->streams.style;
     struct command_path path;
     struct words rest;
     struct bytes unknown;
     struct buf reason = {0};
     int status = SHELL_FAILED;
-    if (command_find(&command_root, words, shell->arena, &path, &rest, &unknown)) {
+    if (command_find(root, words, shell->arena, &path, &rest, &unknown)) {
         status = run_found(shell, &path, &rest, &reason);
     } else {
         if (shell->streams.manner == SHELL_ONE_SHOT)
-            command_explain_unknown(&reason, &command_root, unknown);
+            command_explain_unknown(&reason, root, unknown);
         else
-            advice_on_command(&reason, &command_root, unknown);
+            advice_on_command(&reason, root, unknown);
         shell_fail(shell, SHELL_FAILED, "%s", buf_string(&reason));
     }
+    if (status != SHELL_OK && shell->has_timed_out && shell->client != NULL) explain_timeout(shell);
     close_client(shell);
     buf_deinit(&reason);
     return status;
@@ -271,8 +300,34 @@ void shell_note(struct shell *shell, const char *format, ...)
     buf_deinit(&text);
 }
 
+void shell_hint(struct shell *shell, const char *hint)
+{
+    /* There is a line for progress only if the error stream is a terminal. */
+    if (shell->streams.manner == SHELL_ONE_SHOT && shell->streams.progress.write == NULL)
+        shell_log(shell, LOG_WARN, hint, NULL, 0);
+    else
+        shell_print_error(shell, "Hint: %s\n", hint);
+}
+
+static void note_timeout(struct shell *shell, const struct client_error *error)
+{
+    /* With a cause, no member was reached. */
+    if (error != NULL && error->cause == NULL &&
+        (error->code == GRPC_DEADLINE_EXCEEDED || error->code == GRPC_UNAVAILABLE))
+        shell->has_timed_out = true;
+}
+
+int shell_fail_error(struct shell *shell, int code, struct error *error)
+{
+    if (error->kind == ERROR_UNAVAILABLE) shell->has_timed_out = true;
+    shell_fail(shell, code, "%s", error->text);
+    error_free(error);
+    return code;
+}
+
 int shell_fail_call(struct shell *shell, int code, struct client_error *error)
 {
+    note_timeout(shell, error);
     struct buf text = {0};
     client_error_format(&text, error);
     shell_fail(shell, code, "%s", buf_string(&text));
@@ -307,14 +362,32 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
 
 /* ---- Calls ---- */
 
-struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
+struct client_error *shell_send(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
                                 enum shell_patience patience, const char *endpoint,
                                 ProtobufCMessage **response)
 {
     assert(shell->client != NULL && "shell_open comes first");
     struct client_call_options options = {.endpoint = endpoint};
     if (patience == SHELL_BOUNDED) options.deadline = client_deadline_after(shell->command_timeout);
-    return blocking_call(shell->client, rpc, request, &options, shell->arena, response);
+    /* In a session, the allowance may have gone to the commands before this one. */
+    for (int64_t end = client_now() + shell->command_timeout;;) {
+        struct client_error *error =
+            blocking_call(shell->client, rpc, request, &options, shell->arena, response);
+        if (shell->streams.manner == SHELL_ONE_SHOT || !client_error_is(error, API_ERROR_RATE_LIMITED) ||
+            client_now() + RATE_PAUSE >= end || !shell_sleep(shell, RATE_PAUSE))
+            return error;
+        client_error_free(error);
+    }
+}
+
+struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
+                                enum shell_patience patience, const char *endpoint,
+                                ProtobufCMessage **response)
+{
+    shell_call_fn *call = shell->call != NULL ? shell->call : shell_send;
+    struct client_error *error = call(shell, rpc, request, patience, endpoint, response);
+    note_timeout(shell, error);
+    return error;
 }
 
 int shell_call_and_show(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
@@ -394,7 +467,8 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
     if (hidden) {
         struct termios silent = before;
         silent.c_lflag &= ~(tcflag_t)ECHO;
-        tcsetattr(descriptor, TCSANOW, &silent);
+        /* In the interactive shell, what was typed or pasted ahead is no answer. */
+        tcsetattr(descriptor, converses ? TCSAFLUSH : TCSANOW, &silent);
     }
     /* Only now, so that not even the quickest answer is echoed. */
     write_sink(converses ? &shell->streams.err : &shell->streams.out, bytes_from_string(prompt));

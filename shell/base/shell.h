@@ -24,6 +24,8 @@
 
 #include <signal.h>
 
+struct dry_run;
+struct journal;
 struct source;
 
 /* The exit codes of commands. `lock NAME COMMAND` returns the exit code of its command. */
@@ -77,6 +79,7 @@ struct shell_streams {
     bool (*edit_transaction)(void *context, struct buf *text);
     void *context;
     enum shell_manner manner;
+    bool is_captured; /* the output becomes a variable, so get and lease grant print their bare result */
     struct output_style style; /* the initial style of each command; its options select the format */
 };
 
@@ -85,6 +88,16 @@ struct shell_login {
     const char *user, *password;
     struct shell_login *next;
 };
+
+enum shell_patience {
+    SHELL_BOUNDED, /* limited by --command-timeout */
+    SHELL_PATIENT, /* no time limit */
+};
+
+/* See shell_call. */
+typedef struct client_error *shell_call_fn(struct shell *shell, enum client_rpc rpc,
+                                           const ProtobufCMessage *request, enum shell_patience patience,
+                                           const char *endpoint, ProtobufCMessage **response);
 
 /* The state of a shell, for the functions below and for commands. */
 struct shell {
@@ -103,6 +116,13 @@ struct shell {
     struct output_style style;
     bool showed_nothing; /* the last shell_show printed nothing */
     int64_t command_timeout;
+    const struct flag_value *own_endpoints; /* if the command's line has --endpoints; else NULL */
+    bool has_timed_out;                     /* a call of this command got no answer, or found no leader */
+    bool comparisons_failed;                /* the command was a transaction that took its second branch */
+
+    struct journal *journal; /* shell/transfer/journal.h, or NULL */
+    struct dry_run *dry_run; /* shell/transfer/dry_run.h, or NULL */
+    shell_call_fn *call;     /* with which one of these makes the calls of commands; NULL: shell_send */
 
     struct blocking_client *session; /* or NULL */
     struct source *session_source;
@@ -120,6 +140,8 @@ void shell_deinit(struct shell *shell);
 
 /* Runs one command line. The words do not include the program's name. */
 int shell_run(struct shell *shell, const struct words *words);
+/* The same with another table of commands. */
+int shell_run_from(struct shell *shell, const struct command *root, const struct words *words);
 /* Opens the session's client with the global options in `words`. SHELL_OK, or an exit code after the error
  * was printed. */
 int shell_connect(struct shell *shell, const struct words *words);
@@ -154,14 +176,12 @@ int shell_dial(struct shell *shell, const struct client_options *options, struct
 struct error *shell_open_stored(struct shell *shell, const char *path, struct source **source,
                                 struct client_options *options) __attribute__((warn_unused_result));
 
-enum shell_patience {
-    SHELL_BOUNDED, /* limited by --command-timeout */
-    SHELL_PATIENT, /* no time limit */
-};
 /* Makes one call. `endpoint` selects a member; NULL: any. On success, *response is in the arena. */
 struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
                                 enum shell_patience patience, const char *endpoint,
                                 ProtobufCMessage **response) __attribute__((warn_unused_result));
+/* The same, past the journal and a dry run. */
+shell_call_fn shell_send;
 /* All that most commands do: makes the call, then prints the error (exit 1) or the response. */
 int shell_call_and_show(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                         const ProtobufCMessage *request, enum shell_patience patience,
@@ -173,6 +193,9 @@ int shell_fail(struct shell *shell, int code, const char *format, ...) __attribu
 void shell_note(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Like shell_fail, followed by the error's text. Frees the error. */
 int shell_fail_call(struct shell *shell, int code, struct client_error *error);
+int shell_fail_error(struct shell *shell, int code, struct error *error);
+/* Adds an explanation to an error. Where a program may read etcd's texts, it is a line of the log. */
+void shell_hint(struct shell *shell, const char *hint);
 /* Prints a response in the format of this command. If the response does not support the format, prints an
  * error and returns SHELL_BAD_FEATURE. */
 int shell_show(struct shell *shell, const struct presentation *presentation, const void *response,

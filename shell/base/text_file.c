@@ -7,13 +7,20 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#define WHOLE_MAX ((uint64_t)16 << 30)
+
 enum { CHUNK = 64 * 1024, MARK_MAX = 3 };
 enum { SURROGATE_MASK = 0xfc00, SURROGATE_HIGH = 0xd800, SURROGATE_LOW = 0xdc00 };
+
+const char *text_file_name(const char *path)
+{
+    return strcmp(path, "-") == 0 ? "standard input" : path;
+}
 
 struct error *text_file_open(struct text_file *file, const char *path, struct bytes start)
 {
     bool standard = strcmp(path, "-") == 0;
-    *file = (struct text_file){.name = standard ? "standard input" : path};
+    *file = (struct text_file){.name = text_file_name(path)};
     file->descriptor = standard ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0) : open(path, O_RDONLY | O_CLOEXEC);
     if (file->descriptor < 0) return error_system(errno, "open %s", file->name);
     buf_append_bytes(&file->raw, start);
@@ -127,4 +134,24 @@ struct error *text_file_read_line(struct text_file *file, struct bytes *line)
         searched = rest.size;
         TRY(read_more(file));
     }
+}
+
+struct error *text_file_read(const char *path, struct bytes start, struct arena *arena, struct bytes *text)
+{
+    struct text_file file;
+    TRY(text_file_open(&file, path, start));
+    struct buf whole = {0};
+    struct bytes line = BYTES_EMPTY;
+    struct error *error = NULL;
+    do {
+        error = text_file_read_line(&file, &line);
+        if (error == NULL) error = text_file_check_breaks(&file, line);
+        buf_append_bytes(&whole, line);
+        if (error == NULL && whole.size > WHOLE_MAX)
+            error = error_new(ERROR_LIMIT, "%s is larger than 16 GiB: split it", file.name);
+    } while (error == NULL && line.size > 0);
+    if (error == NULL) *text = bytes_of(arena_string(arena, buf_bytes(&whole)), whole.size);
+    buf_deinit(&whole);
+    text_file_close(&file);
+    return error;
 }

@@ -5,6 +5,7 @@
 #ifndef SHELL_BASE_TEXT_FILE_H
 #define SHELL_BASE_TEXT_FILE_H
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/error.h"
 
@@ -31,5 +32,11 @@ struct error *text_file_read_line(struct text_file *file, struct bytes *line)
 /* Fails if `line`, which was just read, is a whole file whose lines end in a carriage return alone. */
 struct error *text_file_check_breaks(const struct text_file *file, struct bytes line)
     __attribute__((warn_unused_result));
+
+/* Reads all of a file into the arena. Also fails if its lines end in a carriage return alone. */
+struct error *text_file_read(const char *path, struct bytes start, struct arena *arena, struct bytes *text)
+    __attribute__((warn_unused_result));
+/* The path, or "standard input". */
+const char *text_file_name(const char *path);
 
 #endif

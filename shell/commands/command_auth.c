@@ -37,11 +37,59 @@ static struct client_error *give_root_its_role(struct shell *shell)
     return shell_call(shell, CLIENT_USER_GRANT_ROLE, &grant.base, SHELL_BOUNDED, NULL, &response);
 }
 
+/* Appends the names of the users that have no role, and returns whether root exists. */
+static bool list_users_without_role(struct shell *shell, const Etcdserverpb__AuthUserListResponse *list,
+                                    struct buf *names)
+{
+    enum { USERS_MAX = 200 };
+    bool has_root = false;
+    for (size_t i = 0; i < list->n_users; i++) {
+        Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+        ProtobufCMessage *user;
+        request.name = list->users[i];
+        bool is_root = strcmp(request.name, "root") == 0;
+        has_root = has_root || is_root;
+        if (is_root || i >= USERS_MAX) continue;
+        struct client_error *error =
+            shell_call(shell, CLIENT_USER_GET, &request.base, SHELL_BOUNDED, NULL, &user);
+        if (error == NULL && ((const Etcdserverpb__AuthUserGetResponse *)user)->n_roles == 0)
+            buf_printf(names, "%s%s", names->size > 0 ? ", " : "", request.name);
+        client_error_free(error);
+    }
+    return has_root;
+}
+
+/* Says who will be locked out, and asks. Without root, the server refuses anyway. */
+static bool confirm_enable(struct shell *shell)
+{
+    if (shell->streams.confirm == NULL) return true;
+    Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
+    ProtobufCMessage *list;
+    struct buf names = {0};
+    struct client_error *error =
+        shell_call(shell, CLIENT_USER_LIST, &request.base, SHELL_BOUNDED, NULL, &list);
+    bool may_succeed =
+        error != NULL ||
+        list_users_without_role(shell, (const Etcdserverpb__AuthUserListResponse *)list, &names);
+    client_error_free(error);
+    if (may_succeed) {
+        shell_print_error(
+            shell,
+            "Every client that has neither a password nor a user's certificate will be locked out%s.\n",
+            shell->options.user == NULL ? ",\nalso this shell until you type \\login root" : "");
+        if (names.size > 0)
+            shell_print_error(shell, "So will these users, who have no role: %s\n", buf_string(&names));
+    }
+    buf_deinit(&names);
+    return !may_succeed || shell_confirm(shell, "Enable authentication?");
+}
+
 static int run_enable(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0) return refuse_words(shell, line);
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
+    if (!confirm_enable(shell)) return SHELL_FAILED;
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
     ProtobufCMessage *response;
     struct client_error *error =

@@ -26,10 +26,12 @@ static const struct flag diff_flags[] = {
 /* The exit codes of diff(1). */
 enum { DIFFERENCES = 1, TROUBLE = 2 };
 
+#define JSON_START "{\"differences\":["
+
 struct comparison {
     struct shell *shell;
     struct bytes prefixes[2];
-    bool keys_only;
+    bool keys_only, is_json;
     uint64_t removed, added, changed;
 };
 
@@ -38,11 +40,35 @@ static struct bytes rest_of(struct bytes key, struct bytes prefix)
     return bytes_of(key.data + prefix.size, key.size - prefix.size);
 }
 
+/* The differences are the items of one array, which finish() closes. */
+static void write_json(const struct comparison *comparison, const struct record *before,
+                       const struct record *after, struct buf *out)
+{
+    bool is_first = comparison->removed + comparison->added + comparison->changed == 0;
+    buf_printf(out, "%s{\"change\":\"%s\",", is_first ? JSON_START : ",",
+               before == NULL  ? "added"
+               : after == NULL ? "removed"
+                               : "changed");
+    record_write_member(out, "key", after != NULL ? after->key : before->key, RECORD_JSON);
+    const struct record *sides[] = {before, after};
+    for (size_t i = 0; i < 2 && !comparison->keys_only; i++) {
+        if (sides[i] == NULL) continue;
+        if (value_holds_secret(sides[i]->key, sides[i]->value) &&
+            !comparison->shell->style.values.shows_secrets)
+            continue;
+        buf_append_byte(out, ',');
+        record_write_member(out, i == 0 ? "before" : "after", sides[i]->value, RECORD_JSON);
+    }
+    buf_append_byte(out, '}');
+}
+
 static struct error *show(struct comparison *comparison, const struct record *before,
                           const struct record *after)
 {
     struct buf text = {0};
-    if (comparison->keys_only && before != NULL && after != NULL) {
+    if (comparison->is_json) {
+        write_json(comparison, before, after, &text);
+    } else if (comparison->keys_only && before != NULL && after != NULL) {
         buf_append_string(&text, "~ ");
         value_format_line(after->key, &text);
         buf_append_byte(&text, '\n');
@@ -160,6 +186,10 @@ static int finish(struct comparison *comparison, struct error *error)
         return TROUBLE;
     }
     uint64_t all = comparison->removed + comparison->added + comparison->changed;
+    if (comparison->is_json)
+        shell_print(shell, "%s],\"added\":%llu,\"removed\":%llu,\"changed\":%llu}\n",
+                    all == 0 ? JSON_START : "", (unsigned long long)comparison->added,
+                    (unsigned long long)comparison->removed, (unsigned long long)comparison->changed);
     shell_note(shell,
                all == 0 ? "no difference" : "%llu only in the first, %llu only in the second, %llu changed",
                (unsigned long long)comparison->removed, (unsigned long long)comparison->added,
@@ -173,6 +203,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "diff takes two prefixes, or one and a flag that says what to compare it with");
     struct comparison comparison = {.shell = shell, .keys_only = flag_bool(&line->flags, "keys-only")};
+    comparison.is_json = strcmp(flag_string(&line->flags, "write-out"), "json") == 0;
     comparison.prefixes[0] = line->words.items[0];
     comparison.prefixes[1] = line->words.items[line->words.count - 1];
     struct keys_origin origins[2] = {
@@ -203,13 +234,16 @@ const struct command command_diff = {
     .topic = TOPIC_KEYS,
     .usage = "[options] <prefix> [prefix]",
     .summary = "Shows what two sets of keys do not have in common",
-    .description = "Compares two prefixes, or one prefix at two revisions (--rev, --to-rev), in two clusters "
-                   "(--to-endpoints), or\n"
-                   "with a snapshot, a directory or an export (--from-file, --to-file). Lines begin with - "
-                   "for keys that "
-                   "only the first has, +\n"
-                   "for those that only the second has, ~ for other values. Exit status: 0 no difference, 1 "
-                   "differences, 2 trouble.",
+    .description =
+        "Compares two prefixes, or one prefix at two revisions (--rev, --to-rev), in two clusters "
+        "(--to-endpoints), or\n"
+        "with a snapshot, a directory or an export (--from-file, --to-file). Lines begin with - "
+        "for keys that "
+        "only the first has, +\n"
+        "for those that only the second has, ~ for other values. Exit status: 0 no difference, 1 "
+        "differences, 2 trouble.\n"
+        "With -w json: "
+        "{\"differences\":[{\"change\",\"key\",\"before\",\"after\"}],\"added\",\"removed\",\"changed\"}.",
     .flags = diff_flags,
     .run = run_diff,
     .takes = {WORD_KEY, WORD_KEY},

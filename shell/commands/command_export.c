@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 static const struct flag export_flags[] = {
+    {"exact", 0, FLAG_BOOL, "false", "the words are single keys, which must exist, instead of a prefix",
+     NULL},
     {"format", 0, FLAG_STRING, "json", "json (an object a line) or yaml", "json yaml"},
     {"output", 'o', FLAG_STRING, "", "write to this file instead of standard output", NULL},
     {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
@@ -21,6 +23,8 @@ struct target {
     struct shell *shell;
     int descriptor; /* -1: the shell's output */
     struct buf text;
+    struct keys_origin origin; /* its revision is fixed by the first read */
+    uint64_t count;
 };
 
 enum { TEXT_FLUSHED = 256 * 1024 };
@@ -63,69 +67,89 @@ static void write_record(struct target *target, struct record record, enum recor
     value_free(value);
 }
 
-static struct error *export_all(struct target *target, struct keys *keys, const struct invocation *line,
-                                uint64_t *count)
+static struct error *export_keys(struct target *target, const struct invocation *line, enum record_form form,
+                                 struct progress *progress)
 {
-    bool yaml = strcmp(flag_string(&line->flags, "format"), "yaml") == 0;
     bool revisions = flag_bool(&line->flags, "revisions");
-    struct progress progress = {0};
+    struct keys *keys = NULL;
     struct record record;
-    if (!is_on_terminal(target)) progress_begin(&progress, target->shell, line, "exporting", PROGRESS_KEYS);
-    struct error *error = keys_next(keys, &record);
-    for (; error == NULL && record.key.data != NULL; (*count)++) {
-        write_record(target, record, yaml ? RECORD_YAML : RECORD_JSON, revisions);
+    struct error *error = keys_open(&target->origin, &keys);
+    while (error == NULL && (error = keys_next(keys, &record)) == NULL && record.key.data != NULL) {
+        if (target->count++ == 0 && form == RECORD_YAML)
+            buf_append_string(&target->text, RECORD_YAML_FIRST "\n");
+        write_record(target, record, form, revisions);
         if (target->text.size >= TEXT_FLUSHED) error = flush(target);
         if (error == NULL && target->shell->interrupted)
             error = error_new(ERROR_CANCELED, "context canceled");
-        progress_set(&progress, *count, keys_count(keys));
-        if (error == NULL) error = keys_next(keys, &record);
+        progress_set(progress, target->count, keys_count(keys));
+    }
+    if (error == NULL) target->origin.revision = keys_revision(keys);
+    if (error == NULL && target->origin.range_end != NULL && keys_count(keys) == 0)
+        error = error_new(ERROR_NOT_FOUND, "there is no key %s", (const char *)target->origin.prefix.data);
+    keys_close(keys);
+    return error;
+}
+
+static struct error *export_all(struct target *target, const struct invocation *line)
+{
+    enum record_form form =
+        strcmp(flag_string(&line->flags, "format"), "yaml") == 0 ? RECORD_YAML : RECORD_JSON;
+    struct progress progress = {0};
+    struct error *error = NULL;
+    if (!is_on_terminal(target)) progress_begin(&progress, target->shell, line, "exporting", PROGRESS_KEYS);
+    for (size_t i = 0; error == NULL && (i == 0 || i < line->words.count); i++) {
+        target->origin.prefix = i < line->words.count ? line->words.items[i] : BYTES_LITERAL("");
+        error = export_keys(target, line, form, &progress);
     }
     progress_end(&progress);
+    if (target->count > 0 && form == RECORD_YAML) buf_append_string(&target->text, RECORD_YAML_LAST "\n");
     return error == NULL ? flush(target) : error;
 }
 
-static struct error *export_to_output(struct target *target, struct keys *keys, const struct invocation *line,
-                                      uint64_t *count)
+static struct error *export_to_output(struct target *target, const struct invocation *line)
 {
     const char *path = flag_string(&line->flags, "output");
     if (path[0] == 0) {
-        TRY(export_all(target, keys, line, count));
+        TRY(export_all(target, line));
         return target->shell->streams.manner == SHELL_ONE_SHOT ? replacement_sync(stdout, NULL) : NULL;
     }
     struct replacement file;
     TRY(replacement_open(&file, path, REPLACEMENT_PRIVATE));
     target->descriptor = fileno(file.stream);
-    return replacement_close(&file, export_all(target, keys, line, count));
+    return replacement_close(&file, export_all(target, line));
+}
+
+static const char *check_export(const struct invocation *line)
+{
+    if (flag_bool(&line->flags, "exact"))
+        return line->words.count == 0 ? "export --exact needs one or more keys" : NULL;
+    return line->words.count > 1 ? "export takes one prefix, or none for all keys; --exact takes single keys"
+                                 : NULL;
 }
 
 static int run_export(struct shell *shell, const struct invocation *line)
 {
     const char *format = flag_string(&line->flags, "format");
-    if (line->words.count > 1)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "export takes one prefix, or none for all keys");
     if (strcmp(format, "json") != 0 && strcmp(format, "yaml") != 0)
         return shell_fail(shell, SHELL_BAD_FEATURE, "there is no format %s: there are json and yaml", format);
     int status = shell_open(shell, line);
     struct target target = {.shell = shell, .descriptor = -1};
     if (status != SHELL_OK) return status;
-    const struct keys_origin origin = {
-        .prefix = line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY,
+    static const struct bytes single_key = {NULL, 0};
+    target.origin = (struct keys_origin){
+        .range_end = flag_bool(&line->flags, "exact") ? &single_key : NULL,
         .client = shell->client,
         .timeout = shell->command_timeout,
         .revision = flag_int(&line->flags, "rev"),
         .leases = true,
     };
-    struct keys *keys = NULL;
-    uint64_t count = 0;
-    struct error *error = keys_open(&origin, &keys);
-    if (error == NULL) error = export_to_output(&target, keys, line, &count);
+    struct error *error = export_to_output(&target, line);
     if (error == NULL)
-        shell_print_error(shell, "%llu key%s of revision %lld\n", (unsigned long long)count,
-                          count == 1 ? "" : "s", (long long)keys_revision(keys));
+        shell_print_error(shell, "%llu key%s of revision %lld\n", (unsigned long long)target.count,
+                          target.count == 1 ? "" : "s", (long long)target.origin.revision);
     else
         status = error->system == EPIPE ? SHELL_FAILED : shell_fail(shell, SHELL_FAILED, "%s", error->text);
     error_free(error);
-    keys_close(keys);
     buf_deinit(&target.text);
     return status;
 }
@@ -133,7 +157,7 @@ static int run_export(struct shell *shell, const struct invocation *line)
 const struct command command_export = {
     .name = "export",
     .topic = TOPIC_KEYS,
-    .usage = "[options] [prefix]",
+    .usage = "[options] [prefix | --exact key ...]",
     .summary = "Writes keys and values as JSON lines or YAML, all of one revision",
     .description = "Text is written as text, anything else in base64 (key_base64, value_base64). Keys that "
                    "have a lease\n"
@@ -142,6 +166,7 @@ const struct command command_export = {
                    "With --decode, values that are encoded come as form and decoded. That is for reading: "
                    "import refuses them.",
     .flags = export_flags,
+    .check = check_export,
     .run = run_export,
     .takes = {WORD_KEY},
 };

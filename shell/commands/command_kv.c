@@ -8,6 +8,7 @@
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
 #include "shell/present/present_kv.h"
+#include "shell/transfer/dry_run.h"
 
 #include <unistd.h>
 
@@ -19,6 +20,12 @@ static int refuse(struct shell *shell, int status, struct buf *reason)
     shell_fail(shell, status, "%s", buf_string(reason));
     buf_deinit(reason);
     return status;
+}
+
+static int check_words(struct shell *shell, const struct invocation *line)
+{
+    const char *mistake = shell->streams.manner == SHELL_ONE_SHOT ? NULL : kv_check_words(line);
+    return mistake == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", mistake);
 }
 
 /* ---- put ---- */
@@ -37,29 +44,58 @@ static int read_value(struct shell *shell, const struct invocation *line, struct
     return SHELL_OK;
 }
 
+static const char *check_put(const struct invocation *line)
+{
+    int64_t ttl = 0;
+    if (!flag_changed(&line->flags, "ttl")) return NULL;
+    if (flag_changed(&line->flags, "lease") || flag_bool(&line->flags, "ignore-lease"))
+        return "--ttl gives the key a new lease, so it goes with neither --lease nor --ignore-lease";
+    return kv_parse_ttl(flag_string(&line->flags, "ttl"), &ttl) && ttl > 0
+               ? NULL
+               : "--ttl takes seconds, or a time like 90s, 10m, 1h";
+}
+
+static int put_with_lease(struct shell *shell, const struct invocation *line,
+                          Etcdserverpb__PutRequest *request)
+{
+    Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    ProtobufCMessage *response;
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    kv_parse_ttl(flag_string(&line->flags, "ttl"), &grant.ttl);
+    struct client_error *error =
+        shell_call(shell, CLIENT_LEASE_GRANT, &grant.base, SHELL_BOUNDED, NULL, &response);
+    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    request->lease = revoke.id = ((const Etcdserverpb__LeaseGrantResponse *)response)->id;
+    error = shell_call(shell, CLIENT_PUT, &request->base, SHELL_BOUNDED, NULL, &response);
+    if (error == NULL) return shell_show(shell, &present_put, response, NULL);
+    /* If the put may have been made, the end of the lease would delete the key. */
+    if (!paced_is_uncertain(error) && !error->local)
+        client_error_free(
+            shell_call(shell, CLIENT_LEASE_REVOKE, &revoke.base, SHELL_BOUNDED, NULL, &response));
+    return shell_fail_call(shell, SHELL_FAILED, error);
+}
+
 static int run_put(struct shell *shell, const struct invocation *line)
 {
+    if (check_words(shell, line) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
+    if (dry_run_is_wanted(shell, line)) return dry_run_command(shell, line);
     Etcdserverpb__PutRequest request;
     struct buf input = {0}, reason = {0};
-    int status = SHELL_OK;
-    /* etcdctl would store only the first word of an unquoted text and print OK. */
-    if (shell->streams.manner != SHELL_ONE_SHOT && line->words.count > 2)
-        return shell_fail(
-            shell, SHELL_BAD_ARGUMENTS,
-            "put takes one key and one value: quote a value with blanks, as in put %s '%s %s%s'",
-            word_string(&line->words, 0), word_string(&line->words, 1), word_string(&line->words, 2),
-            line->words.count > 3 ? " ..." : "");
-    if (kv_put_wants_input(line)) status = read_value(shell, line, &input);
-    if (status != SHELL_OK) {
-        buf_deinit(&input);
-        return status;
-    }
-    status = kv_put_request(line, buf_bytes(&input), &request, &reason);
-    if (status == SHELL_OK)
-        status =
-            shell_call_and_show(shell, line, CLIENT_PUT, &request.base, SHELL_BOUNDED, &present_put, NULL);
-    else
+    int status = kv_put_wants_input(line) ? read_value(shell, line, &input) : SHELL_OK;
+    /* etcdctl takes empty input for none. After `< FILE`, it is the value. */
+    struct invocation completed = *line;
+    if (kv_put_wants_input(line) && input.size == 0 && shell->streams.in.descriptor > STDIN_FILENO)
+        words_add(&completed.words, shell->arena, BYTES_EMPTY);
+    if (status == SHELL_OK &&
+        (status = kv_put_request(&completed, buf_bytes(&input), &request, &reason)) != SHELL_OK)
         refuse(shell, status, &reason);
+    if (status == SHELL_OK)
+        status = flag_changed(&line->flags, "ttl")
+                     ? put_with_lease(shell, line, &request)
+                     : shell_call_and_show(shell, line, CLIENT_PUT, &request.base, SHELL_BOUNDED,
+                                           &present_put, NULL);
     buf_deinit(&input);
     return status;
 }
@@ -76,7 +112,9 @@ const struct command command_put = {
         "$ put <key> -- <value>\n"
         "$ put -- <key> <value>",
     .flags = kv_put_flags,
+    .check = check_put,
     .run = run_put,
+    .properties = COMMAND_RUNS_DRY,
     .takes = {WORD_KEY},
 };
 
@@ -137,69 +175,33 @@ static int show_count(struct shell *shell, const ProtobufCMessage *response)
     return SHELL_OK;
 }
 
-/* Refuses words that etcdctl ignores or explains with an outdated text. */
-static int check_get_words(struct shell *shell, struct invocation *line)
+static const char *check_get(const struct invocation *line)
 {
-    if (shell->streams.manner == SHELL_ONE_SHOT) return SHELL_OK;
-    if (line->words.count > 2)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "get takes one key, or two for all keys from the first up to the second");
-    if (line->words.count > 0) return SHELL_OK;
-    if (!flag_bool(&line->flags, "prefix") && !flag_bool(&line->flags, "from-key"))
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "get needs a key; get --prefix /a/ shows all that begin so");
-    words_add(&line->words, shell->arena, BYTES_EMPTY);
-    return SHELL_OK;
+    const struct flag_set *flags = &line->flags;
+    bool has_no_value = flag_bool(flags, "keys-only") || flag_bool(flags, "count-only");
+    return flag_bool(flags, "raw") && has_no_value
+               ? "--raw prints a value, so it goes with neither --keys-only nor --count-only"
+               : NULL;
 }
 
-/* Appends one response of the stream to the whole response. */
-static void add_part(Etcdserverpb__RangeResponse *whole, size_t *capacity,
-                     const Etcdserverpb__RangeResponse *part, struct arena *arena)
+/* One value without a line break, or for a variable also a key or the count. */
+static int show_raw(struct shell *shell, const Etcdserverpb__RangeRequest *request,
+                    const Etcdserverpb__RangeResponse *range)
 {
-    if (whole->n_kvs + part->n_kvs > *capacity) {
-        *capacity = 2 * (whole->n_kvs + part->n_kvs);
-        Mvccpb__KeyValue **kvs = arena_alloc(arena, *capacity * sizeof(*kvs));
-        if (whole->n_kvs > 0) memcpy(kvs, whole->kvs, whole->n_kvs * sizeof(*kvs));
-        whole->kvs = kvs;
+    if (request->count_only) {
+        shell_print(shell, "%lld", (long long)range->count);
+        return SHELL_OK;
     }
-    for (size_t i = 0; i < part->n_kvs; i++)
-        whole->kvs[whole->n_kvs++] = (Mvccpb__KeyValue *)message_copy(&part->kvs[i]->base, arena);
-    if (part->header != NULL)
-        whole->header = (Etcdserverpb__ResponseHeader *)message_copy(&part->header->base, arena);
-    whole->more = part->more;
-    whole->count = part->count;
-}
-
-static struct client_error *call_stream(struct shell *shell, const Etcdserverpb__RangeRequest *request,
-                                        ProtobufCMessage **response)
-{
-    const struct client_call_options options = {.deadline = client_deadline_after(shell->command_timeout)};
-    Etcdserverpb__RangeResponse *whole =
-        (Etcdserverpb__RangeResponse *)message_new(&etcdserverpb__range_response__descriptor, shell->arena);
-    struct blocking_inbox *inbox = blocking_inbox_new(shell->client);
-    struct client_error *error = NULL;
-    size_t capacity = 0;
-    blocking_stream(inbox, CLIENT_RANGE_STREAM, &request->base, &options, NULL);
-    for (bool more = true; more;) {
-        struct blocking_event event;
-        if (blocking_next(inbox, 0, &event) == BLOCKING_INTERRUPTED) {
-            error = client_error_canceled();
-            break;
-        }
-        more = event.kind == CLIENT_EVENT_MESSAGE;
-        const Etcdserverpb__RangeStreamResponse *part =
-            (const Etcdserverpb__RangeStreamResponse *)event.response;
-        if (more && part->range_response != NULL)
-            add_part(whole, &capacity, part->range_response, shell->arena);
-        if (!more) {
-            error = event.error;
-            event.error = NULL;
-        }
-        blocking_event_deinit(&event);
-    }
-    blocking_inbox_free(inbox);
-    *response = &whole->base;
-    return error;
+    if (range->n_kvs == 0)
+        return shell_fail(shell, SHELL_FAILED, "there is no key %s", shown_key(shell, request->key));
+    if (range->n_kvs > 1)
+        return shell_fail(shell, SHELL_FAILED, "one value was expected, but there are %lld keys",
+                          (long long)range->count);
+    struct error *error =
+        shell_print_checked(shell,
+                            message_bytes(request->keys_only ? range->kvs[0]->key : range->kvs[0]->value));
+    if (shell->style.on_terminal) shell_print(shell, "\n");
+    return error == NULL ? SHELL_OK : shell_fail_error(shell, SHELL_FAILED, error);
 }
 
 /* Nobody reads a million keys on a terminal, and finding them all would burden the members. */
@@ -211,7 +213,8 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     struct buf reason = {0};
     struct invocation completed = *typed, *line = &completed;
     bool etcds = shell->streams.manner == SHELL_ONE_SHOT;
-    if (check_get_words(shell, line) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
+    if (check_words(shell, line) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
+    if (!etcds && line->words.count == 0) words_add(&line->words, shell->arena, BYTES_EMPTY);
     int status = kv_get_request(line, shell->arena, &request, &reason);
     if (status != SHELL_OK) return refuse(shell, status, &reason);
     status = shell_open(shell, line);
@@ -221,9 +224,12 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     ProtobufCMessage *response;
     struct client_error *error =
         flag_bool(&line->flags, "stream")
-            ? call_stream(shell, &request, &response)
+            ? paced_stream(plan_paced(shell), &request, shell->arena,
+                           (Etcdserverpb__RangeResponse **)&response)
             : shell_call(shell, CLIENT_RANGE, &request.base, SHELL_BOUNDED, NULL, &response);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    if (flag_bool(&line->flags, "raw") || shell->streams.is_captured)
+        return show_raw(shell, &request, (const Etcdserverpb__RangeResponse *)response);
     enum output_format format = shell->style.format;
     if (!etcds && request.count_only && format == OUTPUT_SIMPLE) return show_count(shell, response);
     /* etcdctl checks this only after the request. */
@@ -249,7 +255,9 @@ const struct command command_get = {
     .usage = "[options] <key> [range_end]",
     .summary = "Reads one key, a range or a prefix",
     .flags = kv_get_flags,
+    .check = check_get,
     .run = run_get,
+    .properties = COMMAND_RUNS_DRY,
     .takes = {WORD_KEY, WORD_KEY},
 };
 
@@ -279,9 +287,8 @@ static int ask_for_range(struct shell *shell, const struct invocation *line,
 
 static int run_del(struct shell *shell, const struct invocation *line)
 {
-    if (shell->streams.manner != SHELL_ONE_SHOT && line->words.count == 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                          "del needs a key; del --prefix /a/ deletes all that begin so");
+    if (check_words(shell, line) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
+    if (dry_run_is_wanted(shell, line)) return dry_run_command(shell, line);
     Etcdserverpb__DeleteRangeRequest request;
     struct buf reason = {0};
     bool warns = false;
@@ -290,7 +297,7 @@ static int run_del(struct shell *shell, const struct invocation *line)
     bool asks = shell->streams.confirm != NULL;
     status = ask_for_range(shell, line, &request);
     if (status != SHELL_OK) return status;
-    if (warns && !asks) {
+    if (warns && !asks && shell->dry_run == NULL) {
         shell_print_error(
             shell,
             "Warning: Keys between %s and %s will be deleted. Interrupt the command within 2 seconds to "
@@ -317,6 +324,7 @@ const struct command command_del = {
     .summary = "Deletes one key, a prefix, or the keys from key up to but not including range_end",
     .flags = kv_del_flags,
     .run = run_del,
+    .properties = COMMAND_RUNS_DRY,
     .takes = {WORD_KEY, WORD_KEY},
 };
 

@@ -1,9 +1,11 @@
 /* lease grant, revoke, timetolive, list and keep-alive. */
-#include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/kv_request.h"
 #include "shell/present/present_lease.h"
+#include "shell/transfer/keys.h"
+#include "shell/transfer/plan.h"
 
 /* Reads the id of the lease from the first word. Returns 0, or 128 after the error was printed. */
 static int read_id(struct shell *shell, const struct invocation *line, const char *none, int64_t *lease)
@@ -33,12 +35,10 @@ static bool read_ttl(const struct shell *shell, const char *text, int64_t *ttl, 
 {
     struct buf why = {0};
     bool good = text_parse_int64(text, 10, ttl, &why);
-    int64_t duration = 0;
     if (good || shell->streams.manner == SHELL_ONE_SHOT) {
         buf_printf(reason, "bad TTL (%s)", buf_string(&why));
     } else {
-        good = text_parse_go_duration(text, &duration, NULL) && duration >= SECOND;
-        *ttl = duration / SECOND;
+        good = kv_parse_ttl(text, ttl);
         buf_printf(reason, "%s is no time to live: give seconds, or a time like 90s, 10m, 1h", text);
     }
     buf_deinit(&why);
@@ -64,7 +64,22 @@ static int run_grant(struct shell *shell, const struct invocation *line)
     struct client_error *error =
         shell_call(shell, CLIENT_LEASE_GRANT, &request.base, SHELL_BOUNDED, NULL, &response);
     if (error != NULL) return fail_to(shell, "grant", error);
-    return shell_show(shell, &present_lease_grant, response, NULL);
+    if (!shell->streams.is_captured) return shell_show(shell, &present_lease_grant, response, NULL);
+    shell_print(shell, "%016llx",
+                (unsigned long long)((const Etcdserverpb__LeaseGrantResponse *)response)->id);
+    return SHELL_OK;
+}
+
+static bool confirm_revoke(struct shell *shell, int64_t lease)
+{
+    if (shell->streams.confirm == NULL) return true;
+    struct words keys = {0};
+    struct error *error = keys_of_lease(plan_paced(shell), lease, shell->arena, &keys, NULL);
+    const char *which = error != NULL     ? "its keys"
+                        : keys.count == 1 ? arena_printf(shell->arena, "its key %s", word_string(&keys, 0))
+                                          : arena_printf(shell->arena, "its %zu keys", keys.count);
+    error_free(error);
+    return shell_confirm(shell, "Revoke lease %016llx and delete %s?", (unsigned long long)lease, which);
 }
 
 static int run_revoke(struct shell *shell, const struct invocation *line)
@@ -72,10 +87,9 @@ static int run_revoke(struct shell *shell, const struct invocation *line)
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     int status = read_id(shell, line, "lease revoke command needs 1 argument", &request.id);
     if (status != SHELL_OK) return status;
-    if (!shell_confirm(shell, "Revoke lease %016llx and delete its keys?", (unsigned long long)request.id))
-        return SHELL_FAILED;
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
+    if (!confirm_revoke(shell, request.id)) return SHELL_FAILED;
     ProtobufCMessage *response;
     struct client_error *error =
         shell_call(shell, CLIENT_LEASE_REVOKE, &request.base, SHELL_BOUNDED, NULL, &response);
@@ -169,11 +183,13 @@ static const struct command lease_grant = {
     .name = "grant",
     .usage = "<ttl>",
     .summary = "Creates a lease that ends after ttl seconds unless it is renewed",
-    .run = run_grant};
+    .run = run_grant,
+    .properties = COMMAND_RUNS_DRY};
 static const struct command lease_revoke = {.name = "revoke",
                                             .usage = "<leaseID>",
                                             .summary = "Ends a lease now and deletes its keys",
                                             .run = run_revoke,
+                                            .properties = COMMAND_RUNS_DRY,
                                             .takes = {WORD_LEASE}};
 static const struct command lease_time_to_live = {.name = "timetolive",
                                                   .usage = "<leaseID> [options]",

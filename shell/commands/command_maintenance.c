@@ -28,6 +28,7 @@ static int run_alarm_disarm(struct shell *shell, const struct invocation *line)
     struct client_error *error = shell_call(shell, CLIENT_ALARM, &get.base, SHELL_BOUNDED, NULL, &message);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     const Etcdserverpb__AlarmResponse *active = (const Etcdserverpb__AlarmResponse *)message;
+    if (shell->streams.confirm != NULL) shell_show(shell, &present_alarm, active, NULL);
     if (active->n_alarms > 0 && !shell_confirm(shell, "Clear %zu alarm(s)?", active->n_alarms))
         return SHELL_FAILED;
     Etcdserverpb__AlarmResponse cleared = ETCDSERVERPB__ALARM_RESPONSE__INIT;
@@ -92,8 +93,11 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
     struct endpoint_list endpoints;
     int status = endpoints_read(shell, line, &endpoints);
     if (status != SHELL_OK) return status;
-    if (!shell_confirm(shell, "Defragment %zu member%s? Each may stand still meanwhile.", endpoints.count,
-                       endpoints.count == 1 ? "" : "s"))
+    const char *all = "";
+    for (size_t i = 0; i < endpoints.count; i++)
+        all = arena_printf(shell->arena, "%s%s%s", all, i > 0 ? ", " : "", endpoints.items[i]);
+    if (!shell_confirm(shell, "Defragment %s? %s may stand still meanwhile.", all,
+                       endpoints.count == 1 ? "It" : "Each"))
         return SHELL_FAILED;
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;

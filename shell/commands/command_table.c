@@ -41,23 +41,43 @@ const struct flag command_global_flags[] = {
 };
 
 static const struct command *const root_children[] = {
-    &command_get,         &command_put,
-    &command_del,         &command_txn,
-    &command_compaction,  &command_alarm,
-    &command_defrag,      &command_endpoint,
-    &command_move_leader, &command_watch,
-    &command_version,     &command_lease,
-    &command_member,      &command_snapshot,
-    &command_make_mirror, &command_lock,
-    &command_elect,       &command_auth,
-    &command_user,        &command_role,
-    &command_check,       &command_downgrade,
-    &command_completion,  &command_options,
-    &command_help,        &command_export,
-    &command_import,      &command_diff,
-    &command_du,          &command_client,
-    &command_slow_log,    &command_diagnose,
-    &command_bundle,      NULL,
+    &command_get,
+    &command_put,
+    &command_del,
+    &command_txn,
+    &command_compaction,
+    &command_alarm,
+    &command_defrag,
+    &command_endpoint,
+    &command_move_leader,
+    &command_watch,
+    &command_version,
+    &command_lease,
+    &command_member,
+    &command_snapshot,
+    &command_make_mirror,
+    &command_lock,
+    &command_elect,
+    &command_auth,
+    &command_user,
+    &command_role,
+    &command_check,
+    &command_downgrade,
+    &command_completion,
+    &command_options,
+    &command_help,
+    &command_export,
+    &command_import,
+    &command_diff,
+    &command_cp,
+    &command_mv,
+    &command_revert,
+    &command_du,
+    &command_client,
+    &command_slow_log,
+    &command_diagnose,
+    &command_bundle,
+    NULL,
 };
 
 static const struct flag root_flags[] = {
@@ -65,6 +85,8 @@ static const struct flag root_flags[] = {
      "run the commands in this file (-: standard input) instead of one from the command line", NULL},
     {"keep-going", 0, FLAG_BOOL, "false",
      "with --file or commands on standard input: go on after a command that failed", NULL},
+    {"dry-run", 0, FLAG_BOOL, "false",
+     "with --file, commands on standard input or the shell: only show what would change", NULL},
     HELP_VERSION_FLAG,
     {0},
 };
@@ -108,14 +130,27 @@ static const struct help_section sections[] = {
                           "appear above the line that is being typed\n.PP\nA value with blanks needs quotes, "
                           "'...' or \"...\" with "
                           "escapes; a JSON object or array needs none. Members are given by name or id.\n"},
-    {"FILES OF COMMANDS", "With\n.BR \\-\\-file ,\nor when lines come through standard input and no command "
-                          "is given, the same lines run "
-                          "without questions. The first that fails ends the run with its exit status;\n.B "
-                          "\\-\\-keep\\-going\ngoes on and "
-                          "ends with the status of the first failure. A transaction's lines follow\n.BR txn "
-                          ".\nThey are skipped with it if it is wrong or does not run. The file is in "
-                          "UTF\\-8 or UTF\\-16.\nA line that begins with # is "
-                          "a remark.\n"},
+    {"FILES OF COMMANDS AND PASTES",
+     "With\n.BR \\-\\-file ,\nor when lines come through standard input and no command is given, the same "
+     "lines run "
+     "without questions. The file is in UTF\\-8 or UTF\\-16. A remark begins with #, and after a command "
+     "with # and a blank.\n"
+     ".PP\nA file or a paste is read whole first. If it has a mistake, nothing of it runs, also with\n.BR "
+     "\\-\\-keep\\-going .\n"
+     "That includes a typographic dash or quote, and a remark or an option where a range would end; quotes "
+     "round a word say that it is meant.\n"
+     ".B \\-\\-dry\\-run\nshows what would change. The first command that fails ends the run with its exit "
+     "status;\n"
+     ".B \\-\\-keep\\-going\ngoes on and ends with the status of the first failure. Text that was pasted or "
+     "typed ahead never answers a question.\n"
+     ".TP\n.B txn if value(a) = 1 and mod(b) > 0 then put a 2; del b else get a end\n"
+     "a transaction, on one line or many. What follows\n.B &&\nruns if its comparisons held. etcd's form "
+     "with three blocks of lines is accepted "
+     "where it is clear which lines belong to it\n"
+     ".TP\n.B id=$(lease grant 1h); dir=/app; put $dir/a 1 \\-\\-lease=$id\nvariables; they are not replaced "
+     "in '...' and in JSON\n"
+     ".TP\n.B \\eundo\ntakes back the last change of keys, and then the one before, except for keys that "
+     "somebody has changed since\n"},
     {"ENVIRONMENT", "Every global option has a variable:\n.B ETCDCTL_\nfollowed by its name in upper case "
                     "with underscores, such as\n"
                     ".BR ETCDCTL_ENDPOINTS .\nGiving both the variable and the option is an error.\n.B "

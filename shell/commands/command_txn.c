@@ -3,9 +3,11 @@
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/present/present_kv.h"
+#include "shell/transfer/dry_run.h"
 
 static const struct flag txn_flags[] = {
     READABLE_FLAG,
+    DRY_RUN_FLAG,
     {"interactive", 'i', FLAG_BOOL, "false", "ask for the transaction's three parts", NULL},
     {0},
 };
@@ -77,10 +79,12 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
     int status = SHELL_OK;
     while (status == SHELL_OK) {
         if (!shell_read_line(shell, &line)) {
-            status = shell_fail(shell, SHELL_BAD_INPUT, "EOF%s",
-                                shell->streams.manner == SHELL_ONE_SHOT
-                                    ? ""
-                                    : ": each of the three blocks ends with an empty line");
+            status = shell_fail(shell, SHELL_BAD_INPUT, "EOF");
+            shell_hint(shell, block == &transaction->failure
+                                  ? "the transaction lacks its last blank line, so it was not sent: each of "
+                                    "its three parts ends with one"
+                                  : "the transaction lacks blank lines, so it was not sent: each of its "
+                                    "three parts ends with one, also an empty part");
             break;
         }
         struct bytes text = txn_trim(buf_bytes(&line));
@@ -117,6 +121,7 @@ static int run_txn(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "txn command does not accept argument");
+    if (dry_run_is_wanted(shell, line)) return dry_run_command(shell, line);
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     struct transaction transaction = {.shell = shell};
@@ -139,7 +144,11 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     request.success = (Etcdserverpb__RequestOp **)transaction.success.items;
     request.n_failure = transaction.failure.count;
     request.failure = (Etcdserverpb__RequestOp **)transaction.failure.items;
-    return shell_call_and_show(shell, line, CLIENT_TXN, &request.base, SHELL_PATIENT, &present_txn, NULL);
+    ProtobufCMessage *response;
+    struct client_error *error = shell_call(shell, CLIENT_TXN, &request.base, SHELL_PATIENT, NULL, &response);
+    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    shell->comparisons_failed = !((const Etcdserverpb__TxnResponse *)response)->succeeded;
+    return shell_show(shell, &present_txn, response, NULL);
 }
 
 const struct command command_txn = {
@@ -154,7 +163,12 @@ const struct command command_txn = {
         "\n"
         "del user1\n"
         "\n"
-        "put user1 good\n",
+        "put user1 good\n"
+        "\n"
+        "The interactive shell and files of commands also take this form, on one line or many:\n"
+        "\n"
+        "txn if value(user1) = bad and version(lock) = 0 then del user1; put lock 1 else get user1 end",
     .flags = txn_flags,
     .run = run_txn,
+    .properties = COMMAND_RUNS_DRY,
 };

@@ -19,6 +19,8 @@ extern const struct command command_export, command_import, command_diff;
 extern const struct command command_du;
 /* command_client.c */
 extern const struct command command_client, command_slow_log;
+/* command_copy.c, command_revert.c */
+extern const struct command command_cp, command_mv, command_revert;
 /* command_diagnose.c */
 extern const struct command command_diagnose, command_bundle;
 /* command_auth.c */

@@ -2,8 +2,10 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/duration.h"
 #include "base/text.h"
 #include "shell/base/shell.h"
+#include "shell/transfer/dry_run.h"
 
 #include <strings.h>
 
@@ -12,6 +14,8 @@ const struct flag kv_put_flags[] = {
     {"prev-kv", 0, FLAG_BOOL, "false", "show the key's previous value", NULL},
     {"ignore-value", 0, FLAG_BOOL, "false", "keep the key's present value", NULL},
     {"ignore-lease", 0, FLAG_BOOL, "false", "keep the key's present lease", NULL},
+    {"ttl", 0, FLAG_STRING, "", "the key ends after this time (60, 10m, 1h), with a lease of its own", NULL},
+    DRY_RUN_FLAG,
     {0},
 };
 
@@ -32,6 +36,7 @@ const struct flag kv_get_flags[] = {
     {"stream", 0, FLAG_BOOL, "false", "have the keys sent in parts: easier on the server; from etcd 3.7 on",
      NULL},
     {"print-value-only", 0, FLAG_BOOL, "false", "leave out the keys in the simple format", NULL},
+    {"raw", 0, FLAG_BOOL, "false", "only the value of one key, byte for byte; fails if there is none", NULL},
     {"min-create-rev", 0, FLAG_INT, "0", "only keys created at this revision or later", NULL},
     {"max-create-rev", 0, FLAG_INT, "0", "only keys created at this revision or earlier", NULL},
     {"min-mod-rev", 0, FLAG_INT, "0", "only keys modified at this revision or later", NULL},
@@ -44,6 +49,7 @@ const struct flag kv_del_flags[] = {
     {"prev-kv", 0, FLAG_BOOL, "false", "show what was deleted", NULL},
     {"from-key", 0, FLAG_BOOL, "false", "all keys from the given one on, in byte order", NULL},
     {"range", 0, FLAG_BOOL, "false", "the two keys are a range: do not warn", NULL},
+    DRY_RUN_FLAG,
     {0},
 };
 
@@ -55,7 +61,36 @@ static int refuse(struct buf *reason, int code, const char *text)
     return code;
 }
 
+const char *kv_check_words(const struct invocation *line)
+{
+    const struct words *words = &line->words;
+    const char *name = line->path;
+    if (strcmp(name, "put") == 0 && words->count > 2)
+        return arena_printf(
+            line->flags.arena,
+            "put takes one key and one value: quote a value with blanks, as in put %s '%s %s%s'",
+            word_string(words, 0), word_string(words, 1), word_string(words, 2),
+            words->count > 3 ? " ..." : "");
+    if (strcmp(name, "get") != 0 && strcmp(name, "del") != 0) return NULL;
+    if (words->count > 2)
+        return arena_printf(line->flags.arena,
+                            "%s takes one key, or two for all keys from the first up to the second", name);
+    if (words->count > 0) return NULL;
+    if (name[0] == 'd') return "del needs a key; del --prefix /a/ deletes all that begin so";
+    bool takes_all = flag_bool(&line->flags, "prefix") || flag_bool(&line->flags, "from-key");
+    return takes_all ? NULL : "get needs a key; get --prefix /a/ shows all that begin so";
+}
+
 /* ---- put ---- */
+
+bool kv_parse_ttl(const char *text, int64_t *seconds)
+{
+    int64_t duration = 0;
+    if (text_parse_int64(text, 10, seconds, NULL)) return true;
+    bool good = text_parse_go_duration(text, &duration, NULL) && duration >= SECOND;
+    *seconds = duration / SECOND;
+    return good;
+}
 
 bool kv_put_wants_input(const struct invocation *line)
 {

@@ -12,6 +12,11 @@
 
 extern const struct flag kv_put_flags[], kv_get_flags[], kv_del_flags[];
 
+/* In the shell's own language: refuses words of put, get and del that etcdctl ignores or explains with an outdated text.
+ * Returns NULL, or what is wrong. */
+const char *kv_check_words(const struct invocation *line);
+/* Reads seconds, or a time such as 90s or 1h. */
+bool kv_parse_ttl(const char *text, int64_t *seconds);
 /* Whether the value of this put is missing on the line and must come from standard input. */
 bool kv_put_wants_input(const struct invocation *line);
 /* `input` is the content of standard input. Empty input counts as no value. */

@@ -259,9 +259,7 @@ int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Comp
 
 /* ---- Words ---- */
 
-/* The length of the quoted text at the start of `text`, including its quotes; 0 if the closing quote is
- * missing. */
-static size_t quoted_size(struct bytes text)
+size_t txn_quoted_size(struct bytes text)
 {
     uint8_t quote = text.data[0];
     for (size_t i = 1; i < text.size; i++) {
@@ -278,7 +276,7 @@ bool txn_split_words(struct bytes line, struct arena *arena, struct words *words
     bool good = true;
     for (line = skip_blanks(line); line.size > 0 && good; line = skip_blanks(line)) {
         uint8_t first = line.data[0];
-        size_t size = first == '"' || first == '\'' ? quoted_size(line) : 0;
+        size_t size = first == '"' || first == '\'' ? txn_quoted_size(line) : 0;
         buf_clear(&value);
         if (size > 0 && first == '"') {
             good = text_go_unquote(bytes_of(line.data, size), &value) == size;
@@ -311,10 +309,18 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
                            Etcdserverpb__RequestOp *request, struct buf *reason)
 {
     const struct invocation *line = &operation->line;
+    if (flag_find(&line->flags, "dry-run") != NULL && flag_changed(&line->flags, "dry-run")) {
+        buf_append_string(reason, "--dry-run belongs to txn, not to one of its operations");
+        return SHELL_BAD_INPUT;
+    }
     *request = (Etcdserverpb__RequestOp)ETCDSERVERPB__REQUEST_OP__INIT;
     if (strcmp(line->command->name, "put") == 0) {
         request->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
         request->request_put = arena_alloc(arena, sizeof(*request->request_put));
+        if (flag_changed(&line->flags, "ttl")) {
+            buf_append_string(reason, "a transaction cannot grant a lease: use --lease in place of --ttl");
+            return SHELL_BAD_INPUT;
+        }
         return kv_put_request(line, BYTES_EMPTY, request->request_put, reason);
     }
     if (strcmp(line->command->name, "get") == 0) {

@@ -28,6 +28,10 @@ void txn_quote_compare(struct bytes line, struct buf *out);
  * blank. An unmatched quote is skipped. Returns false if an escape is malformed. */
 bool txn_split_words(struct bytes line, struct arena *arena, struct words *words);
 
+/* The length of the quoted text at the start of `text`, including its quotes; 0 if the closing quote is
+ * missing. */
+size_t txn_quoted_size(struct bytes text);
+
 struct txn_operation {
     struct invocation line;
     bool warns; /* see kv_del_request */

@@ -1,9 +1,11 @@
 /* repl: the interactive shell, and files of commands in the same language.
  *
- *     repl.c             start and end; reading and running lines
+ *     repl.c             start and end; reading what is typed
+ *     repl_run.c         running a script that shell/script/script.h has read
+ *     repl_input.c       telling pastes from typing
  *     repl_terminal.c    the edited line, Ctrl-C, questions
  *     repl_output.c      the output: terminal, pager, file, program
- *     repl_prompt.c      the prompt: leader, user, alarms
+ *     repl_prompt.c      the prompt: members, user, alarms
  *     repl_completion.c  completion with Tab
  *     repl_meta.c        the shell's own commands; those about one key are in repl_history.c
  *     repl_txn.c         editing a transaction
@@ -15,11 +17,16 @@
 
 /* Runs the interactive shell on the terminal until the user leaves. `words` are the global options. Returns
  * the exit code of connecting if that failed, else 0. */
-int repl_run(struct shell *shell, const struct words *words);
+int repl_run(struct shell *shell, const struct words *words, bool is_dry);
 
-/* Runs the lines of a file. "-" is standard input, from which `start` was already read. Stops at the first
- * command that fails, unless `keep_going` is set. Returns the exit code of the first failure, else 0. */
-int repl_run_file(struct shell *shell, const struct words *words, const char *path, bool keep_going,
-                  struct bytes start);
+struct repl_file {
+    const char *path;   /* "-": standard input */
+    struct bytes start; /* was already read from standard input */
+    bool keeps_going;   /* after a command that fails */
+    bool is_dry;        /* only show what it would change */
+};
+
+/* Reads the whole file, and runs it unless it has a mistake. Returns the exit code of the first failure, else 0. */
+int repl_run_file(struct shell *shell, const struct words *words, const struct repl_file *file);
 
 #endif

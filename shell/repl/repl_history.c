@@ -10,6 +10,7 @@
 #include "shell/base/values.h"
 #include "shell/present/difference.h"
 #include "shell/present/present_value.h"
+#include "shell/transfer/journal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,14 +20,26 @@
 
 /* ---- \ls: what Tab would offer ---- */
 
+static void find_keys(struct completions *completions, struct repl *repl, struct arena *arena,
+                      struct bytes prefix)
+{
+    completions_init(completions, repl, arena, prefix);
+    completions->patience = flag_int(&repl->shell->session_flags, "command-timeout");
+    completions_add_kind(completions, WORD_KEY);
+}
+
 int repl_list(struct repl *repl, const struct words *words)
 {
     if (words->count > 2) return repl_fail(repl, "ls takes one prefix, or none for all keys");
     struct arena *arena = arena_new();
     struct completions *completions = arena_alloc(arena, sizeof(*completions));
-    completions_init(completions, repl, arena, words->count > 1 ? words->items[1] : BYTES_EMPTY);
-    completions->patience = flag_int(&repl->shell->session_flags, "command-timeout");
-    completions_add_kind(completions, WORD_KEY);
+    struct bytes typed = words->count > 1 ? words->items[1] : BYTES_EMPTY;
+    /* As in a file system, `ls /app` means /app/ if there is anything in it. */
+    bool may_be_folder = typed.size > 0 && typed.data[typed.size - 1] != '/';
+    if (may_be_folder)
+        find_keys(completions, repl, arena, bytes_from_string(arena_printf(arena, "%s/", typed.data)));
+    if (!may_be_folder || (completions->count == 0 && completions->failure == NULL))
+        find_keys(completions, repl, arena, typed);
     for (size_t i = 0; i < completions->count; i++)
         repl_print(repl, "%.*s\n", (int)completions->words[i].size, (const char *)completions->words[i].data);
     if (completions->is_cut) repl_say(repl, "(and more: get --prefix --keys-only lists all)\n");
@@ -294,6 +307,10 @@ static struct client_error *put_if_unchanged(struct repl *repl, struct bytes key
     Etcdserverpb__TxnResponse *response = NULL;
     struct client_error *error = repl_call(repl, CLIENT_TXN, &request.base, 0, arena, &response);
     *kept = error == NULL && response->succeeded;
+    const struct paced paced = {repl->shell->session,
+                                flag_int(&repl->shell->session_flags, "command-timeout")};
+    if (*kept && repl->shell->journal != NULL)
+        journal_add_call(repl->shell->journal, paced, &request.base, &response->base);
     return error;
 }
 

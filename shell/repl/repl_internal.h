@@ -2,10 +2,9 @@
 #ifndef SHELL_REPL_REPL_INTERNAL_H
 #define SHELL_REPL_REPL_INTERNAL_H
 
-#include "shell/base/line.h"
-#include "shell/base/text_file.h"
 #include "shell/commands/watch.h"
 #include "shell/repl/repl.h"
+#include "shell/script/script.h"
 
 #include <stdio.h>
 
@@ -25,16 +24,6 @@ struct repl_output {
     bool holds;        /* output is kept until the end, for the pager */
     struct buf held;
     int failure; /* errno of the write that failed; EPIPE if the reader has ended */
-};
-
-/* A file of commands that is being run. */
-struct repl_script {
-    struct text_file file;
-    struct error *error; /* why the file cannot be read further */
-    struct buf input;    /* lines for the running command that it has not read yet */
-    int first_failure;   /* exit code of the first failure that no || has handled */
-    bool keeps_going;
-    struct repl_script *outer;
 };
 
 struct repl_names; /* names of the members; see repl_prompt.c */
@@ -58,10 +47,13 @@ struct repl {
     struct buf last_line; /* the last line that ran commands, for \watch */
     bool repeats;         /* \watch is running */
     struct repl_output output;
-    int input; /* descriptor of the file after `<`, or STDIN_FILENO; -1: the lines of the script */
-    struct repl_script *script;
+    int input;          /* descriptor of the file after `<`, or STDIN_FILENO; -1: `given` */
+    struct bytes given; /* lines of the script that the running command has not read yet */
+    size_t depth;       /* number of files that are being run */
+    bool is_dry;        /* what is typed or pasted only shows what it would change */
+    struct variables variables;
 
-    struct buf pasted;   /* further lines that were pasted together with the last one */
+    struct buf pasted;   /* further lines that were pasted into the editor of transactions */
     const char *prefill; /* initial text of the next line */
     struct buf draft;    /* a transaction that failed, for editing it again */
     bool draft_is_sent;
@@ -80,8 +72,17 @@ enum repl_answer {
 /* Takes control of the terminal and of Ctrl-C. Returns false after the error was printed. */
 bool repl_terminal_open(struct repl *repl);
 void repl_terminal_close(struct repl *repl);
-/* Reads one edited line. Meanwhile, output of background watches is printed above it. */
+/* Reads one edited line, or all lines of a paste. Meanwhile, output of background watches is printed above it. */
+enum repl_answer repl_read_text(struct repl *repl, const char *prompt, struct buf *text);
+/* The same, but a paste comes line by line. */
 enum repl_answer repl_read_line(struct repl *repl, const char *prompt, const char *prefill, struct buf *line);
+/* Drops what was typed or pasted ahead, and says so. */
+void repl_drop_input(struct repl *repl);
+/* Returns an answer that was typed after the question appeared, without blanks around it; "no" after Ctrl-C and Ctrl-D.
+ * `line` holds it. */
+const char *repl_ask(struct repl *repl, const char *prompt, struct buf *line);
+bool repl_is_yes(const char *answer);
+bool repl_is_secret(const char *line);
 void repl_remember(struct repl *repl, const char *line);
 bool repl_was_interrupted(void);
 void repl_forget_interrupt(void);
@@ -95,10 +96,21 @@ size_t repl_rows(void);
 
 /* ---- repl.c ---- */
 
-/* Runs one or more lines. Returns SHELL_OK or the exit code of the last command. */
+bool repl_may_have_password(const struct line_statement *statement);
+
+/* ---- repl_run.c. The results are exit codes ---- */
+
+/* script_parse with what the session knows. */
+enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed, struct arena *arena,
+                             struct script *script);
+/* Prints the script's mistake. `name` is that of its file; NULL: it comes from the terminal. */
+int repl_refuse(struct repl *repl, const struct script *script, const char *name);
+int repl_run_typed(struct repl *repl, const struct script *script);
+/* Parses and runs a line as if it had been typed. */
 int repl_obey(struct repl *repl, struct bytes text);
-/* Runs a file like repl_run_file. */
-int repl_source(struct repl *repl, const char *path, bool keep_going, struct bytes start);
+int repl_source(struct repl *repl, const struct repl_file *file);
+/* See shell_source.read. */
+long repl_read_input(void *context, void *at, size_t size);
 
 /* ---- repl_output.c ---- */
 
@@ -129,6 +141,9 @@ int repl_fail_call(struct repl *repl, struct client_error *error);
 void repl_greet(struct repl *repl);
 /* The current prompt. Asks the cluster unless that was done a moment ago. */
 const char *repl_prompt(struct repl *repl);
+/* Writes where the running command goes. */
+void repl_write_target(const struct repl *repl, struct buf *out);
+/* Also forgets the members' names. */
 void repl_prompt_deinit(struct repl *repl);
 
 /* ---- repl_watch.c ---- */
@@ -152,6 +167,8 @@ bool repl_edit_transaction(void *context, struct buf *text);
 
 /* Runs a line that begins with a backslash. */
 int repl_meta(struct repl *repl, const struct words *words);
+/* See script_context.check_own. */
+const char *repl_meta_check(const struct words *words, struct arena *arena);
 /* The names of these commands, for completion; NULL after the last one. */
 const char *repl_meta_name(size_t index);
 /* The full name of the command that `name` abbreviates; "" if there is not exactly one. */

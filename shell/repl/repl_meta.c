@@ -3,6 +3,8 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "shell/transfer/dry_run.h"
+#include "shell/transfer/journal.h"
 
 #include <string.h>
 #include <time.h>
@@ -42,6 +44,14 @@ static int set_secrets(struct repl *repl, const struct words *words)
     shell_set_option(repl->shell, "show-secrets", shows ? "true" : "false", &reason);
     buf_deinit(&reason);
     return status;
+}
+
+static int set_dry_run(struct repl *repl, const struct words *words)
+{
+    repl->prompt_time = 0;
+    if (repl->depth > 0 || repl->shell->dry_run != NULL)
+        return repl_fail(repl, "\\dry-run is typed on a line of its own; for a file there is --dry-run");
+    return toggle(repl, "dry run", &repl->is_dry, words);
 }
 
 static int set_expanded(struct repl *repl, const struct words *words)
@@ -85,6 +95,7 @@ static int reconnect(struct repl *repl, const char *option, const char *further)
     if (further != NULL) words_add(&options, repl->arena, bytes_from_string(further));
     repl_watch_stop_all(repl, "it used the earlier connection");
     int status = shell_reconnect(repl->shell, &options);
+    repl_prompt_deinit(repl);
     repl->prompt_time = 0;
     return status;
 }
@@ -152,8 +163,45 @@ static int watch(struct repl *repl, const struct words *words)
 
 static int run_file(struct repl *repl, const struct words *words)
 {
-    if (words->count != 2) return repl_fail(repl, "\\i needs a file");
-    return repl_source(repl, word_string(words, 1), false, BYTES_EMPTY);
+    struct repl_file file = {.is_dry = words->count == 3};
+    for (size_t i = 1; i < words->count; i++)
+        if (strcmp(word_string(words, i), "--dry-run") != 0) file.path = word_string(words, i);
+    return repl_source(repl, &file);
+}
+
+static int set_variable(struct repl *repl, const struct words *words)
+{
+    enum { WIDTH = 100 };
+    if (words->count == 3) {
+        variables_set(&repl->variables, word_string(words, 1), words->items[2]);
+        return SHELL_OK;
+    }
+    if (repl->variables.first == NULL) repl_say(repl, "(no variables; id=$(lease grant 1h) sets $id)\n");
+    for (const struct variable *variable = repl->variables.first; variable != NULL;
+         variable = variable->hh.next) {
+        struct buf value = {0};
+        repl_format_value(repl, &value, buf_bytes(&variable->value), WIDTH);
+        if (variable->is_set) repl_print(repl, "%s=%s\n", variable->name, buf_string(&value));
+        buf_deinit(&value);
+    }
+    return SHELL_OK;
+}
+
+static int run_undo(struct shell *shell, const struct invocation *line)
+{
+    int status = shell_open(shell, line);
+    return status != SHELL_OK ? status : journal_undo(shell, flag_bool(&line->flags, "dry-run"));
+}
+
+/* It needs a client as the commands of the table do, so it has a table of its own. */
+static int undo(struct repl *repl, const struct words *words)
+{
+    static const struct flag flags[] = {DRY_RUN_FLAG, {0}};
+    static const struct command command = {
+        .name = "\\undo", .usage = "", .summary = "", .flags = flags, .run = run_undo};
+    static const struct command *const children[] = {&command, NULL};
+    static const struct command root = {.name = "", .inherited = command_global_flags, .children = children};
+    return shell_run_from(repl->shell, &root, words);
 }
 
 static int list_watches(struct repl *repl, const struct words *words)
@@ -193,10 +241,17 @@ static const struct meta {
      WORD_KEY, NULL},
     {"\\e", "KEY", "edit a value in $EDITOR; it is put back if nobody else changed it", repl_edit_key,
      WORD_KEY, NULL},
+    {"\\undo", "[--dry-run]", "take back the last change of keys; again for the one before", undo, WORD_TEXT,
+     "--dry-run"},
+    {"\\dry-run", "[on|off]", "lines and pastes only show what they would change", set_dry_run, WORD_TEXT,
+     "on off"},
+    {"\\set", "[NAME TEXT]", "list the variables, or set one (also NAME=TEXT, NAME=$(COMMAND))", set_variable,
+     WORD_TEXT, NULL},
     {"\\watch", "[SECONDS]", "run the last command again and again", watch, WORD_TEXT, NULL},
     {"\\watches", "", "watches in the background (started by: watch ... &)", list_watches, WORD_TEXT, NULL},
     {"\\unwatch", "N", "end one of them", stop_watch, WORD_TEXT, NULL},
-    {"\\i", "FILE", "run the commands in a file", run_file, WORD_FILE, NULL},
+    {"\\i", "FILE", "run the commands in a file; with --dry-run, show what they would change", run_file,
+     WORD_FILE, NULL},
     {"\\format", "[FORMAT]", "simple, fields, json, protobuf or table for all commands", set_format,
      WORD_TEXT, "simple fields json protobuf table"},
     {"\\x", "[on|off|auto]", "show tables record by record: always, never, if too wide", set_expanded,
@@ -220,7 +275,8 @@ static int help(struct repl *repl, const struct words *words)
     repl_print(
         repl, "\n%s",
         "Commands are joined as in a shell: get a; get b   put a 1 && get a   get --prefix / | less\n"
-        "get a > FILE   put a < FILE   watch --prefix / &   'quoted text'   {\"json\": \"needs none\"}\n");
+        "get a > FILE   put a < FILE   watch --prefix / &   'quoted text'   {\"json\": \"needs none\"}\n"
+        "id=$(lease grant 1h); put a 1 --lease=$id   txn if value(a) = 1 then del a else get a end\n");
     return SHELL_OK;
 }
 
@@ -268,17 +324,56 @@ const char *repl_meta_choices(const char *name)
     return meta != NULL ? meta->choices : NULL;
 }
 
-int repl_meta(struct repl *repl, const struct words *words)
+static const char *check_set(const struct words *words)
+{
+    if (words->count == 1) return NULL;
+    if (words->count != 3 || words->items[1].size == 0 ||
+        line_name_size(words->items[1]) != words->items[1].size)
+        return "a variable takes a name and one text, in quotes if it has blanks: NAME='two words'";
+    bool is_option = bytes_starts_with(words->items[1], BYTES_LITERAL("ETCDCTL_")) &&
+                     strcmp(word_string(words, 1), "ETCDCTL_API") != 0;
+    return is_option ? "this would not change the connection; \\endpoints and \\login do" : NULL;
+}
+
+static const char *check_arguments(const struct meta *meta, const struct words *words, struct arena *arena)
+{
+    size_t count = words->count - 1;
+    if (meta->run == set_variable) return check_set(words);
+    for (size_t i = 1; i < words->count && (meta->run == run_file || meta->run == undo); i++)
+        if (strcmp(word_string(words, i), "--dry-run") == 0) count--;
+    if (meta->run == run_file && (count != 1 || words->count > 3))
+        return "\\i needs a file, and may have --dry-run";
+    if (meta->run == undo && count > 0)
+        return "\\undo takes back one command at a time, and may have --dry-run";
+    if (meta->run != set_dry_run || count == 0 || strcmp(word_string(words, 1), "on") == 0 ||
+        strcmp(word_string(words, 1), "off") == 0)
+        return NULL;
+    return arena_printf(arena, "%s takes on or off", meta->name);
+}
+
+const char *repl_meta_check(const struct words *words, struct arena *arena)
 {
     size_t matches;
     const char *name = word_string(words, 0);
+    if (name[0] != '\\') return NULL;
     const struct meta *meta = find(name, &matches);
-    if (meta != NULL) return meta->run(repl, words);
-    if (matches == 0) return repl_fail(repl, "there is no %s; \\? lists what there is", name);
-    struct buf names = {0};
+    if (meta != NULL) return check_arguments(meta, words, arena);
+    if (matches == 0) return arena_printf(arena, "there is no %s; \\? lists what there is", name);
+    const char *text = arena_printf(arena, "%s could be", name);
     for (size_t i = 0; i < METAS; i++)
-        if (strncmp(metas[i].name, name, strlen(name)) == 0) buf_printf(&names, " %s", metas[i].name);
-    int status = repl_fail(repl, "%s could be%s", name, buf_string(&names));
-    buf_deinit(&names);
+        if (strncmp(metas[i].name, name, strlen(name)) == 0)
+            text = arena_printf(arena, "%s %s", text, metas[i].name);
+    return text;
+}
+
+int repl_meta(struct repl *repl, const struct words *words)
+{
+    struct arena *arena = arena_new();
+    /* Variables have been replaced since the script was checked. */
+    const char *mistake = repl_meta_check(words, arena);
+    size_t matches;
+    const struct meta *meta = find(word_string(words, 0), &matches);
+    int status = mistake != NULL || meta == NULL ? repl_fail(repl, "%s", mistake) : meta->run(repl, words);
+    arena_free(arena);
     return status;
 }

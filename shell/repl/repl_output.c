@@ -169,7 +169,7 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
     /* A command that ends by itself must not be canceled because its program was quicker. */
     output->pipe = endless && output->is_program ? fileno(output->file) : 0;
     bool shown = repl->has_terminal && to_terminal(repl);
-    output->holds = shown && repl->pager && !endless && repl->script == NULL && pager_program() != NULL;
+    output->holds = shown && repl->pager && !endless && repl->depth == 0 && pager_program() != NULL;
     repl->shell->streams.style = (struct output_style){
         .readable = repl->has_terminal,
         .for_people = repl->has_terminal,

@@ -1,4 +1,4 @@
-/* The banner and the prompt: the leader or endpoint, the user, and active alarms. */
+/* The banner and the prompt: the members that commands go to, the user, and active alarms. */
 #include "shell/repl/repl_internal.h"
 
 #include "base/duration.h"
@@ -11,10 +11,18 @@
 #define PATIENCE    (300 * MILLISECOND)
 #define STILL_HOLDS SECOND
 
-/* The members' names, read again when an unknown member leads. */
+/* An endpoint that has not answered is asked for its member again after this time. */
+#define ASKS_AGAIN (30 * SECOND)
+
+enum { NAMES_SHOWN_MAX = 3 };
+
 struct repl_names {
     struct arena *arena;
-    const Etcdserverpb__MemberListResponse *members;
+    const Etcdserverpb__MemberListResponse *members; /* read again when an unknown member answers */
+    struct {
+        uint64_t member; /* 0: unknown */
+        int64_t asked;
+    } endpoints[NAMES_SHOWN_MAX];
 };
 
 static const char *name_of(const struct repl_names *names, uint64_t id)
@@ -25,12 +33,11 @@ static const char *name_of(const struct repl_names *names, uint64_t id)
     return NULL;
 }
 
-static const char *leader_name(struct repl *repl, uint64_t leader)
+static const char *member_name(struct repl *repl, uint64_t id)
 {
-    if (repl->names == NULL) repl->names = mem_zalloc(1, sizeof(*repl->names));
     struct repl_names *names = repl->names;
-    const char *name = name_of(names, leader);
-    if (name != NULL || leader == 0) return name;
+    const char *name = name_of(names, id);
+    if (name != NULL || id == 0) return name;
     struct arena *arena = arena_new();
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     struct client_error *error =
@@ -39,7 +46,53 @@ static const char *leader_name(struct repl *repl, uint64_t leader)
     if (error != NULL) names->members = NULL;
     arena_free(names->arena);
     names->arena = arena;
-    return name_of(names, leader);
+    return name_of(names, id);
+}
+
+/* Finds out which member is behind each endpoint. Their advertised addresses may be others. */
+static void identify_endpoints(struct repl *repl, const Etcdserverpb__StatusResponse *status,
+                               struct arena *arena)
+{
+    struct blocking_client *client = repl->shell->session;
+    size_t count = blocking_endpoint_count(client);
+    if (repl->names == NULL) repl->names = mem_zalloc(1, sizeof(*repl->names));
+    for (size_t i = 0; i < count && i < NAMES_SHOWN_MAX && status != NULL; i++) {
+        const Etcdserverpb__StatusResponse *answer = count == 1 ? status : NULL;
+        int64_t asked = repl->names->endpoints[i].asked;
+        if (answer == NULL && repl->names->endpoints[i].member == 0 &&
+            (asked == 0 || client_now() - asked > ASKS_AGAIN)) {
+            Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+            const struct client_call_options options = {.deadline = client_deadline_after(PATIENCE),
+                                                        .endpoint = blocking_endpoint(client, i)};
+            client_error_free(
+                blocking_call_into(client, CLIENT_STATUS, &request.base, &options, arena, &answer));
+            repl->names->endpoints[i].asked = client_now();
+        }
+        if (answer != NULL && answer->header != NULL)
+            repl->names->endpoints[i].member = answer->header->member_id;
+        member_name(repl, repl->names->endpoints[i].member);
+    }
+}
+
+/* "m1,m2,m3": commands go to each of them in turn. */
+static void write_members(const struct repl *repl, struct buf *out)
+{
+    struct blocking_client *client = repl->shell->session;
+    size_t count = blocking_endpoint_count(client);
+    for (size_t i = 0; i < count && i < NAMES_SHOWN_MAX; i++) {
+        bool is_known = repl->names != NULL && !repl->is_out_of_contact;
+        const char *name = is_known ? name_of(repl->names, repl->names->endpoints[i].member) : NULL;
+        buf_printf(out, "%s%s", i > 0 ? "," : "", name != NULL ? name : blocking_endpoint(client, i));
+    }
+    if (count > NAMES_SHOWN_MAX) buf_printf(out, "+%zu", count - NAMES_SHOWN_MAX);
+}
+
+void repl_write_target(const struct repl *repl, struct buf *out)
+{
+    const struct flag_value *own = repl->shell->own_endpoints;
+    if (own == NULL) write_members(repl, out);
+    for (size_t i = 0; own != NULL && i < own->list_size; i++)
+        buf_printf(out, "%s%s", i > 0 ? "," : "", own->list[i]);
 }
 
 /* Writes the alarms from the errors that a member reports: "memberID:... alarm:NOSPACE ". */
@@ -65,8 +118,8 @@ static void write_prompt(struct repl *repl, const Etcdserverpb__StatusResponse *
     struct buf text = {0};
     const char *user = user_of(repl);
     if (user[0] != 0) buf_printf(&text, "%.*s@", (int)strcspn(user, ":"), user);
-    const char *leader = status != NULL ? leader_name(repl, status->leader) : NULL;
-    buf_append_string(&text, leader != NULL ? leader : blocking_endpoint(repl->shell->session, 0));
+    write_members(repl, &text);
+    if (repl->is_dry) buf_append_string(&text, " [dry run]");
     if (status != NULL && status->leader == 0) buf_append_string(&text, " [no leader]");
     if (status != NULL)
         write_alarms(&text, status);
@@ -96,7 +149,8 @@ const char *repl_prompt(struct repl *repl)
     struct client_error *error = repl_call(repl, CLIENT_STATUS, &request.base, PATIENCE, arena, &status);
     repl->is_out_of_contact = error != NULL;
     client_error_free(error);
-    write_prompt(repl, error == NULL ? status : NULL);
+    identify_endpoints(repl, status, arena);
+    write_prompt(repl, status);
     repl->prompt_time = client_now();
     arena_free(arena);
     return buf_string(&repl->prompt);
@@ -115,7 +169,7 @@ void repl_prompt_deinit(struct repl *repl)
 static void print_banner(struct repl *repl, const Etcdserverpb__StatusResponse *status)
 {
     const char *dot = repl->utf8 ? "·" : "-";
-    const char *leader = leader_name(repl, status->leader), *user = user_of(repl);
+    const char *leader = member_name(repl, status->leader), *user = user_of(repl);
     repl_print(repl, "etcd %s %s cluster %llx", status->version, dot,
                (unsigned long long)(status->header != NULL ? status->header->cluster_id : 0));
     const Etcdserverpb__MemberListResponse *members = repl->names->members;
@@ -137,6 +191,8 @@ void repl_greet(struct repl *repl)
     struct client_error *error =
         repl_call(repl, CLIENT_STATUS, &request.base, flag_int(&repl->shell->session_flags, "dial-timeout"),
                   arena, &status);
+    repl->is_out_of_contact = error != NULL;
+    identify_endpoints(repl, status, arena);
     if (error == NULL) {
         print_banner(repl, status);
     } else {
@@ -146,8 +202,7 @@ void repl_greet(struct repl *repl)
         buf_deinit(&text);
         client_error_free(error);
     }
-    write_prompt(repl, error == NULL ? status : NULL);
-    repl->is_out_of_contact = error != NULL;
+    write_prompt(repl, status);
     repl->prompt_time = client_now();
     arena_free(arena);
 }

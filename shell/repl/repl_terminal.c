@@ -4,6 +4,8 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "shell/commands/txn_grammar.h"
+#include "shell/repl/repl_input.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -12,6 +14,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <termios.h>
@@ -123,22 +126,22 @@ static void wait_for_input(struct repl *repl)
                                                  {.fd = interrupt_pipe[0], .events = POLLIN}};
     size_t count = repl_watch_descriptors(repl, watches, REPL_WATCHES_MAX + 1);
     for (size_t i = 0; i < count; i++) ready[2 + i] = (struct pollfd){.fd = watches[i], .events = POLLIN};
-    if (poll(ready, (nfds_t)(2 + count), -1) < 0) return;
+    if (poll(ready, (nfds_t)(2 + count), repl_input_is_waiting() ? 0 : -1) < 0) return;
     bool any = false;
     for (size_t i = 0; i < count; i++) any = any || ready[2 + i].revents != 0;
     if (any && repl_watch_show(repl, clear_edited_line)) rl_forced_update_display();
-    if (ready[0].revents != 0) rl_callback_read_char();
+    if (ready[0].revents != 0 || repl_input_is_waiting()) repl_input_feed();
 }
 
-/* readline returns several lines that were pasted together as one. Each of them is handled as if it had been
- * typed. */
+/* readline returns several lines that were pasted together as one. The editor of transactions takes them one
+ * by one. */
 static void keep_further_lines(struct repl *repl, struct buf *line)
 {
     const uint8_t *end = line->size == 0 ? NULL : memchr(line->data, '\n', line->size);
     if (end == NULL) return;
     size_t size = (size_t)(end - line->data);
     buf_append(&repl->pasted, line->data + size + 1, line->size - size - 1);
-    buf_append_byte(&repl->pasted, '\n');
+    if (line->data[line->size - 1] != '\n') buf_append_byte(&repl->pasted, '\n');
     line->size = size;
 }
 
@@ -159,7 +162,7 @@ static bool take_pasted_line(struct repl *repl, const char *prompt, struct buf *
 
 static enum repl_answer abandon_line(void)
 {
-    tcflush(STDIN_FILENO, TCIFLUSH);
+    repl_input_drop();
     /* Printed before readline returns to the start of the line. */
     fputs("^C", stdout);
     fflush(stdout);
@@ -171,16 +174,18 @@ static enum repl_answer abandon_line(void)
     return REPL_INTERRUPTED;
 }
 
-enum repl_answer repl_read_line(struct repl *repl, const char *prompt, const char *prefill, struct buf *line)
+static enum repl_answer read_edited(struct repl *repl, const char *prompt, const char *prefill,
+                                    struct buf *line)
 {
     buf_clear(line);
+    buf_clear(&repl->pasted);
     repl_release_held(repl);
-    if (interrupted) buf_clear(&repl->pasted);
+    if (interrupted) repl_input_drop();
     repl_forget_interrupt();
-    if (take_pasted_line(repl, prompt, line)) return REPL_LINE;
     line_is_finished = false;
     finished_line = NULL;
     repl->prefill = prefill;
+    repl_input_begin_line();
     rl_callback_handler_install(prompt, on_line);
     while (!line_is_finished && !interrupted) wait_for_input(repl);
     repl->prefill = NULL;
@@ -188,25 +193,66 @@ enum repl_answer repl_read_line(struct repl *repl, const char *prompt, const cha
     if (finished_line == NULL) {
         fputc('\n', stdout);
         fflush(stdout);
-        return REPL_END;
+        return interrupted ? REPL_INTERRUPTED : REPL_END;
     }
     buf_append_string(line, finished_line);
     free(finished_line);
+    return interrupted ? REPL_INTERRUPTED : REPL_LINE;
+}
+
+enum repl_answer repl_read_text(struct repl *repl, const char *prompt, struct buf *text)
+{
+    return read_edited(repl, prompt, NULL, text);
+}
+
+enum repl_answer repl_read_line(struct repl *repl, const char *prompt, const char *prefill, struct buf *line)
+{
+    buf_clear(line);
+    repl_release_held(repl);
+    if (!interrupted && take_pasted_line(repl, prompt, line)) return REPL_LINE;
+    enum repl_answer answer = read_edited(repl, prompt, prefill, line);
     keep_further_lines(repl, line);
-    return REPL_LINE;
+    return answer;
+}
+
+void repl_drop_input(struct repl *repl)
+{
+    bool has_lines = txn_trim(buf_bytes(&repl->pasted)).size > 0;
+    buf_clear(&repl->pasted);
+    if (repl_input_drop() || has_lines) repl_say(repl, "(what was typed or pasted ahead is ignored)\n");
+}
+
+const char *repl_ask(struct repl *repl, const char *prompt, struct buf *line)
+{
+    for (;;) {
+        repl_drop_input(repl);
+        if (read_edited(repl, prompt, NULL, line) != REPL_LINE) return "no";
+        if (!repl_input_has_paste()) break;
+        repl_say(repl, "(pasted text is no answer: type it)\n");
+    }
+    struct bytes answer = txn_trim(bytes_from_string(buf_string(line)));
+    if (answer.size == 0) return "";
+    line->data[(size_t)(answer.data - line->data) + answer.size] = 0;
+    return (const char *)answer.data;
+}
+
+bool repl_is_yes(const char *answer)
+{
+    return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
 }
 
 bool repl_confirm(void *context, const char *question)
 {
     struct repl *repl = context;
-    struct buf line = {0}, prompt = {0};
-    print_visible(&prompt, bytes_from_string(question));
-    buf_append_string(&prompt, " [y/N] ");
-    enum repl_answer outcome = repl_read_line(repl, buf_string(&prompt), NULL, &line);
-    const char *answer = buf_string(&line);
-    bool yes = outcome == REPL_LINE && (answer[0] == 'y' || answer[0] == 'Y');
+    if (repl->shell->dry_run != NULL) return true;
+    struct buf line = {0}, text = {0}, prompt = {0};
+    repl_write_target(repl, &text);
+    buf_printf(&text, ": %s [y/N] ", question);
+    print_visible(&prompt, buf_bytes(&text));
+    bool yes = repl_is_yes(repl_ask(repl, buf_string(&prompt), &line));
     if (!yes) repl_write_err(repl, BYTES_LITERAL("not done\n"));
     buf_deinit(&prompt);
+    buf_deinit(&text);
     buf_deinit(&line);
     return yes;
 }
@@ -214,7 +260,7 @@ bool repl_confirm(void *context, const char *question)
 /* ---- History ---- */
 
 /* These texts point to a secret wherever they stand: in an option, a key or a program behind |. */
-static bool is_secret(const char *line)
+bool repl_is_secret(const char *line)
 {
     return strstr(line, "passw") != NULL || strstr(line, "--user") != NULL ||
            strstr(line, "--auth-jwt") != NULL;
@@ -224,7 +270,7 @@ void repl_remember(struct repl *repl, const char *line)
 {
     if (!repl->has_terminal) return;
     HIST_ENTRY *last = history_length > 0 ? history_get(history_base + history_length - 1) : NULL;
-    if (line[strspn(line, " \t\n")] == 0 || is_secret(line) ||
+    if (line[strspn(line, " \t\n")] == 0 || repl_is_secret(line) ||
         (last != NULL && strcmp(last->line, line) == 0))
         return;
     add_history(line);
@@ -273,6 +319,7 @@ bool repl_terminal_open(struct repl *repl)
     rl_catch_signals = 0;
     rl_startup_hook = insert_prefill;
     rl_prep_term_function = prepare_terminal;
+    repl_input_open(interrupt_pipe[0]);
     repl_completion_install(repl);
     open_history(repl);
     return true;
@@ -281,6 +328,7 @@ bool repl_terminal_open(struct repl *repl)
 void repl_terminal_close(struct repl *repl)
 {
     save_history(repl);
+    repl_input_close();
     sigaction(SIGINT, &interrupt_before, NULL);
     sigaction(SIGPIPE, &pipe_before, NULL);
     sigaction(SIGCHLD, &child_before, NULL);

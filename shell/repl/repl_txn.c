@@ -99,14 +99,46 @@ static bool clashes(struct draft *draft, const struct block *block, const Etcdse
     return error != API_OK;
 }
 
+/* Reads the line as the only one of a transaction in a script, which finds slips and knows the variables. */
+static bool parse_alone(struct draft *draft, size_t index, struct bytes line, struct script *script)
+{
+    const char *text = arena_printf(draft->arena, index == 0 ? "txn\n%s\n\n\n\n" : "txn\n\n%s\n\n\n",
+                                    arena_string(draft->arena, line));
+    return repl_parse(draft->repl, bytes_from_string(text), true, draft->arena, script) == LINE_COMPLETE;
+}
+
+static bool has_slip(struct draft *draft, size_t index, struct bytes line, struct buf *reason)
+{
+    struct script script;
+    if (parse_alone(draft, index, line, &script)) return false;
+    buf_append_string(reason, script.mistake.text);
+    return true;
+}
+
+/* Leaves the line as it is if it has a mistake. */
+static void replace_variables(struct draft *draft, size_t index, struct buf *line)
+{
+    struct script script;
+    struct buf replaced = {0};
+    if (strchr(buf_string(line), '$') != NULL && draft->repl->variables.first != NULL &&
+        parse_alone(draft, index, buf_bytes(line), &script) &&
+        script_expand(&script.statements[0].line, &draft->repl->variables, draft->arena, &replaced) == NULL) {
+        buf_clear(line);
+        buf_append_bytes(line, txn_trim(buf_bytes(&replaced)));
+    }
+    buf_deinit(&replaced);
+}
+
 /* Whether the line cannot be added to `block`, with the reason. */
 static bool is_wrong(struct draft *draft, size_t index, const struct block *block, struct bytes line,
                      struct buf *reason)
 {
     Etcdserverpb__Compare compare;
     Etcdserverpb__RequestOp request;
-    if (index == 0) return compare_is_wrong(draft, line, &compare, reason);
-    return operation_is_wrong(draft, line, &request, reason) || clashes(draft, block, &request, reason);
+    if (index == 0)
+        return compare_is_wrong(draft, line, &compare, reason) || has_slip(draft, index, line, reason);
+    return operation_is_wrong(draft, line, &request, reason) || has_slip(draft, index, line, reason) ||
+           clashes(draft, block, &request, reason);
 }
 
 /* The text that is stored for a typed line. */
@@ -118,6 +150,7 @@ static struct bytes take_line(struct draft *draft, size_t index, const struct bu
         txn_quote_compare(line, &text);
     else
         buf_append_bytes(&text, line);
+    replace_variables(draft, index, &text);
     line = bytes_from_string(arena_string(draft->arena, buf_bytes(&text)));
     buf_deinit(&text);
     return line;
@@ -318,16 +351,10 @@ static char ask_to_send(struct draft *draft, size_t *number)
     struct buf line = {0};
     char answer = 0;
     while (answer == 0) {
-        if (repl_read_line(draft->repl, "send? [Y/n/e, or a line's number to edit it] ", NULL, &line) !=
-            REPL_LINE) {
-            answer = 'n';
-            break;
-        }
-        struct bytes text = txn_trim(buf_bytes(&line));
-        const char *word = arena_string(draft->arena, text);
+        const char *word = repl_ask(draft->repl, "send? [y/n/e, or a line's number to edit it] ", &line);
         int64_t typed = 0;
         char first = word[0];
-        if (first == 0 || first == 'y' || first == 'Y') answer = 'y';
+        if (repl_is_yes(word)) answer = 'y';
         if (first == 'n' || first == 'N') answer = 'n';
         if (first == 'e' || first == 'E') answer = 'e';
         if (text_parse_int64(word, 10, &typed, NULL) && typed > 0) answer = '#';

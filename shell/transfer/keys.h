@@ -8,14 +8,16 @@
 #ifndef SHELL_TRANSFER_KEYS_H
 #define SHELL_TRANSFER_KEYS_H
 
-#include "client/blocking.h"
-#include "shell/transfer/record.h"
+#include "base/flag.h"
+#include "shell/transfer/paced.h"
 
 struct keys;
 
 struct keys_origin {
     struct bytes prefix;
-    const char *file;               /* an exported file; NULL: the client */
+    const struct bytes
+        *range_end;   /* with a client: `prefix` is the key of this range (api/keys.h); or NULL */
+    const char *file; /* an exported file; NULL: the client */
     struct blocking_client *client; /* of a cluster, or of stored data */
     int64_t timeout;                /* for each call to the cluster, in nanoseconds */
     int64_t revision;               /* 0: the present one */
@@ -32,5 +34,13 @@ struct error *keys_next(struct keys *keys, struct record *record) __attribute__(
  * keys_next. */
 uint64_t keys_count(const struct keys *keys);
 int64_t keys_revision(const struct keys *keys);
+
+/* Appends the keys of a range at a revision (0: now). Fails with ERROR_LIMIT if the arena grows beyond `bytes_max`. */
+struct error *keys_read_range(struct paced paced, struct bytes key, struct bytes range_end, int64_t revision,
+                              size_t bytes_max, struct arena *arena, struct records *records)
+    __attribute__((warn_unused_result));
+/* Appends the names of a lease's keys. `keys` and `exists` may be NULL. */
+struct error *keys_of_lease(struct paced paced, int64_t lease, struct arena *arena, struct words *keys,
+                            bool *exists) __attribute__((warn_unused_result));
 
 #endif

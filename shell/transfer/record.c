@@ -1,15 +1,10 @@
 #include "shell/transfer/record.h"
 
-#include "base/memory.h"
 #include "base/text.h"
-#include "shell/base/text_file.h"
+#include "shell/base/array.h"
 #include "shell/present/difference.h"
 
-#include <ctype.h>
-#include <jansson.h>
 #include <stdlib.h>
-#include <strings.h>
-#include <yaml.h>
 
 /* ---- Writing ---- */
 
@@ -60,7 +55,7 @@ static void write_yaml_block(struct buf *out, struct bytes text)
     }
 }
 
-static void write_member(struct buf *out, const char *name, struct bytes value, enum record_form form)
+void record_write_member(struct buf *out, const char *name, struct bytes value, enum record_form form)
 {
     bool is_text = form == RECORD_JSON ? text_is_utf8(value) : is_yaml_text(value);
     const char *quote = form == RECORD_JSON ? "\"" : "";
@@ -84,7 +79,7 @@ static void write_decoded(struct buf *out, const struct value *value, enum recor
 {
     struct buf text = {0};
     value_write_label(value, &text);
-    write_member(out, "form", buf_bytes(&text), form);
+    record_write_member(out, "form", buf_bytes(&text), form);
     buf_append_string(out, form == RECORD_JSON ? ",\"decoded\":" : "\n  decoded:");
     if (form == RECORD_YAML && value_can_compare(value, value)) {
         buf_clear(&text);
@@ -103,12 +98,12 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 {
     const char *next = form == RECORD_JSON ? ",\"" : "\n  ", *colon = form == RECORD_JSON ? "\":" : ": ";
     buf_append_string(out, form == RECORD_JSON ? "{" : "- ");
-    write_member(out, "key", record->key, form);
+    record_write_member(out, "key", record->key, form);
     buf_append_string(out, form == RECORD_JSON ? "," : "\n  ");
     if (record->decoded != NULL)
         write_decoded(out, record->decoded, form);
     else
-        write_member(out, "value", record->value, form);
+        record_write_member(out, "value", record->value, form);
     if (record->lease != 0)
         buf_printf(out, "%slease%s\"%016llx\"", next, colon, (unsigned long long)record->lease);
     if (record->ttl != 0) buf_printf(out, "%sttl%s%lld", next, colon, (long long)record->ttl);
@@ -119,253 +114,52 @@ void record_write(struct buf *out, const struct record *record, enum record_form
     buf_append_string(out, form == RECORD_JSON ? "}\n" : "\n");
 }
 
-/* ---- Reading ---- */
+/* ---- In memory ---- */
 
-struct record_reader {
-    struct text_file file;
-    enum record_form form;
-    struct bytes line; /* read from the file, but not yet parsed */
-    size_t line_number;
-
-    yaml_parser_t parser;
-    size_t first_line;   /* number of the line at which the parser began */
-    struct error *error; /* why the parser got no more input */
-    bool has_parser;
-    bool in_sequence;
-};
-
-/* The first byte that is not blank, or -1. */
-static int first_visible(struct bytes line)
+struct record *record_copy(const struct record *record, struct arena *arena)
 {
-    for (size_t i = 0; i < line.size; i++)
-        if (!isspace(line.data[i])) return line.data[i];
-    return -1;
+    if (record == NULL) return NULL;
+    struct record *copy = arena_alloc(arena, sizeof(*copy));
+    *copy = *record;
+    copy->key = arena_copy(arena, record->key);
+    copy->value = arena_copy(arena, record->value);
+    return copy;
 }
 
-/* Afterwards reader->line is empty only at the end of the file. */
-static struct error *skip_blank_lines(struct record_reader *reader)
+void records_add(struct records *records, struct arena *arena, const struct record *record)
 {
-    while (first_visible(reader->line) < 0) {
-        TRY(text_file_read_line(&reader->file, &reader->line));
-        if (reader->line.size == 0) break;
-    }
-    return NULL;
+    records->items = array_grow(arena, records->items, records->count, sizeof(*record));
+    records->items[records->count++] = *record;
 }
 
-static int feed_parser(void *context, unsigned char *at, size_t room, size_t *size)
+static int by_key(const void *a, const void *b)
 {
-    struct record_reader *reader = context;
-    if (reader->line.size == 0) reader->error = text_file_read_line(&reader->file, &reader->line);
-    *size = reader->line.size < room ? reader->line.size : room;
-    if (*size == 0) return reader->error == NULL;
-    memcpy(at, reader->line.data, *size);
-    reader->line = bytes_of(reader->line.data + *size, reader->line.size - *size);
-    return 1;
+    return bytes_compare(((const struct record *)a)->key, ((const struct record *)b)->key);
 }
 
-static struct error *detect_form(struct record_reader *reader)
+static int by_key_and_place(const void *a, const void *b)
 {
-    TRY(skip_blank_lines(reader));
-    int first = first_visible(reader->line);
-    if (first == 0)
-        return error_new(ERROR_INVALID, "%s is not text; only diff reads a snapshot, and not from a pipe",
-                         reader->file.name);
-    reader->form = first == '{' || first < 0 ? RECORD_JSON : RECORD_YAML;
-    if (reader->form == RECORD_JSON) return text_file_check_breaks(&reader->file, reader->line);
-    reader->first_line = reader->file.line;
-    reader->has_parser = yaml_parser_initialize(&reader->parser) == 1;
-    yaml_parser_set_input(&reader->parser, feed_parser, reader);
-    return NULL;
+    const struct record *left = *(const struct record *const *)a, *right = *(const struct record *const *)b;
+    int order = by_key(left, right);
+    return order != 0 ? order : (left > right) - (left < right);
 }
 
-struct error *record_reader_new(const char *path, struct record_reader **result)
+void records_sort(struct records *records, struct arena *arena)
 {
-    struct text_file file;
-    TRY(text_file_open(&file, path, BYTES_EMPTY));
-    struct record_reader *reader = mem_zalloc(1, sizeof(*reader));
-    reader->file = file;
-    struct error *error = detect_form(reader);
-    *result = error == NULL ? reader : NULL;
-    if (error != NULL) record_reader_free(reader);
-    return error;
+    size_t count = records->count, sorted = 1;
+    while (sorted < count && by_key(&records->items[sorted - 1], &records->items[sorted]) < 0) sorted++;
+    if (sorted >= count) return;
+    const struct record **order = arena_alloc(arena, count * sizeof(*order));
+    for (size_t i = 0; i < count; i++) order[i] = &records->items[i];
+    qsort(order, count, sizeof(*order), by_key_and_place);
+    *records = (struct records){0};
+    for (size_t i = 0; i < count; i++)
+        if (i + 1 == count || by_key(order[i], order[i + 1]) != 0) records_add(records, arena, order[i]);
 }
 
-void record_reader_free(struct record_reader *reader)
+const struct record *records_find(const struct records *records, struct bytes key)
 {
-    if (reader == NULL) return;
-    if (reader->has_parser) yaml_parser_delete(&reader->parser);
-    text_file_close(&reader->file);
-    free(reader);
-}
-
-static struct error *wrong(const struct record_reader *reader, const char *what)
-{
-    return error_new(ERROR_INVALID, "%s, line %zu: %s", reader->file.name, reader->line_number, what);
-}
-
-enum member { MEMBER_KEY, MEMBER_VALUE, MEMBER_LEASE, MEMBER_TTL, MEMBER_IGNORED };
-
-static const struct member_name {
-    const char *name;
-    enum member member;
-    bool is_base64;
-} member_names[] = {
-    {"key", MEMBER_KEY, false},
-    {"key_base64", MEMBER_KEY, true},
-    {"value", MEMBER_VALUE, false},
-    {"value_base64", MEMBER_VALUE, true},
-    {"lease", MEMBER_LEASE, false},
-    {"ttl", MEMBER_TTL, false},
-    {"version", MEMBER_IGNORED, false},
-    {"create_revision", MEMBER_IGNORED, false},
-    {"mod_revision", MEMBER_IGNORED, false},
-    {0},
-};
-
-/* Stores one member and sets its bit in *seen. Returns NULL, or what is wrong. */
-static const char *take_member(struct record *record, const char *name, struct bytes value,
-                               struct arena *arena, unsigned *seen)
-{
-    const struct member_name *known = member_names;
-    while (known->name != NULL && strcmp(known->name, name) != 0) known++;
-    if (strcmp(name, "form") == 0 || strcmp(name, "decoded") == 0)
-        return "a decoded value does not give its bytes back: export without --decode";
-    if (known->name == NULL) return "there is a member that is none of key, value, lease, ttl";
-    if (known->member == MEMBER_IGNORED) return NULL;
-    if ((*seen & 1U << known->member) != 0)
-        return arena_printf(arena, "the record has its %s twice; in YAML, each record begins with a dash",
-                            name);
-    *seen |= 1U << known->member;
-    const char *text = arena_string(arena, value);
-    if (known->member == MEMBER_LEASE)
-        return text_parse_int64(text, 16, &record->lease, NULL) ? NULL : "a lease is a hexadecimal number";
-    if (known->member == MEMBER_TTL)
-        return text_parse_int64(text, 10, &record->ttl, NULL) ? NULL : "ttl is a number of seconds";
-    struct bytes *field = known->member == MEMBER_KEY ? &record->key : &record->value;
-    *field = bytes_of(text, value.size);
-    if (!known->is_base64) return NULL;
-    struct buf decoded = {0};
-    bool good = text_parse_base64(value, &decoded);
-    *field = arena_copy(arena, buf_bytes(&decoded));
-    buf_deinit(&decoded);
-    return good ? NULL : "the base64 is malformed";
-}
-
-static const char *take_json(struct record *record, json_t *object, struct arena *arena)
-{
-    unsigned seen = 0;
-    const char *name, *mistake = NULL;
-    json_t *value;
-    json_object_foreach(object, name, value)
-    {
-        struct bytes text;
-        if (json_is_string(value))
-            text = bytes_of(json_string_value(value), json_string_length(value));
-        else if (json_is_integer(value))
-            text = bytes_from_string(arena_printf(arena, "%lld", (long long)json_integer_value(value)));
-        else
-            return "a value is a text: put quotes round it";
-        if (mistake == NULL) mistake = take_member(record, name, text, arena, &seen);
-    }
-    return mistake;
-}
-
-static struct error *read_json(struct record_reader *reader, struct arena *arena, struct record *record,
-                               bool *any)
-{
-    TRY(skip_blank_lines(reader));
-    struct bytes line = reader->line;
-    reader->line = BYTES_EMPTY;
-    reader->line_number = reader->file.line;
-    *any = line.size > 0;
-    if (!*any) return NULL;
-    json_error_t where;
-    json_t *object =
-        json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &where);
-    if (object == NULL) return wrong(reader, where.text);
-    const char *mistake = json_is_object(object) ? take_json(record, object, arena)
-                                                 : "each line is an object with a key and a value";
-    json_decref(object);
-    return mistake == NULL ? NULL : wrong(reader, mistake);
-}
-
-static struct error *next_event(struct record_reader *reader, yaml_event_t *event)
-{
-    if (yaml_parser_parse(&reader->parser, event) != 1) {
-        if (reader->error != NULL) return reader->error;
-        /* The parser gives no position for a wrong encoding. */
-        reader->line_number = reader->parser.error == YAML_READER_ERROR
-                                  ? reader->file.line
-                                  : reader->parser.problem_mark.line + reader->first_line;
-        return wrong(reader, reader->parser.problem != NULL ? reader->parser.problem : "this is no YAML");
-    }
-    reader->line_number = event->start_mark.line + reader->first_line;
-    return NULL;
-}
-
-static bool is_spelled_null(const yaml_event_t *scalar)
-{
-    const char *text = (const char *)scalar->data.scalar.value;
-    return scalar->data.scalar.plain_implicit && (strcasecmp(text, "null") == 0 || strcmp(text, "~") == 0);
-}
-
-/* Reads the members up to the end of the mapping. */
-static struct error *read_mapping(struct record_reader *reader, struct arena *arena, struct record *record)
-{
-    const char *name = NULL, *mistake = NULL;
-    unsigned seen = 0;
-    for (;;) {
-        yaml_event_t event;
-        TRY(next_event(reader, &event));
-        if (event.type == YAML_MAPPING_END_EVENT) {
-            yaml_event_delete(&event);
-            break;
-        }
-        if (event.type != YAML_SCALAR_EVENT) {
-            mistake = "a record has a key and a value, which are texts";
-        } else if (name == NULL) {
-            name = arena_string(arena, bytes_of(event.data.scalar.value, event.data.scalar.length));
-        } else if (is_spelled_null(&event)) {
-            mistake = "null is not a text: put quotes round it, or write \"\" for an empty one";
-        } else {
-            const char *tag = (const char *)event.data.scalar.tag;
-            bool binary = tag != NULL && strcmp(tag, "tag:yaml.org,2002:binary") == 0;
-            mistake = take_member(record, binary ? arena_printf(arena, "%s_base64", name) : name,
-                                  bytes_of(event.data.scalar.value, event.data.scalar.length), arena, &seen);
-            name = NULL;
-        }
-        yaml_event_delete(&event);
-        if (mistake != NULL) return wrong(reader, mistake);
-    }
-    return NULL;
-}
-
-static struct error *read_yaml(struct record_reader *reader, struct arena *arena, struct record *record,
-                               bool *any)
-{
-    for (;;) {
-        yaml_event_t event;
-        TRY(next_event(reader, &event));
-        yaml_event_type_t type = event.type;
-        bool is_empty = type == YAML_SCALAR_EVENT && event.data.scalar.length == 0;
-        yaml_event_delete(&event);
-        *any = type == YAML_MAPPING_START_EVENT;
-        if (type == YAML_MAPPING_START_EVENT && reader->in_sequence)
-            return read_mapping(reader, arena, record);
-        if (type == YAML_STREAM_END_EVENT) return NULL;
-        if (type == (reader->in_sequence ? YAML_SEQUENCE_END_EVENT : YAML_SEQUENCE_START_EVENT))
-            reader->in_sequence = !reader->in_sequence;
-        else if (type != YAML_STREAM_START_EVENT && type != YAML_DOCUMENT_START_EVENT &&
-                 type != YAML_DOCUMENT_END_EVENT && !is_empty)
-            return wrong(reader,
-                         "a sequence of records was expected (- key: ...), or JSON lines without comments");
-    }
-}
-
-struct error *record_read(struct record_reader *reader, struct arena *arena, struct record *record, bool *any)
-{
-    *record = (struct record){.lease = 0};
-    TRY(reader->form == RECORD_JSON ? read_json(reader, arena, record, any)
-                                    : read_yaml(reader, arena, record, any));
-    return *any && record->key.size == 0 ? wrong(reader, "the key is missing or empty") : NULL;
+    const struct record wanted = {.key = key};
+    return records->count == 0 ? NULL
+                               : bsearch(&wanted, records->items, records->count, sizeof(wanted), by_key);
 }

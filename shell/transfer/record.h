@@ -6,8 +6,8 @@
  *     {"key":"/b","value_base64":"//8="}
  *
  * or the same members as a YAML sequence, in which text of several lines keeps its lines. A key or value that
- * is not UTF-8 is written in base64 as key_base64 or value_base64. A missing value is empty. With revisions,
- * there are also version, create_revision and mod_revision, which `import` ignores.
+ * is not UTF-8 is written in base64 as key_base64 or value_base64. With revisions, there are also version,
+ * create_revision and mod_revision, which `import` ignores. record_file.h reads such files.
  *
  * A decoded value has the members `form` and `decoded` instead. They do not give the bytes back, so `import`
  * refuses them. */
@@ -30,15 +30,28 @@ enum record_form { RECORD_JSON, RECORD_YAML };
 
 void record_write(struct buf *out, const struct record *record, enum record_form form, bool revisions);
 
-struct record_reader;
+/* Writes `"NAME":"TEXT"`, or `"NAME_base64":"..."`; or the same in YAML. */
+void record_write_member(struct buf *out, const char *name, struct bytes value, enum record_form form);
 
-/* Recognises the format by the first character that is not blank. "-" is standard input. */
-struct error *record_reader_new(const char *path, struct record_reader **reader)
-    __attribute__((warn_unused_result));
-/* Accepts NULL. */
-void record_reader_free(struct record_reader *reader);
-/* Reads the next record into the arena. *any is false at the end. Errors contain the line number. */
-struct error *record_read(struct record_reader *reader, struct arena *arena, struct record *record, bool *any)
-    __attribute__((warn_unused_result));
+/* The comments around an export in YAML. Without the last one, a file that was cut short between two lines of a value
+ * would pass for whole. */
+#define RECORD_YAML_FIRST "# begin of export"
+#define RECORD_YAML_LAST  "# end of export"
+
+/* A copy with its own key and value. NULL for NULL. */
+struct record *record_copy(const struct record *record, struct arena *arena);
+
+/* Zero-initialised means empty. */
+struct records {
+    struct record *items;
+    size_t count;
+};
+
+/* The key and the value are borrowed. */
+void records_add(struct records *records, struct arena *arena, const struct record *record);
+/* Sorts by key. Of records with the same key, the last one stays. */
+void records_sort(struct records *records, struct arena *arena);
+/* Searches sorted records. NULL if the key is not there. */
+const struct record *records_find(const struct records *records, struct bytes key);
 
 #endif

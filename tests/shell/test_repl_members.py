@@ -5,6 +5,7 @@ import pytest
 from harness import users
 from harness.client import rpc
 from harness.programs import OURS, run
+from harness.waiting import wait_for
 
 
 @pytest.fixture(scope="module")
@@ -17,12 +18,14 @@ def etcdctl(cluster, *words, **options):
     return run(OURS.etcdctl, f"--endpoints={cluster.endpoints}", "--dial-timeout=30s", "--command-timeout=30s", *words, **options)
 
 
-def test_members_go_by_name_and_the_prompt_by_who_leads(start_shell, three):
+def test_members_go_by_name_and_the_prompt_by_where_commands_go(start_shell, three):
     old, new = three.leader(), three.followers()[0]
     shell = start_shell(on=three.endpoints)
-    shell.wait_for_prompt(f"{old}> ")
+    shell.enter("").expect("m1,m2,m3> ")
+    alone = start_shell(on=new.address)
+    alone.wait_for_prompt(f"{new}> ")
+    alone.enter("defrag").expect(rf"{new}: Defragment {new.address}\? ")
     assert "Leadership transferred from" in shell.run(f"move-leader {new}")
-    shell.wait_for_prompt(f"{new}> ")
     assert "there is no member m7; there are" in shell.run("member remove m7")
     shell.enter(f"member remove {new}").expect(rf"Remove member {new} \({new.id():x}\) from the cluster\? \[y/N\] ")
     shell.run("n")
@@ -69,6 +72,23 @@ def test_a_password_is_asked_for_once_for_each_user(start_shell, sandbox):
     assert "permission denied" in shell.run("get x --user eve")
     shell.run("user list")  # logs in, for which Tab would not wait on a busy machine
     shell.complete("user get \t", "eve +root")
+
+
+def test_auth_enable_warns_who_will_be_locked_out(start_shell, sandbox):
+    member = sandbox.member("--bcrypt-cost=4").start()
+    shell = start_shell(on=member.address)
+    shell.run("user add root:a; user add idle:b")
+    shell.enter("auth enable").expect(r"(?s)locked out.*this shell.*no role: idle.*Enable authentication\? \[y/N\] ")
+    shell.run("n")
+    assert shell.run("put k v") == "OK\n"
+
+
+def test_an_error_after_a_lost_quorum_says_so(cluster):
+    cluster[1].kill()
+    cluster[2].kill()
+    wait_for("the member misses its leader", lambda: cluster[0].status().leader == 0)
+    done = run(OURS.etcdctl, f"--endpoints={cluster[0].address}", "--command-timeout=1s", input="put k v", status=1)
+    assert "lost its quorum" in done.stderr
 
 
 def test_a_dead_endpoint_is_told_in_a_sentence(start_shell, sandbox):

@@ -10,9 +10,9 @@ def keys(server):
 
 
 @pytest.mark.quick
-def test_a_file_runs_and_stops_at_the_first_mistake(shell, server, sandbox):
+def test_a_file_runs_and_stops_at_the_first_failure(shell, server, sandbox):
     path = sandbox.path("lines")
-    path.write_text('# a remark\nput f 1\ntxn\nvalue("f") = "1"\n\nput f 2\n\n\nget f --nope\nput f 3\n')
+    path.write_text('# a remark\nput f 1\ntxn\nvalue("f") = "1"\n\nput f 2\n\n\nget f --rev=999999\nput f 3\n')
     shown = shell.run(f"\\i {path}")
     assert "SUCCESS" in shown
     assert f"stopped at line 9 of {path}" in shown
@@ -22,9 +22,9 @@ def test_a_file_runs_and_stops_at_the_first_mistake(shell, server, sandbox):
 
 
 def test_every_failure_shows_in_the_exit_status(server, sandbox):
-    server.ctl("--keep-going", input="nope; put a 1", status=1)
-    assert server.ctl(input="nope && put a 1; put b 1\n", status=1).stdout == ""
-    server.ctl(input="nope || put a 1; put b 1\n")
+    server.ctl("--keep-going", input="get none --raw; put a 1", status=1)
+    assert server.ctl(input="get none --raw && put a 1; put b 1\n", status=1).stdout == ""
+    server.ctl(input="get none --raw || put a 1; put b 1\n")
     server.ctl(input="# remark\rput a 1\r", status=1)
     server.ctl("-f", sandbox.folder, status=1)
 
@@ -33,16 +33,49 @@ def test_every_failure_shows_in_the_exit_status(server, sandbox):
 def test_files_of_any_editor_are_read(start_shell, sandbox, encoding):
     path = sandbox.path("encoded")
     path.write_text(f"put a {'x' * 2000}\r\nnope\r\n", encoding=encoding)
-    start_shell("-f", path, prompts=False).expect(f"line 2 of {path}")
+    start_shell("-f", path, prompts=False).expect(f"{path}, line 2, column 1")
 
 
 def test_the_lines_of_a_transaction_stay_together(server):
     server.ctl(input=f"txn\n\nput big {'x' * 70000}\n\nput else 1\n\ntxn --help\nput after 1\n")
     assert server.client.get(b"big").kvs[0].value == b"x" * 70000
     starts = 'txn\nvalu("a") = "1"', "txn --nope", "nope && txn", "txn > /dev/null/x", "txn >", "get x || TXN"
-    failing = "".join(f"{start}\n\nput then 1\n\nput else 1\n\n" for start in starts)
-    server.ctl("--keep-going", input=f"{failing}put last 1", status=3)
-    assert keys(server) == [b"after", b"big", b"last"]
+    for start in starts:
+        assert server.ctl("--keep-going", input=f"{start}\n\nput then 1\n\nput else 1\n\n", status=None).stdout == ""
+    assert keys(server) == [b"after", b"big"]
+
+
+def test_what_follows_a_transaction_depends_on_its_comparisons(server):
+    server.ctl(input='txn && put and 1\nvalue("a") = "no"\n\n\n\ntxn if mod(a) > 0 then get a end || put or 1\nput next 1\n')
+    assert keys(server) == [b"next", b"or"]
+
+
+def test_a_mistake_in_an_included_file_or_a_transactions_file_is_found(server, sandbox):
+    path = sandbox.path("inner")
+    path.write_text("\ndel a \u2014prefix\n\n\n")
+    for text in f"put a 1\n\\i {path}\n", f"txn < {path}\n":
+        assert f"{path}, line 2, column 7" in server.ctl(input=text, status=None).stderr
+    assert keys(server) == []
+
+
+def test_a_transaction_without_its_last_blank_line_is_told_so(server):
+    assert "lacks its last blank line" in server.ctl("txn", input="\nget a\n\nget b\n", status=3).stderr
+
+
+@pytest.mark.quick
+def test_leases_need_no_copied_ids(server):
+    server.ctl(input="id=$(lease grant 1h)\nput a 1 --lease=$id\nput b 2 --ttl 10m\nv=$(get b)\ntxn then put c $v --lease=$id end\n")
+    a, b, c = server.client.everything().kvs
+    assert (a.lease, c.value) == (c.lease, b"2")
+    assert "granted with TTL(600s)" in server.ctl("lease", "timetolive", f"{b.lease:x}").stdout
+    done = server.ctl("--keep-going", input="p=$(get none)\ndel --prefix $p\nput none --ignore-value --ttl=1h\n", status=1)
+    assert "$p has no value" in done.stderr
+    assert (len(keys(server)), len(server.client.leases())) == (3, 2)
+
+
+def test_ls_lists_what_is_below_a_folder(server):
+    server.client.fill((key, b"") for key in (b"/app/a", b"/app/b/c", b"/apple"))
+    assert server.ctl(input="ls /app\nls /appl\n").stdout == "/app/a\n/app/b/\n/apple\n"
 
 
 def test_nothing_follows_a_command_whose_output_is_lost(shell, server):
@@ -75,8 +108,8 @@ def test_nothing_follows_what_was_declined_or_interrupted(shell, server):
     for command in "del --prefix k", "compaction 1", "defrag", "lease revoke 1", "user delete u", "member remove m1":
         shell.enter(f"{command} && put after 1").expect(r"\[y/N\] ")
         assert shell.run("n") == "not done\n"
-    shell.paste("txn && put after 1\n\n\n\nn").expect("not sent")
-    shell.prompt()
+    shell.enter("txn && put after 1", "", "", "").expect("send")
+    assert "not sent" in shell.run("n")
     shell.paste("watch k --rev=1\nput after 1").expect("seen")
     shell.interrupt()
     assert shell.run("ls") == "k\n"

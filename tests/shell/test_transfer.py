@@ -11,8 +11,8 @@ import pytest
 from harness.options import scale
 from harness.programs import OURS, run
 
-JSON_LINES = '{"key":"/form/1","value":"é😀"}\r\n{"key":"/form/2"}'
-YAML = "- key: /form/1\n  value: é😀\n", "- key: /form/2\n"
+JSON_LINES = '{"key":"/form/1","value":"é😀"}\r\n{"key":"/form/2","value":""}'
+YAML = "- key: /form/1\n  value: é😀\n", "- key: /form/2\n  value: ''\n"
 
 
 def field(name, value):
@@ -120,6 +120,85 @@ def test_import_reads_every_record(server, text):
 ], ids=["key-twice", "nested", "null", "empty-key", "two-forms", "half-a-character"])
 def test_import_refuses_a_doubtful_file(server, text):
     server.ctl("import", "-", input=text, text=False, status=3)
+
+
+@pytest.mark.parametrize(("text", "reason"), [
+    ("- key: k\n", "line 3: the record has no value"), ("- key: k\n  value:", "line 4: the value is missing"),
+    ("- key: k\n  value: #ff0000\n", "line 4: YAML takes #"), ("- key: k\n  value: red #ff0000\n", "line 4: YAML takes #"),
+    ("- key: k\n  value: hal", "line 4: the file ends within"), ("- key: k\n  value: |\n", "line 4: the block has no lines"),
+    ("- key: k\n  value: |\n    hal", "line 4: the file ends within"), ('- key: k\n  value: "hal', "line 4: the quote is never closed"),
+    ("- key: k\n  value: &a b\n", "line 4: YAML drops"), ("- key: \u201ck\u201d\n  value: 1\n", "line 3: the text begins with a typographic"),
+])
+def test_import_names_the_line_and_writes_nothing(server, text, reason):
+    assert reason in server.ctl("import", "-", input=f"- key: first\n  value: 1 # a remark\n{text}", status=3).stderr
+    assert server.client.everything().count == 0
+
+
+def test_import_reads_the_output_of_get_for_what_it_is(server):
+    lease = server.client.grant(600).ID
+    server.client.fill([(b"/g/empty", b""), (b"/g/text", b"true")])
+    server.client.put(b"/g/leased", b"1234", lease=lease)
+    got, readable = (server.ctl("get", "--prefix", "/g/", "-w", "json", *more).stdout for more in ([], ["--readable"]))
+    exported = [json.loads(line) for line in server.ctl("export", "--revisions").stdout.splitlines()]
+    for text in got, readable, json.dumps(json.loads(got)["kvs"], indent=2), json.dumps(exported, indent=2):
+        assert server.ctl("import", "-", input=text).stdout == "0 created, 0 changed, 3 the same\n"
+    keys_only = server.ctl("get", "--prefix", "/g/", "-w", "json", "--keys-only").stdout
+    assert "--keys-only" in server.ctl("import", "-", input=keys_only, status=3).stderr
+    either = '{"kvs":[{"key":"/app/abc","value":"true"}]}'
+    assert "--encoding=text" in server.ctl("import", "-", input=either, status=3).stderr
+    server.ctl("import", "-", "--encoding=text", input=either)
+    assert server.client.get(b"/app/abc").kvs[0].value == b"true"
+    server.client.revoke(lease)
+    assert "--without-leases" in server.ctl("import", "-", input=got, status=1).stderr
+    assert server.ctl("import", "-", "--without-leases", input=got).stdout == "1 created, 0 changed, 2 the same\n"
+
+
+def test_prune_deletes_only_below_the_given_prefix(server):
+    server.client.fill((key, b"1") for key in (b"/p/keep", b"/p/keeper", b"/p/stale", b"/q"))
+    exported = server.ctl("export", "--exact", "/p/keep", "/q").stdout
+    assert [json.loads(line)["key"] for line in exported.splitlines()] == ["/p/keep", "/q"]
+    server.ctl("export", "--exact", "/p/", status=1)
+    server.ctl("import", "-", "--prune", input=exported, status=128)
+    server.ctl("import", "-", "--prune", "--prefix=/p/", input="", status=3)
+    assert server.ctl("import", "-", "--prune", "--prefix=/p/", input=exported).stdout == (
+        "0 created, 0 changed, 1 the same, 2 deleted, 1 outside the prefix\n")
+    assert [kv.key for kv in server.client.everything().kvs] == [b"/p/keep", b"/q"]
+
+
+@pytest.mark.timed
+def test_a_short_lease_lasts_through_a_slow_import(sandbox):
+    member = sandbox.member("--max-client-bytes-per-second=100000").start()
+    lines = [json.dumps({"key": f"k{i:03}", "value": "v" * 1000, **({"lease": "aa", "ttl": 2} if i in (0, 499) else {})}) for i in range(500)]
+    member.ctl("import", "-", "--max-txn-ops=20", input="\n".join(lines))
+    assert "attached keys([k000 k499])" in member.ctl("lease", "timetolive", "aa", "--keys").stdout
+
+
+def test_a_value_above_the_clients_usual_limit_is_imported(sandbox):
+    member = sandbox.member("--max-request-bytes=4000000").start()
+    record = {"key": "big", "value": "v" * 3_000_000, "lease": "ffffffffffffff00", "ttl": 600}
+    member.ctl("import", "-", input=json.dumps(record))
+    assert json.loads(member.ctl("export").stdout) == record
+
+
+def test_diff_prints_json(server):
+    server.client.fill([(b"/a/1", b"x"), (b"/a/2", b"x"), (b"/b/2", b"\xff")])
+    assert json.loads(server.ctl("diff", "/a/", "/b/", "-w", "json", status=1).stdout) == {
+        "differences": [{"change": "removed", "key": "/a/1", "before": "x"},
+                        {"change": "changed", "key": "/b/2", "before": "x", "after_base64": "/w=="}],
+        "added": 0, "removed": 1, "changed": 1}
+    assert json.loads(server.ctl("diff", "/a/", "/a/", "-w", "json").stdout)["differences"] == []
+
+
+@pytest.mark.quick
+def test_values_go_out_and_in_byte_for_byte(server, sandbox):
+    path = sandbox.path("value")
+    for value in b"k8s\0\xff\r\n\n", b"":
+        server.client.put(b"from", value)
+        assert server.ctl("get", "from", "--raw", text=False).stdout == value
+        server.ctl(input=f"get from --raw > {path}\nput to < {path}\n")
+        assert server.client.get(b"to").kvs[0].value == value
+    server.ctl("get", "none", "--raw", status=1)
+    server.ctl("get", "--prefix", "", "--raw", status=1)
 
 
 def test_readable_json_has_text_as_text(server):

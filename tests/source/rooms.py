@@ -54,11 +54,12 @@ server           base api fs backend cluster member net tls http grpc server/log
                  server/conditions
 shell/present    base api value
 shell/base       base api value host fs net client source shell/present
-shell/transfer   base api value fs client shell/present shell/base
+shell/transfer   base api value fs mvcc client shell/present shell/base
 shell/offline    base fs backend mvcc member shell/base
 shell/commands   base api value host accounting fs net tls http client source triage shell/present shell/base
                  shell/transfer shell/offline
-shell/repl       base api value accounting fs mvcc client shell/present shell/base shell/commands
+shell/script     base mvcc shell/base shell/commands
+shell/repl       base api value accounting fs mvcc client shell/present shell/base shell/transfer shell/commands shell/script
 shell            base shell/base shell/repl
 tui/screen       base net triage
 tui/data         base api value host fs net client triage shell/present shell/commands tui/screen

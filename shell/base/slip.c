@@ -1,0 +1,129 @@
+#include "shell/base/slip.h"
+
+#include "base/text.h"
+#include "shell/base/command.h"
+
+enum sign { SIGN_OTHER, SIGN_DASH, SIGN_QUOTE, SIGN_BLANK, SIGN_PUNCTUATION };
+
+/* The first row that has a character counts. */
+static const struct {
+    uint32_t first, last;
+    enum sign sign;
+} signs[] = {
+    {0x2010, 0x2015, SIGN_DASH},        {0x2212, 0x2212, SIGN_DASH},
+    {0x2e3a, 0x2e3b, SIGN_DASH},        {0xfe58, 0xfe58, SIGN_DASH},
+    {0xfe63, 0xfe63, SIGN_DASH},        {0xff0d, 0xff0d, SIGN_DASH},
+    {0x2018, 0x201f, SIGN_QUOTE},       {0x00ab, 0x00ab, SIGN_QUOTE},
+    {0x00bb, 0x00bb, SIGN_QUOTE},       {0x00b4, 0x00b4, SIGN_QUOTE},
+    {0x2032, 0x2033, SIGN_QUOTE},       {0x2039, 0x203a, SIGN_QUOTE},
+    {0xff02, 0xff02, SIGN_QUOTE},       {0xff07, 0xff07, SIGN_QUOTE},
+    {0x00a0, 0x00a0, SIGN_BLANK},       {0x00ad, 0x00ad, SIGN_BLANK},
+    {0x2000, 0x200b, SIGN_BLANK},       {0x200e, 0x200f, SIGN_BLANK},
+    {0x2028, 0x202f, SIGN_BLANK},       {0x205f, 0x2060, SIGN_BLANK},
+    {0x3000, 0x3000, SIGN_BLANK},       {0xfeff, 0xfeff, SIGN_BLANK},
+    {0x00a1, 0x00bf, SIGN_PUNCTUATION}, {0x2000, 0x2bff, SIGN_PUNCTUATION},
+    {0x3001, 0x303f, SIGN_PUNCTUATION}, {0xff01, 0xff20, SIGN_PUNCTUATION},
+    {0xfffd, 0xfffd, SIGN_PUNCTUATION},
+};
+
+struct character {
+    enum sign sign;
+    uint32_t code_point;
+    size_t size; /* 0: there is none */
+};
+
+static struct character character_at(struct bytes word, size_t at)
+{
+    struct character character = {SIGN_OTHER, 0, 0};
+    if (at >= word.size) return character;
+    character.size = text_utf8_decode(bytes_of(word.data + at, word.size - at), &character.code_point);
+    if (character.size == 0) {
+        /* Windows-1252 has its typographic signs in single bytes. */
+        uint8_t byte = word.data[at];
+        enum sign sign = byte == 0x96 || byte == 0x97   ? SIGN_DASH
+                         : byte >= 0x91 && byte <= 0x94 ? SIGN_QUOTE
+                         : byte == 0xa0                 ? SIGN_BLANK
+                                                        : SIGN_OTHER;
+        return (struct character){sign, byte, 1};
+    }
+    for (size_t i = 0; character.code_point >= 0x80 && i < sizeof(signs) / sizeof(signs[0]); i++)
+        if (character.code_point >= signs[i].first && character.code_point <= signs[i].last)
+            return (struct character){signs[i].sign, character.code_point, character.size};
+    return character;
+}
+
+bool slip_begins_with_quote(struct bytes word)
+{
+    return character_at(word, 0).sign == SIGN_QUOTE;
+}
+
+static struct bytes without_dashes(struct bytes word)
+{
+    for (struct character first = character_at(word, 0); first.sign == SIGN_DASH || first.code_point == '-';
+         first = character_at(word, 0))
+        word = bytes_of(word.data + first.size, word.size - first.size);
+    return word;
+}
+
+/* The option that the word would be with the right dashes, if it differs in at most so many letters. */
+static const char *option_like(struct bytes word, const struct flag_set *flags, size_t distance,
+                               struct arena *arena)
+{
+    struct bytes name = without_dashes(word);
+    const uint8_t *equals = name.size == 0 ? NULL : memchr(name.data, '=', name.size);
+    if (equals != NULL) name.size = (size_t)(equals - name.data);
+    bool has_dash = name.data != word.data;
+    for (size_t i = 0; flags != NULL && i < flags->count; i++) {
+        const struct flag *flag = flags->values[i].flag;
+        if (!has_dash && flags->values[i].inherited) continue;
+        if (command_distance(flag->name, name) <= distance) return arena_printf(arena, "--%s", flag->name);
+        if (has_dash && name.size == 1 && name.data[0] == (uint8_t)flag->shorthand)
+            return arena_printf(arena, "-%c", flag->shorthand);
+    }
+    return NULL;
+}
+
+const char *slip_in_value(struct bytes word, const struct flag_set *flags, struct arena *arena)
+{
+    const char *option = character_at(word, 0).sign == SIGN_DASH ? option_like(word, flags, 0, arena) : NULL;
+    if (option == NULL) return NULL;
+    return arena_printf(arena, "this dash is a typographic one; did you mean %s?", option);
+}
+
+const char *slip_in_word(struct bytes word, const struct flag_set *flags, struct arena *arena)
+{
+    const char *slip = slip_in_value(word, flags, arena);
+    if (slip != NULL) return slip;
+    struct character character = character_at(word, 0);
+    if (character.sign == SIGN_DASH)
+        return "this dash is a typographic one: write - or --, or put quotes round the word if it is meant";
+    if (character.sign == SIGN_QUOTE)
+        return "this quote is a typographic one: write \" or ', or put these round the word if it is meant";
+    for (size_t at = 0; character.size > 0; at += character.size, character = character_at(word, at))
+        if (character.sign == SIGN_BLANK)
+            return arena_printf(
+                arena,
+                "this word has a character that cannot be seen (U+%04X): type it anew, or put "
+                "quotes round it if that is meant",
+                (unsigned)character.code_point);
+    return NULL;
+}
+
+const char *slip_in_range_end(struct bytes word, const struct flag_set *flags, struct arena *arena)
+{
+    static const char *const remarks[] = {"#", "//", "/*", "(", "%", "<"};
+    const char *option = option_like(word, flags, word.size > 5 ? 1 : 0, arena), *likely = NULL;
+    if (option != NULL) likely = arena_printf(arena, "did you mean %s?", option);
+    for (size_t i = 0; i < sizeof(remarks) / sizeof(remarks[0]); i++)
+        if (bytes_starts_with(word, bytes_from_string(remarks[i])))
+            likely = "a remark begins with # and a blank.";
+    struct character first = character_at(word, 0);
+    bool is_sign =
+        first.size > 0 && (first.code_point <= ' ' || strchr("-*`\\=,.:!?&", word.data[0]) != NULL);
+    if (likely == NULL && (first.sign == SIGN_PUNCTUATION || (is_sign && word.size <= 2)))
+        likely = "it does not look like a key.";
+    if (likely == NULL) return NULL;
+    return arena_printf(arena,
+                        "this word would be the end of a range; %s If a range is meant, quote the word",
+                        likely);
+}

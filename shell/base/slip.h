@@ -1,0 +1,20 @@
+/* slip: recognises words that were hardly meant as they stand: what a word processor or a web page has done
+ * to dashes, quotes and blanks, and remarks or options in the place of a range's end.
+ *
+ * The functions are for words without quotes round them; quotes say that a word is meant. They return NULL,
+ * or a sentence in the arena that says what is wrong and what to write. There is no I/O here. */
+#ifndef SHELL_BASE_SLIP_H
+#define SHELL_BASE_SLIP_H
+
+#include "base/flag.h"
+
+bool slip_begins_with_quote(struct bytes word);
+
+/* For any word that is not a value. `flags` are those of its command, or NULL. */
+const char *slip_in_word(struct bytes word, const struct flag_set *flags, struct arena *arena);
+/* A value may be any text, so this finds only an option with a typographic dash. */
+const char *slip_in_value(struct bytes word, const struct flag_set *flags, struct arena *arena);
+/* For the word that would end a range, besides slip_in_word. */
+const char *slip_in_range_end(struct bytes word, const struct flag_set *flags, struct arena *arena);
+
+#endif

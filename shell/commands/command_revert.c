@@ -1,0 +1,188 @@
+/* revert: puts keys back as they were, from the cluster's history or from stored data, by a plan
+ * (transfer/plan.h). */
+#include "api/keys.h"
+#include "base/duration.h"
+#include "client/times.h"
+#include "shell/commands/commands.h"
+#include "shell/transfer/dry_run.h"
+#include "shell/transfer/keys.h"
+#include "source/source.h"
+
+#include <termios.h>
+#include <unistd.h>
+
+static const struct flag revert_flags[] = {
+    {"prefix", 0, FLAG_BOOL, "false", "all keys that start with the given one", NULL},
+    {"at", 0, FLAG_STRING, "", "as they were at this time: 10m, 14:32 or 2026-01-02T14:32:05Z", NULL},
+    {"rev", 0, FLAG_INT, "0", "as they were at this revision", NULL},
+    {"from", 0, FLAG_STRING, "", "take them from this backup, archive or stopped member's directory", NULL},
+    {"overwrite", 0, FLAG_BOOL, "false", "also put back keys that have another value now", NULL},
+    {"prune", 0, FLAG_BOOL, "false", "also delete keys that did not exist then", NULL},
+    {"yes", 'y', FLAG_BOOL, "false", "do not ask on a terminal", NULL},
+    DRY_RUN_FLAG,
+    {0},
+};
+
+struct revert {
+    struct plan plan;
+    const struct invocation *line;
+    struct bytes key, range_end;
+    int64_t revision; /* 0: the newest one of the stored data */
+    struct records then;
+    size_t changed, added; /* since then, and left as they are */
+};
+
+/* ---- The keys as they were ---- */
+
+static struct error *read_then(struct revert *revert, struct paced paced)
+{
+    struct shell *shell = revert->plan.shell;
+    const char *at = flag_string(&revert->line->flags, "at");
+    revert->revision = flag_int(&revert->line->flags, "rev");
+    struct error *error =
+        at[0] != 0 ? times_revision_at(paced.client, at, paced.timeout, &revert->revision) : NULL;
+    /* A snapshot has no times, but the cluster that it is from may still know them. */
+    if (error_is(error, ERROR_NOT_FOUND) && paced.client != shell->client) {
+        struct error *again = times_revision_at(shell->client, at, shell->command_timeout, &revert->revision);
+        error_free(again != NULL ? again : error);
+        if (again == NULL) error = NULL;
+    }
+    if (error != NULL) return error;
+    error = keys_read_range(paced, revert->key, revert->range_end, revert->revision, SIZE_MAX, shell->arena,
+                            &revert->then);
+    if (error == NULL || strstr(error->text, api_error_text(API_ERROR_COMPACTED)) == NULL) return error;
+    error_free(error);
+    return error_new(ERROR_NOT_FOUND, "revision %lld has been compacted%s", (long long)revert->revision,
+                     paced.client == shell->client
+                         ? "; --from PATH takes the keys from a backup or an archive"
+                         : " there, too; take an older backup");
+}
+
+static struct error *read_stored(struct revert *revert, const char *path)
+{
+    struct source *source = NULL;
+    struct client_options options;
+    struct blocking_client *client = NULL;
+    struct client_error *no_login = NULL;
+    TRY(shell_open_stored(revert->plan.shell, path, &source, &options));
+    struct error *error = blocking_new(&options, &client, &no_login);
+    if (error == NULL) error = read_then(revert, (struct paced){client, HOUR});
+    blocking_free(client);
+    source_close(source);
+    return error == NULL ? NULL : error_wrap(error, "%s", path);
+}
+
+/* ---- The plan ---- */
+
+static struct error *make_plan(struct revert *revert)
+{
+    struct plan *plan = &revert->plan;
+    bool overwrites = flag_bool(&revert->line->flags, "overwrite"),
+         prunes = flag_bool(&revert->line->flags, "prune");
+    if (revert->then.count == 0 && (!prunes || revert->range_end.size > 0))
+        return error_new(ERROR_NOT_FOUND, "%s; try an earlier moment",
+                         revert->range_end.size > 0
+                             ? "no key had this prefix then"
+                             : "this key did not exist then (--prefix takes all that begin with it)");
+    struct records now;
+    TRY(plan_read(plan, revert->key, revert->range_end, &now));
+    for (size_t i = 0; i < revert->then.count; i++) {
+        const struct record *then = &revert->then.items[i], *present = records_find(&now, then->key);
+        if (present != NULL && bytes_equal(present->value, then->value)) continue;
+        if (present == NULL || overwrites)
+            plan_add(plan, then->key, present, then);
+        else
+            revert->changed++;
+    }
+    for (size_t i = 0; i < now.count; i++) {
+        if (records_find(&revert->then, now.items[i].key) != NULL) continue;
+        if (prunes)
+            plan_add(plan, now.items[i].key, &now.items[i], NULL);
+        else
+            revert->added++;
+    }
+    return plan_check_leases(plan);
+}
+
+/* A one-shot command has nobody to ask, unless it runs on a terminal. */
+static bool ask_terminal(void *context, const char *question)
+{
+    struct shell *shell = context;
+    struct buf answer = {0};
+    tcflush(shell->streams.in.descriptor, TCIFLUSH);
+    shell_print_error(shell, "%s [y/N] ", question);
+    shell_read_line(shell, &answer);
+    bool yes = strcmp(buf_string(&answer), "y\n") == 0 || strcmp(buf_string(&answer), "yes\n") == 0;
+    if (!yes) shell_print_error(shell, "not done\n");
+    buf_deinit(&answer);
+    return yes;
+}
+
+static int carry_out(struct revert *revert)
+{
+    struct shell *shell = revert->plan.shell;
+    struct shell_streams streams = shell->streams;
+    if (streams.manner == SHELL_ONE_SHOT && isatty(streams.in.descriptor) && isatty(STDOUT_FILENO)) {
+        shell->streams.confirm = ask_terminal;
+        shell->streams.context = shell;
+    }
+    if (flag_bool(&revert->line->flags, "yes")) shell->streams.confirm = NULL;
+    int status = plan_carry_out(&revert->plan, "Put these keys back as they were?");
+    shell->streams = streams;
+    return status;
+}
+
+static const char *check_revert(const struct invocation *line)
+{
+    bool has_time = flag_string(&line->flags, "at")[0] != 0, has_revision = flag_changed(&line->flags, "rev");
+    if (line->words.count != 1) return "revert takes one key, or one prefix with --prefix";
+    if (line->words.items[0].size == 0 && !flag_bool(&line->flags, "prefix")) return "a key cannot be empty";
+    if (has_time && has_revision) return "give either --at or --rev";
+    if (has_revision && flag_int(&line->flags, "rev") <= 0) return "--rev takes a revision above 0";
+    if (has_time || has_revision || flag_string(&line->flags, "from")[0] != 0) return NULL;
+    return "revert needs to know the moment: --at=10m, --rev=N, or --from=BACKUP";
+}
+
+static int run_revert(struct shell *shell, const struct invocation *line)
+{
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    struct revert revert = {.plan = plan_of(shell), .line = line, .key = line->words.items[0]};
+    if (flag_bool(&line->flags, "prefix")) revert.range_end = key_prefix_end(revert.key, shell->arena);
+    revert.plan.conflicts = PLAN_SKIP;
+    revert.plan.extent = PLAN_ATOMIC_IF_IT_FITS;
+    const char *from = flag_string(&line->flags, "from");
+    struct error *error = from[0] != 0 ? read_stored(&revert, from) : read_then(&revert, plan_paced(shell));
+    if (error == NULL) error = make_plan(&revert);
+    if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
+    if (revert.changed > 0)
+        shell_print(shell, "Keys with another value now: %zu. They stay, unless --overwrite is given.\n",
+                    revert.changed);
+    if (revert.added > 0)
+        shell_print(shell, "Keys that are new since: %zu. They stay, unless --prune is given.\n",
+                    revert.added);
+    if (revert.plan.count == 0) {
+        shell_print(shell, "nothing to put back\n");
+        return SHELL_OK;
+    }
+    if (!flag_bool(&line->flags, "dry-run")) return carry_out(&revert);
+    plan_show(&revert.plan, SIZE_MAX);
+    shell_print(shell, "%s\n", plan_summary(&revert.plan, PLAN_PENDING));
+    return SHELL_OK;
+}
+
+const struct command command_revert = {
+    .name = "revert",
+    .topic = TOPIC_KEYS,
+    .usage = "[options] <key>",
+    .summary = "Brings back keys as they were at an earlier moment",
+    .description =
+        "Takes them from the cluster's history or, past a compaction, from --from. Shows the differences\n"
+        "first, and asks on a terminal. By default it brings back only keys that are missing. A key that\n"
+        "somebody changes after it was shown is left alone. A lease that has ended does not come back.",
+    .flags = revert_flags,
+    .check = check_revert,
+    .run = run_revert,
+    .properties = COMMAND_RUNS_DRY | COMMAND_WHOLE_NAME,
+    .takes = {WORD_KEY},
+};

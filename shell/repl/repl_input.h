@@ -1,0 +1,29 @@
+/* repl_input: the bytes from the terminal on their way to readline, and which of them are a paste.
+ *
+ * A paste must reach the parser whole. Most terminals put marks around it. Without marks, as with screen or a
+ * serial console, it shows in its speed: more text follows a line break at once. It then counts as over when
+ * the terminal has been quiet for a moment. Either way it becomes the text of one edited line; an unmarked
+ * paste that ends in a line break is also entered.
+ *
+ * There is one terminal, so the state is static. */
+#ifndef SHELL_REPL_REPL_INPUT_H
+#define SHELL_REPL_REPL_INPUT_H
+
+#include <stdbool.h>
+
+/* Takes over readline's input. No wait lasts while `interrupt_descriptor` is readable. */
+void repl_input_open(int interrupt_descriptor);
+void repl_input_close(void);
+
+void repl_input_begin_line(void);
+/* Whether bytes have been read that readline has not had yet. */
+bool repl_input_is_waiting(void);
+/* Gives readline the next key, or a whole paste. Call it if bytes are waiting, or the terminal is readable. */
+void repl_input_feed(void);
+/* Whether the present or last line has pasted text. */
+bool repl_input_has_paste(void);
+
+/* Drops what was typed or pasted ahead, and returns whether there was any text. */
+bool repl_input_drop(void);
+
+#endif

@@ -1,0 +1,435 @@
+/* Runs the statements of a script that has been read whole: a file, a paste or a typed line. */
+#include "shell/repl/repl_internal.h"
+
+#include "base/text.h"
+#include "shell/base/text_file.h"
+#include "shell/commands/commands.h"
+#include "shell/transfer/dry_run.h"
+#include "shell/transfer/journal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The exit code after Ctrl-C, as in other shells. */
+enum { ENDED_BY_INTERRUPT = 128 + SIGINT };
+
+/* A script on its way. */
+struct run {
+    struct repl *repl;
+    const struct script *script;
+    const char *name; /* of the file; NULL: it comes from the terminal */
+    bool keeps_going;
+    int status;        /* of the last statement that ran */
+    bool is_false;     /* that was a transaction whose comparisons failed */
+    int first_failure; /* that no || has handled */
+    size_t number;     /* of the line of that statement */
+};
+
+static const char *const paste_name = "the paste";
+
+/* ---- Reading ---- */
+
+enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed, struct arena *arena,
+                             struct script *script)
+{
+    const struct script_context context = {is_typed, &repl->variables, repl->shell->logins, repl_meta_check};
+    return script_parse(text, &context, arena, script);
+}
+
+static void say_remark(struct repl *repl, const struct script *script, const char *name,
+                       const struct script_remark *remark)
+{
+    struct buf text = {0};
+    if (name == NULL && script->is_one_line)
+        buf_printf(&text, "%s\n", remark->text);
+    else
+        script_explain(&text, script, name != NULL ? name : paste_name, *remark);
+    text.size--;
+    if (remark == &script->mistake)
+        shell_fail(repl->shell, script->status, "%s", buf_string(&text));
+    else
+        repl_say(repl, "Warning: %s\n", buf_string(&text));
+    buf_deinit(&text);
+}
+
+int repl_refuse(struct repl *repl, const struct script *script, const char *name)
+{
+    say_remark(repl, script, name, &script->mistake);
+    if (name != NULL || !script->is_one_line) repl_say(repl, "Nothing of it was run.\n");
+    return script->status;
+}
+
+static int read_file(struct repl *repl, const char *path, struct bytes start, struct arena *arena,
+                     struct bytes *text)
+{
+    struct error *error = text_file_read(path, start, arena, text);
+    int status = error == NULL            ? SHELL_OK
+                 : repl_was_interrupted() ? ENDED_BY_INTERRUPT
+                                          : repl_fail(repl, "%s", error->text);
+    error_free(error);
+    return status;
+}
+
+static bool is_named(const struct line_statement *statement, const char *name)
+{
+    return strcmp(repl_meta_full_name(word_string(&statement->words, 0)), name) == 0;
+}
+
+/* Checks the files that the script runs with \i, as far as they can be known before it starts. */
+static int check_included(struct repl *repl, const struct script *script)
+{
+    int status = SHELL_OK;
+    for (size_t i = 0; i < script->count && script->count > 1 && status == SHELL_OK; i++) {
+        const struct line_statement *statement = &script->statements[i].line;
+        if (statement->output_file != NULL || statement->program != NULL) break; /* it may write them */
+        const char *path = word_string(&statement->words, statement->words.count - 1);
+        struct stat file;
+        if (!is_named(statement, "\\i") || stat(path, &file) != 0 || !S_ISREG(file.st_mode)) continue;
+        struct arena *arena = arena_new();
+        struct bytes text;
+        struct script included;
+        status = read_file(repl, path, BYTES_EMPTY, arena, &text);
+        /* Its variables may be set by then. */
+        if (status == SHELL_OK && memchr(text.data, '$', text.size) == NULL &&
+            repl_parse(repl, text, false, arena, &included) != LINE_COMPLETE)
+            status = repl_refuse(repl, &included, path);
+        arena_free(arena);
+    }
+    return status;
+}
+
+/* ---- The input and output of a statement ---- */
+
+long repl_read_input(void *context, void *at, size_t size)
+{
+    struct repl *repl = context;
+    if (repl->input >= 0) {
+        repl_release_held(repl);
+        return read(repl->input, at, size);
+    }
+    if (size > repl->given.size) size = repl->given.size;
+    if (size > 0) memcpy(at, repl->given.data, size);
+    repl->given = size > 0 ? bytes_of(repl->given.data + size, repl->given.size - size) : BYTES_EMPTY;
+    return (long)size;
+}
+
+static int open_input(struct repl *repl, const char *path, struct bytes given)
+{
+    repl->given = given;
+    repl->input = repl->depth > 0 || given.size > 0 ? -1 : STDIN_FILENO;
+    if (path != NULL) repl->input = open(path, O_RDONLY | O_CLOEXEC);
+    repl->shell->streams.in.descriptor = repl->input;
+    repl->shell->streams.edit_transaction = path == NULL && repl->input >= 0 ? repl_edit_transaction : NULL;
+    return path != NULL && repl->input < 0 ? repl_fail(repl, "%s: %s", path, strerror(errno)) : SHELL_OK;
+}
+
+/* The file of `txn < FILE` gets the checks of a script. */
+static int read_transaction(struct repl *repl, const char *path, struct arena *arena, struct buf *input)
+{
+    struct bytes text;
+    struct script script;
+    int status = read_file(repl, path, BYTES_EMPTY, arena, &text);
+    if (status != SHELL_OK) return status;
+    if (script_parse_blocks(text, arena, &script) != LINE_COMPLETE) return repl_refuse(repl, &script, path);
+    const char *refusal = script_expand(&script.statements[0].line, &(struct variables){0}, arena, input);
+    return refusal == NULL ? SHELL_OK : repl_fail(repl, "%s", refusal);
+}
+
+static void collect(void *context, struct bytes bytes)
+{
+    buf_append_bytes(context, bytes);
+}
+
+/* ---- One statement ---- */
+
+/* NULL for the shell's own commands. */
+static const struct command *command_in(const struct words *words, struct arena *arena)
+{
+    struct command_path path;
+    struct words rest;
+    struct bytes unknown;
+    if (script_is_own(words) || !command_find(&command_root, words, arena, &path, &rest, &unknown))
+        return NULL;
+    return command_of(&path);
+}
+
+static int run_words(struct repl *repl, const struct words *words)
+{
+    const char *name = word_string(words, 0);
+    if (!script_is_own(words)) return shell_run(repl->shell, words);
+    if (name[0] == '\\') return repl_meta(repl, words);
+    if (strcmp(name, "?") == 0) return repl_meta(repl, &(struct words){&BYTES_LITERAL("\\?"), 1});
+    if (strcmp(name, "ls") == 0) return repl_list(repl, words);
+    repl->quits = true;
+    return SHELL_OK;
+}
+
+/* Runs the command with its output in `result`. */
+static int run_quietly(struct repl *repl, const struct line_statement *statement, struct buf *result)
+{
+    struct shell_streams *streams = &repl->shell->streams, before = *streams;
+    streams->out = (struct shell_sink){collect, result};
+    streams->write_checked = NULL;
+    streams->style = (struct output_style){0};
+    streams->is_captured = statement->variable != NULL;
+    int status = run_words(repl, &statement->words);
+    *streams = before;
+    return status;
+}
+
+static int run_for_variable(struct repl *repl, const struct line_statement *statement,
+                            const struct command *command)
+{
+    struct buf result = {0};
+    int status = run_quietly(repl, statement, &result);
+    if (command != &command_get && result.size > 0 && result.data[result.size - 1] == '\n') result.size--;
+    if (status == SHELL_OK) variables_set(&repl->variables, statement->variable, buf_bytes(&result));
+    buf_deinit(&result);
+    return status;
+}
+
+static void show_time(struct repl *repl, int64_t took)
+{
+    struct buf text = {0};
+    buf_append_string(&text, "time: ");
+    text_go_duration(&text, took / 1000 * 1000);
+    buf_append_byte(&text, '\n');
+    repl_write_err(repl, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
+static int run_with_output(struct repl *repl, const struct line_statement *statement,
+                           const struct command *command)
+{
+    /* \i and \watch run other lines, each of which has its own output. */
+    bool is_endless = command != NULL ? (command->properties & COMMAND_ENDLESS) != 0
+                                      : is_named(statement, "\\i") || is_named(statement, "\\watch");
+    struct repl_output outer;
+    if (!repl_output_open(repl, statement, is_endless, &outer)) return SHELL_FAILED;
+    struct buf unwanted = {0};
+    bool is_quiet =
+        repl->shell->dry_run != NULL && command != NULL && (command != &command_get || repl->depth > 0);
+    int64_t start = client_now();
+    int status = statement->variable != NULL ? run_for_variable(repl, statement, command)
+                 : is_quiet                  ? run_quietly(repl, statement, &unwanted)
+                                             : run_words(repl, &statement->words);
+    int64_t took = client_now() - start;
+    buf_deinit(&unwanted);
+    if (repl->draft_is_sent && status == SHELL_OK) buf_clear(&repl->draft);
+    repl->draft_is_sent = false;
+    status = repl_output_close(repl, &outer, status);
+    if (repl->timing && word_string(&statement->words, 0)[0] != '\\') show_time(repl, took);
+    return status;
+}
+
+/* A dry run writes no files and starts no programs. Returns whether the rest of the statement may run. */
+static bool trim_for_dry_run(struct run *run, struct line_statement *statement, const struct command *command)
+{
+    bool runs = command != NULL ? (command->properties & COMMAND_RUNS_DRY) != 0 && !statement->in_background
+                                : !is_named(statement, "\\undo") && !is_named(statement, "\\e") &&
+                                      !is_named(statement, "\\watch");
+    const char *shown =
+        repl_may_have_password(statement) ? "(a command that may have a password)" : statement->text;
+    if (!runs) repl_print(run->repl, "line %zu would run: %s\n", run->number, shown);
+    if (runs && statement->program != NULL)
+        repl_print(run->repl, "line %zu would run, and is taken to succeed: %s\n", run->number,
+                   statement->program);
+    if (runs && statement->output_file != NULL)
+        repl_print(run->repl, "line %zu would write %s\n", run->number, statement->output_file);
+    statement->program = statement->output_file = NULL;
+    return runs;
+}
+
+static int run_expanded(struct run *run, struct line_statement *statement, struct bytes answers,
+                        struct buf *input, struct arena *arena)
+{
+    struct repl *repl = run->repl;
+    const struct command *command = command_in(&statement->words, arena);
+    if (repl->shell->dry_run != NULL && !trim_for_dry_run(run, statement, command)) return SHELL_OK;
+    if (statement->in_background) return repl_watch_start(repl, &statement->words, statement->text);
+    int status = SHELL_OK;
+    if (command == &command_txn && statement->input_file != NULL) {
+        status = read_transaction(repl, statement->input_file, arena, input);
+        statement->input_file = NULL;
+    }
+    struct buf given = {0};
+    buf_append_bytes(&given, answers);
+    buf_append_bytes(&given, buf_bytes(input));
+    if (status == SHELL_OK) status = open_input(repl, statement->input_file, buf_bytes(&given));
+    int descriptor = repl->input;
+    if (status == SHELL_OK) {
+        if (repl->shell->journal != NULL) journal_name(repl->shell->journal, statement->text);
+        status = run_with_output(repl, statement, command);
+        run->is_false = command == &command_txn && status == SHELL_OK && repl->shell->comparisons_failed;
+        if (statement->input_file != NULL) close(descriptor);
+    }
+    repl->given = BYTES_EMPTY;
+    buf_deinit(&given);
+    return status;
+}
+
+static int run_statement(struct run *run, const struct script_statement *source)
+{
+    struct repl *repl = run->repl;
+    struct arena *arena = arena_new();
+    struct line_statement statement = source->line;
+    struct buf input = {0};
+    run->is_false = false;
+    run->number = source->number;
+    const char *refusal = script_expand(&statement, &repl->variables, arena, &input);
+    if (statement.variable != NULL) variables_declare(&repl->variables, statement.variable)->is_set = false;
+    int status = refusal != NULL ? repl_fail(repl, "%s", refusal)
+                                 : run_expanded(run, &statement, source->answers, &input, arena);
+    /* A command that failed may have changed what the prompt shows. */
+    if (status != SHELL_OK) repl->prompt_time = 0;
+    buf_deinit(&input);
+    arena_free(arena);
+    return status;
+}
+
+/* ---- A script ---- */
+
+/* Keeps the statements of a line that stand before the first \watch, unless all of them are the shell's own. */
+static void keep_for_watch(struct repl *repl, const struct script *script, size_t first)
+{
+    static const char *const links[] = {
+        [LINE_ALWAYS] = "; ", [LINE_AFTER_SUCCESS] = " && ", [LINE_AFTER_FAILURE] = " || "};
+    size_t end = first;
+    bool has_command = false;
+    for (; end < script->count && (end == first || !script->statements[end].begins_line); end++) {
+        if (is_named(&script->statements[end].line, "\\watch")) break;
+        has_command = has_command || word_string(&script->statements[end].line.words, 0)[0] != '\\';
+    }
+    if (!has_command) return;
+    buf_clear(&repl->last_line);
+    for (size_t i = first; i < end; i++)
+        buf_printf(&repl->last_line, "%s%s", i > first ? links[script->statements[i].line.link] : "",
+                   script->statements[i].line.text);
+}
+
+/* Ends a chain of && and ||. Returns whether the script goes on. */
+static bool end_chain(struct run *run, bool is_last)
+{
+    int status = run->status;
+    run->status = SHELL_OK;
+    if (status == SHELL_OK) return true;
+    if (run->first_failure == SHELL_OK) run->first_failure = status;
+    if (repl_was_interrupted()) return false;
+    if (run->name != NULL && run->keeps_going)
+        repl_say(run->repl, "etcdctl: line %zu of %s failed\n", run->number, run->name);
+    else if (run->name != NULL)
+        repl_say(run->repl, "etcdctl: stopped at line %zu of %s (--keep-going goes on)\n", run->number,
+                 run->name);
+    else if (!run->keeps_going && !is_last)
+        repl_say(run->repl, "Stopped at line %zu of %s; the rest was not run.\n", run->number, paste_name);
+    return run->keeps_going;
+}
+
+static int run_statements(struct run *run)
+{
+    struct repl *repl = run->repl;
+    const struct script *script = run->script;
+    for (size_t i = 0; i < script->count && !repl->quits && !repl_was_interrupted(); i++) {
+        const struct script_statement *statement = &script->statements[i];
+        enum line_link link = statement->line.link;
+        if (link == LINE_ALWAYS && !end_chain(run, false)) break;
+        if (statement->begins_line && run->name == NULL && !repl->repeats) keep_for_watch(repl, script, i);
+        if (link == (run->status == SHELL_OK && !run->is_false ? LINE_AFTER_FAILURE : LINE_AFTER_SUCCESS))
+            continue;
+        if (run->name == NULL && !script->is_one_line)
+            repl_say(repl, "%s%.*s\n", repl_prompt(repl), (int)strcspn(statement->line.text, "\n"),
+                     statement->line.text);
+        run->status = run_statement(run, statement);
+    }
+    end_chain(run, true);
+    return run->first_failure;
+}
+
+static bool has_statement(const struct script *script, const char *name)
+{
+    for (size_t i = 0; i < script->count; i++)
+        if (is_named(&script->statements[i].line, name)) return true;
+    return false;
+}
+
+static int run_script(struct run *run, bool is_dry)
+{
+    struct repl *repl = run->repl;
+    const struct script *script = run->script;
+    int status = check_included(repl, script);
+    if (status != SHELL_OK) return status;
+    for (size_t i = 0; i < script->warning_count; i++)
+        say_remark(repl, script, run->name, &script->warnings[i]);
+    /* The journal costs a call for each write, which a file does not pay without need. */
+    if (repl->shell->journal == NULL && repl->shell->dry_run == NULL && has_statement(script, "\\undo"))
+        journal_begin(repl->shell);
+    if (!is_dry || repl->shell->dry_run != NULL) return run_statements(run);
+    struct variables real = repl->variables;
+    repl->variables = (struct variables){0};
+    variables_copy(&repl->variables, &real);
+    dry_run_begin(repl->shell);
+    status = run_statements(run);
+    dry_run_end(repl->shell);
+    variables_deinit(&repl->variables);
+    repl->variables = real;
+    return status;
+}
+
+int repl_run_typed(struct repl *repl, const struct script *script)
+{
+    struct run run = {.repl = repl, .script = script, .keeps_going = script->is_one_line};
+    bool is_setting = script->count == 1 && script_is_own(&script->statements[0].line.words) &&
+                      !has_statement(script, "\\i") && !has_statement(script, "\\undo") &&
+                      !has_statement(script, "\\e");
+    return run_script(&run, repl->is_dry && script->count > 0 && !is_setting);
+}
+
+int repl_obey(struct repl *repl, struct bytes text)
+{
+    struct arena *arena = arena_new();
+    struct script script;
+    int status = repl_parse(repl, text, true, arena, &script) == LINE_COMPLETE
+                     ? repl_run_typed(repl, &script)
+                     : repl_refuse(repl, &script, NULL);
+    arena_free(arena);
+    return status;
+}
+
+static int run_file(struct run *run, bool is_dry)
+{
+    struct repl *repl = run->repl;
+    struct shell_streams outer = repl->shell->streams;
+    int outer_input = repl->input;
+    /* There is nobody to answer questions. */
+    repl->shell->streams.manner = SHELL_SCRIPTED;
+    repl->shell->streams.confirm = NULL;
+    repl->depth++;
+    int status = run_script(run, is_dry);
+    repl->depth--;
+    repl->shell->streams = outer;
+    repl->input = outer_input;
+    return repl_was_interrupted() ? ENDED_BY_INTERRUPT : status;
+}
+
+int repl_source(struct repl *repl, const struct repl_file *file)
+{
+    if (repl->depth == REPL_SCRIPTS_MAX)
+        return repl_fail(repl, "%s: too many files run each other", file->path);
+    struct arena *arena = arena_new();
+    struct bytes text;
+    struct script script;
+    struct run run = {.repl = repl,
+                      .script = &script,
+                      .name = text_file_name(file->path),
+                      .keeps_going = file->keeps_going};
+    int status = read_file(repl, file->path, file->start, arena, &text);
+    if (status == SHELL_OK)
+        status = repl_parse(repl, text, false, arena, &script) == LINE_COMPLETE
+                     ? run_file(&run, file->is_dry)
+                     : repl_refuse(repl, &script, run.name);
+    arena_free(arena);
+    return status;
+}

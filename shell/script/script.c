@@ -1,0 +1,374 @@
+#include "shell/script/script_internal.h"
+
+#include "shell/base/array.h"
+#include "shell/commands/commands.h"
+#include "shell/commands/txn_grammar.h"
+
+bool script_refuse(struct script_parser *parser, int status, size_t at, const char *format, ...)
+{
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+    parser->script->mistake = (struct script_remark){at, arena_string(parser->arena, buf_bytes(&text))};
+    parser->script->status = status;
+    buf_deinit(&text);
+    return false;
+}
+
+bool script_next_line(struct script_parser *parser, struct bytes *line)
+{
+    struct bytes text = parser->script->text;
+    *line = bytes_of(text.data + parser->at, text.size - parser->at);
+    if (line->size == 0) return false;
+    const uint8_t *end = memchr(line->data, '\n', line->size);
+    if (end != NULL) line->size = (size_t)(end - line->data);
+    parser->at += line->size + (end != NULL);
+    return true;
+}
+
+bool script_is_own(const struct words *words)
+{
+    static const char *const names[] = {"?", "ls", "exit", "quit"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(word_string(words, 0), names[i]) == 0) return true;
+    return word_string(words, 0)[0] == '\\';
+}
+
+/* ---- The spelling of commands ---- */
+
+/* Lines copied from a manual begin with "$ ETCDCTL_API=3 etcdctl". */
+static void drop_program_name(struct line_statement *statement)
+{
+    struct words *words = &statement->words;
+    size_t at = 0;
+    while (at < words->count && (strcmp(word_string(words, at), "$") == 0 ||
+                                 strncmp(word_string(words, at), "ETCDCTL_API=", 12) == 0))
+        at++;
+    if (at == words->count || strcmp(word_string(words, at), "etcdctl") != 0) return;
+    *words = (struct words){words->items + at + 1, words->count - at - 1};
+    statement->marks += at + 1;
+}
+
+/* Users of SQL and Redis write commands in capitals. */
+static void lower_name(struct words *words, struct arena *arena)
+{
+    struct bytes name = words->items[0];
+    for (size_t i = 0; i < name.size; i++)
+        if (name.data[i] < 'A' || name.data[i] > 'Z') return;
+    char *lower = arena_string(arena, name);
+    for (size_t i = 0; i < name.size; i++) lower[i] = (char)(lower[i] - 'A' + 'a');
+    words->items[0] = bytes_of(lower, name.size);
+}
+
+/* They also have `export ENDPOINTS=...`, which is not about keys. */
+static void turn_export_into_set(struct line_statement *statement, struct arena *arena)
+{
+    if (statement->words.count != 2 || strcmp(word_string(&statement->words, 0), "export") != 0 ||
+        statement->marks[1].quote != 0 || statement->output_file != NULL || statement->program != NULL)
+        return;
+    struct bytes word = statement->words.items[1];
+    size_t size = line_name_size(word);
+    if (size == 0 || word.data[size] != '=' ||
+        strspn((const char *)word.data, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789") != size)
+        return;
+    struct bytes value = bytes_of(word.data + size + 1, word.size - size - 1);
+    if (value.size > 1 && (value.data[0] == '"' || value.data[0] == '\'') &&
+        value.data[value.size - 1] == value.data[0])
+        value = bytes_of(value.data + 1, value.size - 2);
+    statement->words.items[0] = BYTES_LITERAL("\\set");
+    statement->words.items[1] = bytes_from_string(arena_string(arena, bytes_of(word.data, size)));
+    line_add_word(statement, arena, value, statement->marks[1]);
+}
+
+static void respell(struct line_statement *statement, struct arena *arena)
+{
+    turn_export_into_set(statement, arena);
+    drop_program_name(statement);
+    if (statement->words.count > 0) lower_name(&statement->words, arena);
+    for (size_t part = LINE_THEN; statement->parts != NULL && part < LINE_PARTS; part++)
+        for (size_t i = 0; i < statement->parts[part].count; i++)
+            lower_name(&statement->parts[part].items[i].words, arena);
+}
+
+/* ---- Passwords ---- */
+
+/* Whether a login as NAME or NAME:PASSWORD asks. A session asks once for each user. */
+static bool asks_to_log_in(struct script_parser *parser, const char *user, bool has_password)
+{
+    struct bytes name = bytes_of(user, strcspn(user, ":"));
+    bool asks = !has_password && user[name.size] == 0;
+    for (const struct shell_login *login = parser->context->logins; login != NULL; login = login->next)
+        asks = asks && !bytes_equal(bytes_from_string(login->user), name);
+    for (size_t i = 0; i < parser->users.count; i++)
+        if (bytes_equal(parser->users.items[i], name)) return false;
+    words_add(&parser->users, parser->arena, name);
+    return asks;
+}
+
+static size_t count_questions(struct script_parser *parser, const struct words *words,
+                              const struct invocation *line)
+{
+    if (line->command == NULL) {
+        bool logs_in = words->count > 1 && words->items[0].size > 3 &&
+                       bytes_starts_with(BYTES_LITERAL("\\login"), words->items[0]);
+        return logs_in && asks_to_log_in(parser, word_string(words, 1), false);
+    }
+    const struct flag_set *flags = &line->flags;
+    size_t count = flag_changed(flags, "user") && flag_string(flags, "user")[0] != 0 &&
+                   asks_to_log_in(parser, flag_string(flags, "user"), flag_changed(flags, "password"));
+    if (line->command == &command_make_mirror)
+        count += flag_changed(flags, "dest-user") && !flag_changed(flags, "dest-password") &&
+                 strchr(flag_string(flags, "dest-user"), ':') == NULL;
+    bool adds = strcmp(line->path, "user add") == 0 && line->words.count == 1 &&
+                strchr(word_string(&line->words, 0), ':') == NULL && !flag_bool(flags, "no-password") &&
+                flag_string(flags, "new-user-password")[0] == 0;
+    if (adds || strcmp(line->path, "user passwd") == 0) count += flag_bool(flags, "interactive") ? 2 : 1;
+    return count;
+}
+
+static struct bytes take_lines(struct script_parser *parser, size_t count)
+{
+    size_t start = parser->at;
+    struct bytes line;
+    while (count > 0 && script_next_line(parser, &line)) count--;
+    return bytes_of(parser->script->text.data + start, parser->at - start);
+}
+
+/* ---- Statements ---- */
+
+static void note_variables(struct script_parser *parser, const struct line_statement *statement)
+{
+    const char *name = word_string(&statement->words, 0);
+    if (statement->variable != NULL)
+        variables_declare(&parser->variables, statement->variable)->is_set = false;
+    if (strcmp(name, "\\set") == 0 && statement->words.count > 2)
+        variables_declare(&parser->variables, word_string(&statement->words, 1))->is_set = false;
+    parser->includes = parser->includes || strcmp(name, "\\i") == 0;
+}
+
+static bool complete_statement(struct script_parser *parser, struct script_statement *statement)
+{
+    struct line_statement *typed = &statement->line;
+    struct invocation line;
+    arena_reset(parser->scratch);
+    if (!script_check_command(parser, typed, &line)) return false;
+    if (!parser->context->is_typed)
+        statement->answers = take_lines(parser, count_questions(parser, &typed->words, &line));
+    bool is_edited = parser->context->is_typed && parser->script->is_one_line;
+    if (line.command == &command_txn && typed->parts == NULL && typed->input_file == NULL && !is_edited &&
+        !script_read_blocks(parser, typed))
+        return false;
+    if (typed->parts != NULL && !script_check_transaction(parser, typed)) return false;
+    note_variables(parser, typed);
+    return true;
+}
+
+static bool leaves(const struct line_statement *statement)
+{
+    const char *name = word_string(&statement->words, 0);
+    return statement->link == LINE_ALWAYS &&
+           (strcmp(name, "exit") == 0 || strcmp(name, "quit") == 0 || strcmp(name, "\\q") == 0);
+}
+
+static bool add_statements(struct script_parser *parser, struct line *line, size_t number)
+{
+    struct script *script = parser->script;
+    size_t first = script->count;
+    for (size_t i = 0; i < line->count; i++) {
+        respell(&line->statements[i], parser->arena);
+        if (line->statements[i].words.count == 0) continue;
+        script->statements =
+            array_grow(parser->arena, script->statements, script->count, sizeof(*script->statements));
+        script->statements[script->count] = (struct script_statement){.line = line->statements[i],
+                                                                      .number = number,
+                                                                      .begins_line = script->count == first};
+        script->count++;
+    }
+    struct bytes rest = bytes_of(script->text.data + parser->at, script->text.size - parser->at);
+    if (script->count > first) script->is_one_line = first == 0 && txn_trim(rest).size == 0;
+    for (size_t i = first; i < script->count; i++) {
+        if (!complete_statement(parser, &script->statements[i])) return false;
+        /* What follows is never run, and need not be commands. */
+        if (leaves(&script->statements[i].line)) parser->at = script->text.size;
+    }
+    return true;
+}
+
+static const char *explain_open(char open)
+{
+    switch (open) {
+    case 't':
+        return "this transaction has no `end`";
+    case '{':
+        return "this JSON value is never closed";
+    case '\\':
+        return "the line is continued, but nothing follows";
+    default:
+        return "this quote is never closed";
+    }
+}
+
+static enum line_outcome read_lines(struct script_parser *parser, struct buf *reason)
+{
+    struct script *script = parser->script;
+    struct line *line = arena_alloc(parser->arena, sizeof(*line));
+    for (size_t number = 1, counted = 0; parser->at < script->text.size;) {
+        for (; counted < parser->at; counted++) number += script->text.data[counted] == '\n';
+        enum line_outcome outcome = line_parse_at(script->text, parser->at, parser->arena, line, reason);
+        if (outcome != LINE_COMPLETE) {
+            script->open = line->open;
+            script->is_one_line = memchr(script->text.data, '\n', script->text.size - 1) == NULL;
+            script_refuse(parser, SHELL_FAILED, line->at, "%s",
+                          outcome == LINE_OPEN ? explain_open(line->open) : buf_string(reason));
+            return outcome;
+        }
+        parser->at = line->at;
+        if (!add_statements(parser, line, number)) return LINE_MISTAKE;
+    }
+    return LINE_COMPLETE;
+}
+
+static struct bytes without_carriage_returns(struct bytes text, struct arena *arena)
+{
+    uint8_t *copy = arena_alloc(arena, text.size + 1);
+    size_t size = 0;
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] != '\r' || (i + 1 < text.size && text.data[i + 1] != '\n'))
+            copy[size++] = text.data[i];
+    return bytes_of(copy, size);
+}
+
+static bool begin(struct script_parser *parser, struct bytes text)
+{
+    bool fits = text.size <= SCRIPT_SIZE_MAX;
+    *parser->script =
+        (struct script){.text = without_carriage_returns(fits ? text : BYTES_EMPTY, parser->arena)};
+    parser->scratch = arena_new();
+    if (parser->context->variables != NULL) variables_copy(&parser->variables, parser->context->variables);
+    return fits ||
+           script_refuse(parser, SHELL_FAILED, 0, "it is larger than 256 MiB: split it, or use import");
+}
+
+static enum line_outcome finish(struct script_parser *parser, enum line_outcome outcome)
+{
+    variables_deinit(&parser->variables);
+    arena_free(parser->scratch);
+    return outcome;
+}
+
+enum line_outcome script_parse(struct bytes text, const struct script_context *context, struct arena *arena,
+                               struct script *script)
+{
+    struct script_parser parser = {.script = script, .context = context, .arena = arena};
+    struct buf reason = {0};
+    enum line_outcome outcome = begin(&parser, text) ? read_lines(&parser, &reason) : LINE_MISTAKE;
+    buf_deinit(&reason);
+    return finish(&parser, outcome);
+}
+
+enum line_outcome script_parse_blocks(struct bytes text, struct arena *arena, struct script *script)
+{
+    struct script_parser parser = {.script = script, .context = &(struct script_context){0}, .arena = arena};
+    bool good = begin(&parser, text);
+    script->statements = arena_zalloc(arena, sizeof(*script->statements));
+    script->count = 1;
+    struct line_statement *statement = &script->statements[0].line;
+    good = good && script_read_blocks(&parser, statement) && script_check_transaction(&parser, statement);
+    struct bytes rest = txn_trim(bytes_of(script->text.data + parser.at, script->text.size - parser.at));
+    if (good && rest.size > 0)
+        good =
+            script_refuse(&parser, SHELL_BAD_INPUT, (size_t)(rest.data - script->text.data),
+                          "this stands after the transaction's three parts: is there a blank line too many?");
+    return finish(&parser, good ? LINE_COMPLETE : LINE_MISTAKE);
+}
+
+void script_explain(struct buf *out, const struct script *script, const char *name,
+                    struct script_remark remark)
+{
+    enum { SHOWN_MAX = 160 };
+    const uint8_t *text = script->text.data;
+    size_t number = 1, start = 0, end = remark.at, column = 1;
+    for (size_t i = 0; i < remark.at; i++) {
+        column = text[i] == '\n' ? 1 : column + ((text[i] & 0xc0) != 0x80);
+        if (text[i] != '\n') continue;
+        number++;
+        start = i + 1;
+    }
+    while (end < script->text.size && text[end] != '\n') end++;
+    buf_printf(out, "%s, line %zu, column %zu: %s\n", name, number, column, remark.text);
+    if (end == start || end - start > SHOWN_MAX) return;
+    buf_append_string(out, "    ");
+    for (size_t i = start; i < end; i++) buf_append_byte(out, text[i] < ' ' ? ' ' : text[i]);
+    buf_printf(out, "\n    %*s\n", (int)column, "^");
+}
+
+/* ---- Variables ---- */
+
+/* An empty variable must not widen a prefix, and no variable may become an option. */
+static const char *expand_words(struct line_statement *statement, bool allows_empty, bool has_options,
+                                const struct variables *variables, struct arena *arena)
+{
+    struct words words = {0};
+    struct buf word = {0};
+    const char *refusal = NULL;
+    for (size_t i = 0; i < statement->words.count && refusal == NULL; i++) {
+        struct bytes typed = statement->words.items[i];
+        struct expansion met = {0};
+        buf_clear(&word);
+        if (statement->marks[i].quote != '\'') met = variables_expand(variables, typed, &word);
+        words_add(&words, arena, met.count > 0 ? buf_bytes(&word) : typed);
+        if (met.unset.size > 0)
+            refusal =
+                arena_printf(arena, "$%s has no value: the command that sets it has failed or has not run",
+                             arena_string(arena, met.unset));
+        else if (met.empty.size > 0 && !(allows_empty && i > 1 && word.size == 0))
+            refusal = arena_printf(arena, "$%s is empty", arena_string(arena, met.empty));
+        else if (has_options && met.count > 0 && typed.data[0] != '-' && word.size > 1 && word.data[0] == '-')
+            refusal =
+                arena_printf(arena, "%s begins with a dash, like an option: put -- before it", typed.data);
+        if (bytes_equal(typed, BYTES_LITERAL("--"))) has_options = false;
+    }
+    buf_deinit(&word);
+    statement->words = words;
+    return refusal;
+}
+
+static const char *expand_command(struct line_statement *statement, const struct variables *variables,
+                                  struct arena *arena)
+{
+    if (statement->words.count == 0) return NULL;
+    const char *name = word_string(&statement->words, 0);
+    return expand_words(statement, strcmp(name, "put") == 0 || strcmp(name, "\\set") == 0,
+                        !script_is_own(&statement->words), variables, arena);
+}
+
+static const char *expand_path(const char **path, const struct variables *variables, struct arena *arena)
+{
+    if (*path == NULL) return NULL;
+    struct line_statement file = {0};
+    line_add_word(&file, arena, bytes_from_string(*path), (struct line_mark){0});
+    const char *refusal = expand_words(&file, false, false, variables, arena);
+    *path = word_string(&file.words, 0);
+    return refusal;
+}
+
+const char *script_expand(struct line_statement *statement, const struct variables *variables,
+                          struct arena *arena, struct buf *input)
+{
+    const char *refusal = variables->first != NULL ? expand_command(statement, variables, arena) : NULL;
+    if (refusal == NULL) refusal = expand_path(&statement->input_file, variables, arena);
+    if (refusal == NULL) refusal = expand_path(&statement->output_file, variables, arena);
+    for (enum line_part_name part = LINE_IF; statement->parts != NULL && part < LINE_PARTS; part++) {
+        for (size_t i = 0; i < statement->parts[part].count && refusal == NULL; i++) {
+            struct line_statement item = statement->parts[part].items[i];
+            refusal = part == LINE_IF ? expand_words(&item, true, false, variables, arena)
+                                      : expand_command(&item, variables, arena);
+            if (refusal == NULL) script_write_item(input, part, &item.words);
+            buf_append_byte(input, '\n');
+        }
+        buf_append_byte(input, '\n');
+    }
+    return refusal;
+}

@@ -1,0 +1,76 @@
+/* script: reads a whole file of commands, a paste or a typed line into statements, before any of them runs.
+ *
+ * base/line.h has the syntax of a line. This module adds what spans lines, and checks each statement against
+ * the command table:
+ *
+ *   - `txn` without `if` is followed by three blocks of lines, each ended by a blank line. Where it is in doubt
+ *     which lines belong to it, that is a mistake.
+ *   - In a file, a command that asks for a password is followed by the answers.
+ *   - Commands, options, numbers of words and variables must be right, and no word may look like a slip
+ *     (base/slip.h).
+ *
+ * There is no I/O here. Any bytes are accepted. Memory is taken from the arena. */
+#ifndef SHELL_SCRIPT_SCRIPT_H
+#define SHELL_SCRIPT_SCRIPT_H
+
+#include "shell/base/line.h"
+#include "shell/base/shell.h"
+#include "shell/script/variables.h"
+
+enum { SCRIPT_SIZE_MAX = 256 * 1024 * 1024 };
+
+struct script_statement {
+    struct line_statement line; /* the first word is the command's name, also after "$ etcdctl" */
+    size_t number;              /* of its line */
+    bool begins_line;
+    struct bytes answers; /* the lines with its passwords */
+};
+
+struct script_remark {
+    size_t at;
+    const char *text;
+};
+
+struct script {
+    struct bytes text; /* with LF for CRLF */
+    struct script_statement *statements;
+    size_t count;
+    bool is_one_line; /* with its continuation lines */
+
+    struct script_remark *warnings;
+    size_t warning_count;
+    struct script_remark mistake; /* also for LINE_OPEN */
+    int status;                   /* the exit code for it */
+    char open;                    /* as in struct line */
+};
+
+struct script_context {
+    /* It comes from a terminal. So passwords are asked for there, and a line by itself may leave a value or a
+     * transaction to be typed. */
+    bool is_typed;
+    const struct variables *variables;
+    const struct shell_login *logins; /* whose passwords are known */
+    /* Checks a command of the interactive shell itself. Returns NULL, or what is wrong. May be NULL. */
+    const char *(*check_own)(const struct words *words, struct arena *arena);
+};
+
+/* After a mistake, the statements up to it are there, but must not run. */
+enum line_outcome script_parse(struct bytes text, const struct script_context *context, struct arena *arena,
+                               struct script *script) __attribute__((warn_unused_result));
+/* Reads the file of `txn < FILE`, which has the three blocks and nothing else, into a script of one statement. */
+enum line_outcome script_parse_blocks(struct bytes text, struct arena *arena, struct script *script)
+    __attribute__((warn_unused_result));
+
+/* Writes "NAME, line 3, column 5: TEXT", and below it that line with a mark. */
+void script_explain(struct buf *out, const struct script *script, const char *name,
+                    struct script_remark remark);
+
+/* Whether the words are a command of the interactive shell itself, and not of the table. */
+bool script_is_own(const struct words *words);
+
+/* Replaces the variables in a statement, which is about to run. *input gets its transaction as the three blocks
+ * that `txn` reads. Returns NULL, or why it must not run. */
+const char *script_expand(struct line_statement *statement, const struct variables *variables,
+                          struct arena *arena, struct buf *input);
+
+#endif

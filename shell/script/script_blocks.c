@@ -1,0 +1,178 @@
+/* etcd's form of a transaction: comparisons, operations for success and operations for failure, each ended by a
+ * blank line. One blank line more or less gives other lines another meaning, so what is in doubt is refused. */
+#include "shell/script/script_internal.h"
+
+#include "shell/commands/txn_grammar.h"
+
+#include <ctype.h>
+
+#define EXPLICIT_FORM "txn if ... then ... else ... end"
+
+static size_t offset_of(const struct script_parser *parser, struct bytes part)
+{
+    return (size_t)(part.data - parser->script->text.data);
+}
+
+/* Splits an operation into words as etcd does: there are no operators here. */
+static bool read_operation(struct script_parser *parser, struct bytes line, struct line_part *part)
+{
+    struct line_statement *item = line_add_item(part, parser->arena, offset_of(parser, line));
+    while (line.size > 0) {
+        char quote = (char)(line.data[0] == '"' || line.data[0] == '\'' ? line.data[0] : 0);
+        size_t size = quote != 0 ? txn_quoted_size(line) : 0, at = offset_of(parser, line);
+        while (quote == 0 && size < line.size && (line.data[size] >= 0x80 || !isspace(line.data[size])))
+            size++;
+        size_t needed = item->words.count > 0 && word_string(&item->words, 0)[0] == 'p' ? 3 : 2;
+        if (line.data[0] == '#' && item->words.count >= needed && (size == 1 || needed == 3)) break;
+        struct words word;
+        if (size == 0)
+            return script_refuse(parser, SHELL_BAD_INPUT, at, "this quote is not closed on its line");
+        if (!txn_split_words(bytes_of(line.data, size), parser->scratch, &word) || word.count != 1)
+            return script_refuse(parser, SHELL_BAD_INPUT, at, "there is an unknown escape inside \"...\"");
+        line_add_word(item, parser->arena, word.items[0], (struct line_mark){at, quote});
+        line = txn_trim(bytes_of(line.data + size, line.size - size));
+    }
+    return true;
+}
+
+/* The name of the line's operation if it is put, get or del; else NULL. */
+static const char *operation_of(struct bytes line)
+{
+    static const char *const names[] = {"put", "get", "del"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (line.size > 3 && memcmp(line.data, names[i], 3) == 0 &&
+            (line.data[3] == ' ' || line.data[3] == '\t'))
+            return names[i];
+    return NULL;
+}
+
+static bool read_item(struct script_parser *parser, struct bytes line, enum line_part_name name,
+                      struct line_part *part)
+{
+    size_t at = offset_of(parser, line);
+    const uint8_t *parenthesis = memchr(line.data, '(', line.size);
+    bool compares = parenthesis != NULL && line_name_size(line) == (size_t)(parenthesis - line.data);
+    if (line.data[0] == '#')
+        return script_refuse(
+            parser, SHELL_BAD_INPUT, at,
+            "this remark is within a transaction: is a blank line missing? Remarks fit into %s",
+            EXPLICIT_FORM);
+    if (name != LINE_IF && compares)
+        return script_refuse(
+            parser, SHELL_BAD_INPUT, at,
+            "a comparison stands among the operations: is there a blank line too many above?");
+    if (name != LINE_IF) return read_operation(parser, line, part);
+    if (operation_of(line) != NULL)
+        return script_refuse(parser, SHELL_BAD_INPUT, at,
+                             "an operation stands among the comparisons: is a blank line missing above?");
+    struct buf reason = {0};
+    bool good = line_parse_comparison(bytes_of(parser->script->text.data, at + line.size), &at, parser->arena,
+                                      part, &reason) ||
+                script_refuse(parser, SHELL_BAD_INPUT, at, "%s", buf_string(&reason));
+    buf_deinit(&reason);
+    return good;
+}
+
+/* Manuals show a transaction with the prompts of `txn -i`. */
+static void skip_prompt(struct script_parser *parser, enum line_part_name part)
+{
+    static const char *const prompts[] = {"compares:", "success requests (", "failure requests ("};
+    struct script_parser ahead = *parser;
+    struct bytes line = BYTES_EMPTY;
+    while (script_next_line(&ahead, &line) && part == LINE_IF && txn_trim(line).size == 0) {
+    }
+    if (bytes_starts_with(txn_trim(line), bytes_from_string(prompts[part]))) parser->at = ahead.at;
+}
+
+static struct bytes key_of(enum line_part_name part, const struct line_statement *item)
+{
+    for (size_t i = 1; i < item->words.count; i++)
+        if (part == LINE_IF || word_string(&item->words, i)[0] != '-') return item->words.items[i];
+    return BYTES_EMPTY;
+}
+
+/* How many of the operations write, and how many of those a key that the first two parts name. */
+static size_t count_writes(const struct line_part *parts, const struct line_part *operations, size_t *related)
+{
+    enum { COMPARED_MAX = 1000 };
+    size_t writes = 0;
+    *related = 0;
+    for (size_t i = 0; i < operations->count && i < COMPARED_MAX; i++) {
+        if (word_string(&operations->items[i].words, 0)[0] == 'g') continue;
+        struct bytes key = key_of(LINE_ELSE, &operations->items[i]);
+        bool is_named = false;
+        for (enum line_part_name part = LINE_IF; part < LINE_ELSE; part++)
+            for (size_t j = 0; j < parts[part].count && j < COMPARED_MAX; j++)
+                is_named = is_named || bytes_equal(key_of(part, &parts[part].items[j]), key);
+        writes++;
+        *related += is_named;
+    }
+    return writes;
+}
+
+/* The text has ended in this part. Editors drop a last blank line, so the third part may do without it, unless its
+ * lines could as well be the next commands. */
+static bool check_early_end(struct script_parser *parser, const struct line_statement *statement,
+                            enum line_part_name part)
+{
+    const struct line_part *last = &statement->parts[LINE_ELSE];
+    size_t related = 0;
+    if (part != LINE_ELSE || last->count == 0)
+        return script_refuse(
+            parser, SHELL_BAD_INPUT, statement->at,
+            "this transaction lacks its part for %s. Each of its three parts ends with a blank "
+            "line, also an empty one; or write %s",
+            part == LINE_IF ? "success" : "failure", EXPLICIT_FORM);
+    if (count_writes(statement->parts, last, &related) == related) return true;
+    return script_refuse(
+        parser, SHELL_BAD_INPUT, last->items[0].at,
+        "the transaction lacks its last blank line. Add it at the end if this is its part for "
+        "failure, or above this line if this is the next command; or write %s",
+        EXPLICIT_FORM);
+}
+
+/* With an empty branch, what follows may be the part for failure after a blank line too many. */
+static bool check_sequel(struct script_parser *parser, const struct line_part *parts)
+{
+    if (parts[LINE_IF].count == 0 || (parts[LINE_THEN].count > 0 && parts[LINE_ELSE].count > 0)) return true;
+    struct script ignored = *parser->script;
+    struct script_parser ahead = *parser;
+    struct line_part sequel = {0};
+    struct bytes line;
+    bool is_closed = false;
+    ahead.script = &ignored;
+    ahead.arena = parser->scratch;
+    while (!is_closed && script_next_line(&ahead, &line)) {
+        line = txn_trim(line);
+        is_closed = line.size == 0;
+        if (!is_closed && (operation_of(line) == NULL || !read_operation(&ahead, line, &sequel))) return true;
+    }
+    if (is_closed && parts[LINE_ELSE].count > 0)
+        return script_refuse(
+            parser, SHELL_BAD_INPUT, parts[LINE_ELSE].items[0].at,
+            "this would run if the comparisons fail, and nothing if they hold: is there a blank "
+            "line too many above? If not, write %s",
+            EXPLICIT_FORM);
+    size_t related = 0, writes = count_writes(parts, &sequel, &related);
+    if (writes == 0 || (!is_closed && related < sequel.count)) return true;
+    return script_refuse(
+        parser, SHELL_BAD_INPUT, parser->at,
+        "this would run after the transaction, whatever its outcome: is there a blank line too "
+        "many above? If not, put a remark above this line, or write %s",
+        EXPLICIT_FORM);
+}
+
+bool script_read_blocks(struct script_parser *parser, struct line_statement *statement)
+{
+    statement->parts = arena_zalloc(parser->arena, LINE_PARTS * sizeof(*statement->parts));
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
+        skip_prompt(parser, part);
+        for (struct bytes line;;) {
+            if (!script_next_line(parser, &line)) return check_early_end(parser, statement, part);
+            line = txn_trim(line);
+            if (line.size == 0) break;
+            if (!read_item(parser, line, part, &statement->parts[part])) return false;
+        }
+    }
+    return check_sequel(parser, statement->parts);
+}

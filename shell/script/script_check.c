@@ -1,0 +1,365 @@
+/* Checks a statement against the command table, without running it. */
+#include "shell/script/script_internal.h"
+
+#include "base/text.h"
+#include "mvcc/kv_check.h"
+#include "shell/base/advice.h"
+#include "shell/base/array.h"
+#include "shell/base/slip.h"
+#include "shell/commands/commands.h"
+#include "shell/commands/kv_request.h"
+#include "shell/commands/txn_grammar.h"
+
+enum { WARNINGS_MAX = 20 };
+
+/* A statement, or an item of a transaction. */
+struct check {
+    struct script_parser *parser;
+    const struct line_statement *statement;
+    struct words words; /* with the variables replaced, as far as that is possible yet */
+    bool is_unsure;     /* a value is known only when the script runs */
+    bool in_transaction;
+    struct command_path path;
+    struct invocation line;
+};
+
+/* The index of the last word with this text. Flags are parsed from copies of the words. */
+static size_t index_of(const struct check *check, struct bytes word)
+{
+    size_t index = check->words.count - 1;
+    while (index > 0 && !bytes_equal(check->words.items[index], word)) index--;
+    return index;
+}
+
+static bool refuse(const struct check *check, int status, size_t index, const char *reason)
+{
+    return script_refuse(check->parser, check->in_transaction ? SHELL_BAD_INPUT : status,
+                         check->statement->marks[index].at, "%s", reason);
+}
+
+static bool is_bare(const struct check *check, size_t index)
+{
+    return check->statement->marks[index].quote == 0 &&
+           bytes_equal(check->words.items[index], check->statement->words.items[index]);
+}
+
+/* Once there are variables, an unknown one is a misspelled one. */
+static bool replace_variables(struct check *check)
+{
+    struct script_parser *parser = check->parser;
+    const struct line_statement *statement = check->statement;
+    check->words = statement->words;
+    if (parser->variables.first == NULL && !parser->includes) return true;
+    check->words = (struct words){0};
+    struct buf word = {0};
+    bool good = true;
+    for (size_t i = 0; i < statement->words.count && good; i++) {
+        struct expansion met = {0};
+        buf_clear(&word);
+        if (statement->marks[i].quote != '\'')
+            met = variables_expand(&parser->variables, statement->words.items[i], &word);
+        words_add(&check->words, parser->scratch,
+                  met.count > 0 ? buf_bytes(&word) : statement->words.items[i]);
+        check->is_unsure = check->is_unsure || met.unset.size > 0 || met.unknown.size > 0;
+        if (met.unknown.size > 0 && !parser->includes)
+            good =
+                refuse(check, SHELL_FAILED, i,
+                       arena_printf(parser->scratch, "there is no variable $%s; in '...', a $ is only text",
+                                    arena_string(parser->scratch, met.unknown)));
+    }
+    buf_deinit(&word);
+    return good;
+}
+
+/* ---- The command and its options ---- */
+
+static bool refuse_name(struct check *check, struct bytes name, struct buf *reason)
+{
+    struct arena *arena = check->parser->scratch;
+    const char *slip = slip_in_word(name, NULL, arena), *word = arena_string(arena, name);
+    bool is_keyword = strcmp(word, "if") == 0 || strcmp(word, "then") == 0 || strcmp(word, "else") == 0 ||
+                      strcmp(word, "end") == 0;
+    if (slip != NULL)
+        buf_append_string(reason, slip);
+    else if (check->in_transaction)
+        buf_printf(reason, "a transaction has only put, get and del, not \"%s\"; is its end missing above?",
+                   word);
+    else if (is_keyword || (line_name_size(name) > 0 && word[line_name_size(name)] == '('))
+        buf_append_string(reason, "this belongs to a transaction, but none is open here");
+    else
+        advice_on_command(reason, &command_root, name);
+    return refuse(check, SHELL_FAILED, index_of(check, name), buf_string(reason));
+}
+
+static bool refuse_flag(struct check *check, struct buf *mistake)
+{
+    const struct flag_set *flags = &check->line.flags;
+    const char *name = flags->unread != NULL ? flags->unread->name : flags->unknown;
+    size_t index = check->words.count - 1;
+    for (size_t i = check->words.count; name != NULL && i-- > 0;) {
+        const char *word = word_string(&check->words, i);
+        if (word[0] == '-' && strncmp(word + strspn(word, "-"), name, strlen(name)) == 0) index = i;
+    }
+    struct buf advice = {0};
+    advice_on_flag(&advice, &check->path, flags, buf_bytes(mistake), check->parser->scratch);
+    refuse(check, SHELL_FAILED, index, buf_string(&advice));
+    buf_deinit(&advice);
+    return false;
+}
+
+/* Leaves line.command NULL if there is nothing more to check. */
+static bool parse_command(struct check *check, struct buf *reason)
+{
+    struct arena *arena = check->parser->scratch;
+    struct invocation *line = &check->line;
+    const struct command *root = check->in_transaction ? &command_transaction_root : &command_root;
+    struct words rest;
+    struct bytes unknown = check->words.items[0];
+    if (!command_find(root, &check->words, arena, &check->path, &rest, &unknown) ||
+        (check->in_transaction && check->path.depth == 1))
+        return refuse_name(check, unknown, reason);
+    command_flags(&check->path, arena, !check->in_transaction, &line->flags);
+    enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, reason);
+    if (outcome == FLAG_MISTAKE)
+        return (check->is_unsure && line->flags.unread != NULL) || refuse_flag(check, reason);
+    if (outcome == FLAG_HELP || check->path.depth == 1) return true;
+    if (command_of(&check->path)->run == NULL) {
+        struct bytes name = line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY;
+        advice_on_group(reason, &check->path, name, arena);
+        return refuse(check, SHELL_FAILED, index_of(check, name), buf_string(reason));
+    }
+    line->command = command_of(&check->path);
+    line->path = command_path_text(&check->path, arena);
+    invocation_separate(line, &rest, arena);
+    return true;
+}
+
+/* ---- Slips ---- */
+
+static void warn_of_quotes(struct check *check, size_t index)
+{
+    struct script *script = check->parser->script;
+    if (!slip_begins_with_quote(check->words.items[index]) || script->warning_count == WARNINGS_MAX) return;
+    script->warnings =
+        array_grow(check->parser->arena, script->warnings, script->warning_count, sizeof(*script->warnings));
+    script->warnings[script->warning_count++] =
+        (struct script_remark){check->statement->marks[index].at,
+                               "typographic quotes become part of the value; \" and ' do not"};
+}
+
+static bool has_range(const struct check *check)
+{
+    const struct invocation *line = &check->line;
+    if (line->command == &command_del) return !flag_bool(&line->flags, "range");
+    return line->command == &command_get || line->command == &command_watch;
+}
+
+/* The index among the positional words of the one that would end a range; 0: none. */
+static size_t range_end_of(const struct check *check)
+{
+    const struct invocation *line = &check->line;
+    size_t end = has_range(check) ? 1 : strcmp(line->path, "role grant-permission") == 0 ? 3 : 0;
+    size_t own = line->words.count - (line->command == &command_watch ? line->separated.count : 0);
+    return end < own ? end : 0;
+}
+
+static bool check_slips(struct check *check)
+{
+    const struct invocation *line = &check->line;
+    struct arena *arena = check->parser->scratch;
+    size_t end = range_end_of(check);
+    /* The words behind the name of a lock, and behind the -- of a watch, are those of a program. */
+    size_t count = line->command == &command_lock    ? 1
+                   : line->command == &command_watch ? end + 1
+                                                     : COMMAND_WORDS_MAX;
+    for (size_t i = 0; i < line->words.count && i < count; i++) {
+        struct bytes word = line->words.items[i];
+        size_t index = index_of(check, word);
+        if (!is_bare(check, index)) continue;
+        bool is_value = i == 1 && (line->command == &command_put || line->command == &command_elect);
+        if (is_value && line->words.count == 2) warn_of_quotes(check, index);
+        const char *slip = is_value && line->words.count == 2 ? slip_in_value(word, &line->flags, arena)
+                                                              : slip_in_word(word, &line->flags, arena);
+        if (slip == NULL && i > 0 && i == end) slip = slip_in_range_end(word, &line->flags, arena);
+        if (slip == NULL && i > 0 && i == end && line->separated.count == line->words.count - i)
+            slip = "after --, this word would be the end of a range; a remark begins with # and a blank";
+        if (slip != NULL) return refuse(check, SHELL_BAD_ARGUMENTS, index, slip);
+    }
+    return true;
+}
+
+/* ---- The number of words, and the request ---- */
+
+/* The words in <> that a usage line has outside of []. */
+static size_t required_words(const char *usage)
+{
+    size_t count = 0, depth = 0;
+    for (; *usage != 0; usage++) {
+        depth += (size_t)(*usage == '[') - (size_t)(*usage == ']');
+        count += depth == 0 && *usage == '<';
+    }
+    return count;
+}
+
+static bool has_own_flag(const struct flag_set *flags)
+{
+    for (size_t i = 0; i < flags->count; i++)
+        if (flags->values[i].changed && !flags->values[i].inherited) return true;
+    return false;
+}
+
+static int build_request(struct check *check, struct buf *reason)
+{
+    struct invocation *line = &check->line;
+    struct arena *arena = check->parser->scratch;
+    Etcdserverpb__PutRequest put;
+    Etcdserverpb__RangeRequest range;
+    Etcdserverpb__DeleteRangeRequest deletion;
+    bool warns = false;
+    if (line->command == &command_put) return kv_put_request(line, BYTES_LITERAL("input"), &put, reason);
+    if (line->command == &command_del) return kv_del_request(line, arena, &deletion, &warns, reason);
+    return line->command == &command_get && line->words.count > 0
+               ? kv_get_request(line, arena, &range, reason)
+               : SHELL_OK;
+}
+
+static bool check_words(struct check *check, struct buf *reason)
+{
+    const struct invocation *line = &check->line;
+    struct script_parser *parser = check->parser;
+    bool is_alone = parser->context->is_typed && parser->script->is_one_line && !check->in_transaction;
+    size_t last = line->words.count > 0 ? index_of(check, line->words.items[line->words.count - 1]) : 0;
+    const char *mistake = kv_check_words(line);
+    if (mistake == NULL && line->command == &command_put && kv_put_wants_input(line) &&
+        check->statement->input_file == NULL && !is_alone)
+        mistake = check->in_transaction
+                      ? "put needs a value; the words then, else and end need quotes to be one"
+                      : "put needs a value: put KEY VALUE, or put KEY < FILE";
+    if (mistake == NULL && line->command == &command_put && !kv_put_wants_input(line) &&
+        check->statement->input_file != NULL)
+        mistake = "put has a value and a file: leave out one of them, or quote a value that begins with <";
+    if (mistake == NULL && line->command == &command_txn && line->words.count > 0)
+        mistake =
+            "a transaction is written txn if ... then ... else ... end, with nothing but options besides";
+    if (mistake == NULL && line->command->check != NULL && !check->is_unsure)
+        mistake = line->command->check(line);
+    if (mistake == NULL && !is_alone && line->words.count < required_words(line->command->usage) &&
+        !has_own_flag(&line->flags))
+        mistake = arena_printf(parser->scratch, "a word is missing: %s %s", line->path, line->command->usage);
+    if (mistake != NULL) return refuse(check, SHELL_BAD_ARGUMENTS, last, mistake);
+    int status = check->is_unsure ? SHELL_OK : build_request(check, reason);
+    return status == SHELL_OK || refuse(check, status, last, buf_string(reason));
+}
+
+static bool check_command(struct check *check)
+{
+    struct buf reason = {0};
+    bool good = parse_command(check, &reason) &&
+                (check->line.command == NULL || (check_slips(check) && check_words(check, &reason)));
+    buf_deinit(&reason);
+    return good;
+}
+
+bool script_check_command(struct script_parser *parser, const struct line_statement *statement,
+                          struct invocation *line)
+{
+    struct check check = {.parser = parser, .statement = statement};
+    *line = check.line;
+    if (!replace_variables(&check)) return false;
+    if (statement->in_background && (statement->output_file != NULL || statement->input_file != NULL))
+        return refuse(&check, SHELL_FAILED, 0,
+                      "what uses > or < cannot run in the background: leave out the &");
+    if (script_is_own(&statement->words)) {
+        if (statement->variable != NULL)
+            return refuse(&check, SHELL_FAILED, 0, "$( ) takes a command such as get or lease grant");
+        const char *mistake = parser->context->check_own != NULL
+                                  ? parser->context->check_own(&check.words, parser->scratch)
+                                  : NULL;
+        return mistake == NULL || refuse(&check, SHELL_FAILED, 0, mistake);
+    }
+    bool good = check_command(&check);
+    *line = check.line;
+    return good;
+}
+
+/* ---- Transactions ---- */
+
+void script_write_item(struct buf *out, enum line_part_name part, const struct words *words)
+{
+    if (part == LINE_IF) {
+        const char *sign = word_string(words, LINE_OPERATOR);
+        buf_printf(out, "%s(", word_string(words, LINE_TARGET));
+        text_go_quote(out, words->items[LINE_KEY]);
+        buf_printf(out, ") %s ", strcmp(sign, "==") == 0 ? "=" : sign);
+        text_go_quote(out, words->items[LINE_VALUE]);
+        return;
+    }
+    for (size_t i = 0; i < words->count; i++) {
+        if (i > 0) buf_append_byte(out, ' ');
+        text_go_quote(out, words->items[i]);
+    }
+}
+
+static bool check_comparison(struct check *check, struct bytes text, struct buf *reason)
+{
+    struct arena *arena = check->parser->scratch;
+    for (size_t i = LINE_KEY; i <= LINE_VALUE; i += LINE_VALUE - LINE_KEY) {
+        const char *slip = is_bare(check, i) ? slip_in_word(check->words.items[i], NULL, arena) : NULL;
+        if (slip != NULL) return refuse(check, SHELL_BAD_INPUT, i, slip);
+    }
+    if (check->words.items[LINE_KEY].size == 0)
+        return refuse(check, SHELL_BAD_INPUT, LINE_KEY, "the key is empty");
+    Etcdserverpb__Compare compare;
+    return check->is_unsure || txn_parse_compare(text, arena, &compare, NULL, reason) == SHELL_OK ||
+           refuse(check, SHELL_BAD_INPUT, 0, buf_string(reason));
+}
+
+/* Adds the operation to `request`, unless it is known only when the script runs. */
+static bool check_operation(struct check *check, struct bytes text, Etcdserverpb__TxnRequest *request,
+                            struct buf *reason)
+{
+    struct arena *arena = check->parser->scratch;
+    if (!check_command(check)) return false;
+    if (check->is_unsure) return true;
+    Etcdserverpb__RequestOp *operation = arena_alloc(arena, sizeof(*operation));
+    struct txn_operation parsed;
+    struct buf usage = {0};
+    int status = txn_parse_operation(text, arena, operation, &parsed, &usage, reason);
+    buf_deinit(&usage);
+    if (status != SHELL_OK) return refuse(check, status, 0, buf_string(reason));
+    request->success[request->n_success++] = operation;
+    return true;
+}
+
+static bool check_part(struct script_parser *parser, enum line_part_name name, const struct line_part *part)
+{
+    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    request.success = arena_alloc(parser->scratch, (part->count + 1) * sizeof(*request.success));
+    struct buf text = {0}, reason = {0};
+    bool good = true;
+    for (size_t i = 0; i < part->count && good; i++) {
+        struct check check = {.parser = parser, .statement = &part->items[i], .in_transaction = true};
+        if (!replace_variables(&check)) {
+            good = false;
+            break;
+        }
+        buf_clear(&text);
+        script_write_item(&text, name, &check.words);
+        good = name == LINE_IF ? check_comparison(&check, buf_bytes(&text), &reason)
+                               : check_operation(&check, buf_bytes(&text), &request, &reason);
+    }
+    buf_deinit(&text);
+    buf_deinit(&reason);
+    enum api_error error = good ? kv_check_txn(&request, UINT64_MAX) : API_OK;
+    if (error == API_OK) return good;
+    return script_refuse(parser, SHELL_BAD_INPUT, part->items[0].at, "%s",
+                         error == API_ERROR_DUPLICATE_KEY ? "this part of the transaction changes a key twice"
+                                                          : api_error_text(error));
+}
+
+bool script_check_transaction(struct script_parser *parser, const struct line_statement *statement)
+{
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
+        if (!check_part(parser, part, &statement->parts[part])) return false;
+    return true;
+}

@@ -1,0 +1,39 @@
+/* script_internal: what the files of the parser share. Functions return false after a mistake. */
+#ifndef SHELL_SCRIPT_SCRIPT_INTERNAL_H
+#define SHELL_SCRIPT_SCRIPT_INTERNAL_H
+
+#include "shell/script/script.h"
+
+struct script_parser {
+    struct script *script;
+    const struct script_context *context;
+    struct arena *arena;
+    struct arena *scratch;      /* for one statement */
+    size_t at;                  /* the start of the next line */
+    struct variables variables; /* those of the session, and those that are set up to here */
+    bool includes;              /* another file runs before this point, and may set more */
+    struct words users;         /* whose passwords have been given */
+};
+
+/* ---- script.c ---- */
+
+bool script_refuse(struct script_parser *parser, int status, size_t at, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* Takes the next line, without its line break. Returns false at the end. */
+bool script_next_line(struct script_parser *parser, struct bytes *line);
+
+/* ---- script_blocks.c ---- */
+
+/* Reads the three blocks that follow. */
+bool script_read_blocks(struct script_parser *parser, struct line_statement *statement);
+
+/* ---- script_check.c ---- */
+
+/* *line is the parsed command; line->command is NULL for the shell's own ones, and for a request for help. */
+bool script_check_command(struct script_parser *parser, const struct line_statement *statement,
+                          struct invocation *line);
+bool script_check_transaction(struct script_parser *parser, const struct line_statement *statement);
+/* Writes a comparison or an operation as txn_grammar.h reads it. */
+void script_write_item(struct buf *out, enum line_part_name part, const struct words *words);
+
+#endif

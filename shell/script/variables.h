@@ -1,0 +1,42 @@
+/* variables: the named texts of a session, and their replacement in words.
+ *
+ * $NAME and ${NAME} are replaced in words without quotes and in "...". The result stays one word. A name that is
+ * not set stays as it is, so that $5 or $HOME in a value means what it did before there were variables.
+ *
+ * Zero-initialised means that there are none. There is no I/O here. */
+#ifndef SHELL_SCRIPT_VARIABLES_H
+#define SHELL_SCRIPT_VARIABLES_H
+
+#include "base/buf.h"
+#include "base/list.h"
+
+struct variable {
+    char *name;
+    struct buf value;
+    bool is_set; /* false: a script is going to set it, or its command has failed */
+    UT_hash_handle hh;
+};
+
+struct variables {
+    struct variable *first; /* in the order of their creation, through hh.next */
+};
+
+void variables_deinit(struct variables *variables);
+/* Finds the variable, or adds it without a value. */
+struct variable *variables_declare(struct variables *variables, const char *name);
+void variables_set(struct variables *variables, const char *name, struct bytes value);
+/* Adds those of `from`, with their values. */
+void variables_copy(struct variables *variables, const struct variables *from);
+
+/* What variables_expand has met. Names are the first of their kind, or empty. */
+struct expansion {
+    size_t count;         /* of variables that exist */
+    struct bytes unknown; /* was left as it is */
+    struct bytes unset;   /* was replaced by 0 */
+    struct bytes empty;
+};
+
+/* Appends the word with its variables replaced. */
+struct expansion variables_expand(const struct variables *variables, struct bytes word, struct buf *out);
+
+#endif

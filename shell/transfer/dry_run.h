@@ -1,0 +1,37 @@
+/* dry_run: runs commands against a copy of the keys that they change, and shows the outcome as a plan.
+ *
+ * Between dry_run_begin and dry_run_end, shell_call sends no write. Puts, deletions, transactions and leases
+ * take effect here, and later commands see them; what they have not touched is read from the cluster. Every
+ * other call is refused. Only commands with COMMAND_RUNS_DRY may run meanwhile: others use their client
+ * directly. It belongs to the shell's thread. */
+#ifndef SHELL_TRANSFER_DRY_RUN_H
+#define SHELL_TRANSFER_DRY_RUN_H
+
+#include "shell/transfer/plan.h"
+
+/* Sets shell->dry_run. */
+void dry_run_begin(struct shell *shell);
+/* Prints what would have changed, and its summary. */
+void dry_run_end(struct shell *shell);
+
+#define DRY_RUN_FLAG                                                                                         \
+    {                                                                                                        \
+        "dry-run", 0, FLAG_BOOL, "false", "change nothing, show what would change", NULL                     \
+    }
+
+/* A command with that flag and without a plan begins:
+ *
+ *     if (dry_run_is_wanted(shell, line)) return dry_run_command(shell, line); */
+bool dry_run_is_wanted(const struct shell *shell, const struct invocation *line);
+int dry_run_command(struct shell *shell, const struct invocation *line);
+
+/* The state of a key, given the one in the cluster. NULL: it does not exist. */
+const struct record *dry_run_state(const struct dry_run *dry_run, struct bytes key,
+                                   const struct record *stored);
+/* The same for the sorted records of a range (api/keys.h). */
+void dry_run_adjust(const struct dry_run *dry_run, struct bytes key, struct bytes range_end,
+                    struct arena *arena, struct records *records);
+/* Takes the place of plan_apply. */
+void dry_run_apply(struct dry_run *dry_run, struct plan *plan);
+
+#endif

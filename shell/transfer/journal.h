@@ -1,0 +1,30 @@
+/* journal: what the commands of a session have changed, for \undo.
+ *
+ * After each write, the journal reads what its keys were one revision earlier. So the write itself stays as
+ * it was typed, and a later compaction takes nothing away. The journal is in memory; when it is full, the
+ * oldest entries go. It belongs to the shell's thread. */
+#ifndef SHELL_TRANSFER_JOURNAL_H
+#define SHELL_TRANSFER_JOURNAL_H
+
+#include "shell/transfer/plan.h"
+
+enum { JOURNAL_BYTES_MAX = 512 * 1024 * 1024 };
+
+/* Sets shell->journal, and has it see the shell's calls. */
+void journal_begin(struct shell *shell);
+/* Does nothing if there is no journal. */
+void journal_end(struct shell *shell);
+/* Names the command that runs next. The text is copied. */
+void journal_name(struct journal *journal, const char *command);
+
+/* Notes a successful put, delete or transaction that did not go through shell_call. */
+void journal_add_call(struct journal *journal, struct paced paced, const ProtobufCMessage *request,
+                      const ProtobufCMessage *response);
+/* Notes the changes that were applied. `cluster` is its id, or 0 if that is unknown. */
+void journal_add_plan(struct journal *journal, const struct plan *plan, uint64_t cluster);
+
+/* Takes back the newest entry, or only shows how. Keys that somebody has changed since are left alone. Call
+ * it as a command, after shell_open. Returns the exit code. */
+int journal_undo(struct shell *shell, bool only_shows);
+
+#endif

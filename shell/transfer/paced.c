@@ -1,0 +1,216 @@
+#include "shell/transfer/paced.h"
+
+#include "api/message.h"
+#include "base/duration.h"
+
+#include <time.h>
+
+#define PAUSE_FIRST (20 * MILLISECOND)
+#define PAUSE_MAX   (500 * MILLISECOND)
+/* How long one call waits for the rate limit. A client is refused until it has paid for its last answer. */
+#define WAIT_MAX (600 * SECOND)
+
+enum { LOOKUPS_MAX = 128, LOOKUP_ATTEMPTS = 20 };
+
+bool paced_is_too_large(const struct client_error *error)
+{
+    if (error == NULL) return false;
+    return error->known == API_ERROR_RANGE_TOO_LARGE || error->known == API_ERROR_TOO_MANY_OPS ||
+           error->known == API_ERROR_REQUEST_TOO_LARGE ||
+           (error->code == GRPC_RESOURCE_EXHAUSTED && strstr(error->message, "larger than max") != NULL);
+}
+
+bool paced_is_uncertain(const struct client_error *error)
+{
+    return error != NULL && (error->code == GRPC_UNAVAILABLE || error->code == GRPC_DEADLINE_EXCEEDED);
+}
+
+bool paced_pause(struct paced paced, int64_t nanoseconds)
+{
+    int64_t end = client_now() + nanoseconds;
+    while (client_now() < end && !blocking_is_interrupted(paced.client))
+        nanosleep(&(struct timespec){.tv_nsec = PAUSE_FIRST}, NULL);
+    return !blocking_is_interrupted(paced.client);
+}
+
+struct error *paced_error(struct client_error *error)
+{
+    if (error == NULL) return NULL;
+    struct buf text = {0};
+    client_error_format(&text, error);
+    struct error *result =
+        error_new(paced_is_uncertain(error) ? ERROR_UNAVAILABLE : ERROR_OTHER, "%s", buf_string(&text));
+    buf_deinit(&text);
+    client_error_free(error);
+    return result;
+}
+
+/* ---- Calls ---- */
+
+/* Appends one response of the stream to the whole response. */
+static void add_part(Etcdserverpb__RangeResponse *whole, size_t *capacity,
+                     const Etcdserverpb__RangeResponse *part, struct arena *arena)
+{
+    if (whole->n_kvs + part->n_kvs > *capacity) {
+        *capacity = 2 * (whole->n_kvs + part->n_kvs);
+        Mvccpb__KeyValue **kvs = arena_alloc(arena, *capacity * sizeof(*kvs));
+        if (whole->n_kvs > 0) memcpy(kvs, whole->kvs, whole->n_kvs * sizeof(*kvs));
+        whole->kvs = kvs;
+    }
+    for (size_t i = 0; i < part->n_kvs; i++)
+        whole->kvs[whole->n_kvs++] = (Mvccpb__KeyValue *)message_copy(&part->kvs[i]->base, arena);
+    if (part->header != NULL)
+        whole->header = (Etcdserverpb__ResponseHeader *)message_copy(&part->header->base, arena);
+    whole->more = part->more;
+    whole->count = part->count;
+}
+
+struct client_error *paced_stream(struct paced paced, const Etcdserverpb__RangeRequest *request,
+                                  struct arena *arena, Etcdserverpb__RangeResponse **response)
+{
+    const struct client_call_options options = {.deadline = client_deadline_after(paced.timeout)};
+    *response = (Etcdserverpb__RangeResponse *)message_new(&etcdserverpb__range_response__descriptor, arena);
+    struct blocking_inbox *inbox = blocking_inbox_new(paced.client);
+    struct client_error *error = NULL;
+    size_t capacity = 0;
+    blocking_stream(inbox, CLIENT_RANGE_STREAM, &request->base, &options, NULL);
+    for (bool more = true; more;) {
+        struct blocking_event event;
+        if (blocking_next(inbox, 0, &event) == BLOCKING_INTERRUPTED) {
+            error = client_error_canceled();
+            break;
+        }
+        more = event.kind == CLIENT_EVENT_MESSAGE;
+        const Etcdserverpb__RangeStreamResponse *part =
+            (const Etcdserverpb__RangeStreamResponse *)event.response;
+        if (more && part->range_response != NULL) add_part(*response, &capacity, part->range_response, arena);
+        if (!more) {
+            error = event.error;
+            event.error = NULL;
+        }
+        blocking_event_deinit(&event);
+    }
+    blocking_inbox_free(inbox);
+    return error;
+}
+
+struct client_error *paced_call(struct paced paced, enum client_rpc rpc, const ProtobufCMessage *request,
+                                struct arena *arena, void *response)
+{
+    int64_t end = client_now() + WAIT_MAX;
+    for (int64_t pause = PAUSE_FIRST;; pause = 2 * pause < PAUSE_MAX ? 2 * pause : PAUSE_MAX) {
+        const struct client_call_options options = {.deadline = client_deadline_after(paced.timeout)};
+        struct client_error *error =
+            rpc == CLIENT_RANGE_STREAM
+                ? paced_stream(paced, (const Etcdserverpb__RangeRequest *)request, arena, response)
+                : blocking_call_into(paced.client, rpc, request, &options, arena, response);
+        bool waits = client_error_is(error, API_ERROR_RATE_LIMITED) ||
+                     client_error_is(error, API_ERROR_TOO_MANY_REQUESTS);
+        if (!waits || client_now() > end) return error;
+        client_error_free(error);
+        if (!paced_pause(paced, pause)) return client_error_canceled();
+    }
+}
+
+struct client_error *paced_range(struct paced paced, Etcdserverpb__RangeRequest *request, struct arena *arena,
+                                 Etcdserverpb__RangeResponse **response)
+{
+    struct client_error *error = paced_call(paced, CLIENT_RANGE, &request->base, arena, response);
+    while (paced_is_too_large(error) && request->limit > 1) {
+        client_error_free(error);
+        request->limit /= 2;
+        error = paced_call(paced, CLIENT_RANGE, &request->base, arena, response);
+    }
+    if (!client_error_is(error, API_ERROR_RANGE_TOO_LARGE)) return error;
+    /* One value is larger than an answer may be. Streams have no such limit. */
+    client_error_free(error);
+    return paced_call(paced, CLIENT_RANGE_STREAM, &request->base, arena, response);
+}
+
+/* ---- Single keys ---- */
+
+struct record paced_record(const Mvccpb__KeyValue *kv)
+{
+    return (struct record){
+        .key = kv->key.data != NULL ? message_bytes(kv->key) : BYTES_LITERAL(""),
+        .value = message_bytes(kv->value),
+        .lease = kv->lease,
+        .version = kv->version,
+        .create_revision = kv->create_revision,
+        .mod_revision = kv->mod_revision,
+    };
+}
+
+Etcdserverpb__RequestOp *paced_operation(ProtobufCMessage *request, struct arena *arena)
+{
+    Etcdserverpb__RequestOp *operation = arena_alloc(arena, sizeof(*operation));
+    etcdserverpb__request_op__init(operation);
+    if (request->descriptor == &etcdserverpb__range_request__descriptor) {
+        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+        operation->request_range = (Etcdserverpb__RangeRequest *)request;
+    } else if (request->descriptor == &etcdserverpb__put_request__descriptor) {
+        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+        operation->request_put = (Etcdserverpb__PutRequest *)request;
+    } else {
+        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+        operation->request_delete_range = (Etcdserverpb__DeleteRangeRequest *)request;
+    }
+    return operation;
+}
+
+/* Reads the keys in one call. answers[i] is NULL if the server has left it out. */
+static struct client_error *read_keys(struct paced paced, const struct bytes *keys, size_t count,
+                                      int64_t revision, struct arena *arena,
+                                      Etcdserverpb__RangeResponse **answers)
+{
+    Etcdserverpb__RequestOp *operations[LOOKUPS_MAX];
+    for (size_t i = 0; i < count; i++) {
+        Etcdserverpb__RangeRequest *range = arena_alloc(arena, sizeof(*range));
+        etcdserverpb__range_request__init(range);
+        range->key = message_binary(keys[i]);
+        range->revision = revision;
+        if (count == 1) return paced_range(paced, range, arena, answers);
+        operations[i] = paced_operation(&range->base, arena);
+    }
+    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    request.n_success = count;
+    request.success = operations;
+    Etcdserverpb__TxnResponse *response = NULL;
+    struct client_error *error = paced_call(paced, CLIENT_TXN, &request.base, arena, &response);
+    for (size_t i = 0; error == NULL && i < count && i < response->n_responses; i++)
+        if (response->responses[i]->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE)
+            answers[i] = response->responses[i]->response_range;
+    return error;
+}
+
+struct client_error *paced_look_up(struct paced paced, const struct bytes *keys, size_t count,
+                                   int64_t revision, paced_found_fn *found, void *context)
+{
+    struct arena *arena = arena_new();
+    struct client_error *error = NULL;
+    size_t most = LOOKUPS_MAX;
+    int attempts = 0;
+    for (size_t at = 0; at < count && error == NULL;) {
+        size_t size = count - at < most ? count - at : most;
+        Etcdserverpb__RangeResponse *answers[LOOKUPS_MAX] = {NULL};
+        arena_reset(arena);
+        error = read_keys(paced, keys + at, size, revision, arena, answers);
+        bool shrinks = paced_is_too_large(error) && size > 1;
+        /* The client does not know that this transaction only reads, and may be repeated. */
+        if (shrinks || (error != NULL && error->code == GRPC_UNAVAILABLE && ++attempts < LOOKUP_ATTEMPTS)) {
+            client_error_free(error);
+            if (shrinks) most = size / 2;
+            error = shrinks || paced_pause(paced, attempts * PAUSE_FIRST) ? NULL : client_error_canceled();
+            continue;
+        }
+        for (size_t i = 0; i < size && error == NULL; i++) {
+            bool exists = answers[i] != NULL && answers[i]->n_kvs > 0;
+            const struct record record = exists ? paced_record(answers[i]->kvs[0]) : (struct record){0};
+            found(context, at + i, exists ? &record : NULL);
+        }
+        at += size;
+        attempts = 0;
+    }
+    arena_free(arena);
+    return error;
+}

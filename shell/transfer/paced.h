@@ -1,0 +1,50 @@
+/* paced: the calls of commands that read or write many keys, within the limits of the server.
+ *
+ * A server does not tell its limits. So a call that the rate limit refuses is repeated after a pause, and a
+ * caller whose request or answer is too large tries again with half as much. Responses are in the arena. */
+#ifndef SHELL_TRANSFER_PACED_H
+#define SHELL_TRANSFER_PACED_H
+
+#include "client/blocking.h"
+#include "shell/transfer/record.h"
+
+#include "rpc.pb-c.h"
+
+struct paced {
+    struct blocking_client *client;
+    int64_t timeout; /* for each call, in nanoseconds */
+};
+
+/* `response` points to a variable of the response's type. */
+struct client_error *paced_call(struct paced paced, enum client_rpc rpc, const ProtobufCMessage *request,
+                                struct arena *arena, void *response) __attribute__((warn_unused_result));
+/* Makes a RangeStream call and joins its parts. */
+struct client_error *paced_stream(struct paced paced, const Etcdserverpb__RangeRequest *request,
+                                  struct arena *arena, Etcdserverpb__RangeResponse **response)
+    __attribute__((warn_unused_result));
+/* Reads a range that has a limit, and lowers request->limit until the server accepts it. */
+struct client_error *paced_range(struct paced paced, Etcdserverpb__RangeRequest *request, struct arena *arena,
+                                 Etcdserverpb__RangeResponse **response) __attribute__((warn_unused_result));
+
+/* Is called for each key in turn. `found` is NULL if the key does not exist, and valid during the call. */
+typedef void paced_found_fn(void *context, size_t index, const struct record *found);
+/* Reads single keys, many in each call, as they were at `revision` (0: now). */
+struct client_error *paced_look_up(struct paced paced, const struct bytes *keys, size_t count,
+                                   int64_t revision, paced_found_fn *found, void *context)
+    __attribute__((warn_unused_result));
+
+/* The record borrows from `kv`. */
+struct record paced_record(const Mvccpb__KeyValue *kv);
+/* An operation of a transaction. `request` is a range, put or delete request, and is borrowed. */
+Etcdserverpb__RequestOp *paced_operation(ProtobufCMessage *request, struct arena *arena);
+
+/* Whether a smaller request may succeed. Nothing was written. */
+bool paced_is_too_large(const struct client_error *error);
+/* Whether a write may have been made in spite of the error. */
+bool paced_is_uncertain(const struct client_error *error);
+/* Returns false after an interrupt. */
+bool paced_pause(struct paced paced, int64_t nanoseconds);
+/* Converts and frees the error, which may be NULL. An uncertain one gets the kind ERROR_UNAVAILABLE. */
+struct error *paced_error(struct client_error *error) __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,110 @@
+/* plan: changes of keys that are worked out first, can be shown, and are then applied.
+ *
+ * import, cp, mv, revert, \undo and --dry-run all make a plan:
+ *
+ *     struct plan plan = plan_of(shell);           after shell_open
+ *     error = plan_read(&plan, ...);               the keys as they are
+ *     plan_add(&plan, key, before, after);         for each key once
+ *     plan_show(&plan, SIZE_MAX);
+ *     error = plan_apply(&plan);
+ *
+ * Each transaction is guarded: it compares the revisions of its keys with those in the plan. Transactions
+ * are as large as the server accepts. If an answer is lost, the keys are read again, so nothing is written
+ * twice. What was applied goes into the shell's journal (journal.h). During a dry run (dry_run.h), a plan
+ * reads and writes that in place of the cluster.
+ *
+ * The memory of a plan is in the shell's arena. */
+#ifndef SHELL_TRANSFER_PLAN_H
+#define SHELL_TRANSFER_PLAN_H
+
+#include "shell/base/shell.h"
+#include "shell/transfer/paced.h"
+
+struct progress;
+
+enum {
+    PLAN_OPERATIONS = 128,  /* in one transaction, unless a server was set up otherwise */
+    PLAN_SHOWN_TO_ASK = 20, /* changes that are listed above a question */
+};
+
+enum plan_state {
+    PLAN_PENDING,
+    PLAN_APPLIED,
+    PLAN_NEEDLESS, /* somebody else has made the same change */
+    PLAN_CONFLICT, /* somebody else has made another, which stays */
+};
+
+struct plan_change {
+    struct bytes key;
+    const struct record *before; /* NULL: the key does not exist. Its mod_revision is the guard */
+    const struct record *after;  /* NULL: the key is deleted. Equal to `before`: it is only a guard */
+    bool with_next;              /* belongs in one transaction with the next change */
+    bool loses_lease;            /* the lease of `after` has ended, so the key is put without one */
+    enum plan_state state;
+    int64_t revision; /* once it is applied: the key's mod_revision, or 0 if it was deleted */
+};
+
+/* What happens if a key was changed after the plan was made. */
+enum plan_conflicts {
+    PLAN_STOP,      /* no further change is made */
+    PLAN_SKIP,      /* that key is left alone */
+    PLAN_OVERWRITE, /* it is put all the same, but not deleted */
+};
+
+struct plan {
+    struct shell *shell;
+    struct plan_change *changes;
+    size_t count;
+
+    enum plan_conflicts conflicts;
+    enum { PLAN_IN_BATCHES, PLAN_ATOMIC_IF_IT_FITS, PLAN_ATOMIC } extent;
+    size_t operations_max; /* in a batch */
+    /* Leases that do not exist are granted with their id and ttl, and all are kept alive up to the end. */
+    bool grants_leases;
+    bool is_undo;              /* it stays out of the journal */
+    struct progress *progress; /* or NULL */
+
+    size_t transactions; /* that plan_apply has made */
+};
+
+struct plan plan_of(struct shell *shell);
+struct paced plan_paced(const struct shell *shell);
+/* The key and the records are borrowed. The result is valid until the next call. */
+struct plan_change *plan_add(struct plan *plan, struct bytes key, const struct record *before,
+                             const struct record *after);
+/* Whether two states of a key have the same value and lease. NULL: it does not exist. */
+bool plan_is_same(const struct record *a, const struct record *b);
+
+/* Reads a range of keys (api/keys.h) as they are now, in order. */
+struct error *plan_read(const struct plan *plan, struct bytes key, struct bytes range_end,
+                        struct records *records) __attribute__((warn_unused_result));
+/* Sets `before` of all changes to the present state of their keys. */
+struct error *plan_look_up(struct plan *plan) __attribute__((warn_unused_result));
+/* Sets loses_lease where it applies. */
+struct error *plan_check_leases(struct plan *plan) __attribute__((warn_unused_result));
+
+struct plan_counts {
+    size_t created, changed, deleted;
+};
+
+struct plan_counts plan_count(const struct plan *plan, enum plan_state state);
+static inline size_t plan_total(struct plan_counts counts)
+{
+    return counts.created + counts.changed + counts.deleted;
+}
+/* "2 created, 0 changed, 1 deleted" for what was applied; "2 would be created, ..." for what is pending. */
+const char *plan_summary(const struct plan *plan, enum plan_state state);
+/* Prints at most so many of the pending changes, as diff does. Lost leases are always mentioned. */
+void plan_show(const struct plan *plan, size_t most);
+/* Names the keys that are in conflict, on the error stream, and returns their number. */
+size_t plan_show_conflicts(const struct plan *plan);
+
+/* Applies the pending changes and sets their states. A conflict is no error. After an error, some changes may
+ * have been applied. */
+struct error *plan_apply(struct plan *plan) __attribute__((warn_unused_result));
+
+/* What a command does with a finished plan: shows it, asks if somebody is there, applies it and prints the
+ * summary. Returns the exit code, which is a failure if a key is in conflict. */
+int plan_carry_out(struct plan *plan, const char *question);
+
+#endif

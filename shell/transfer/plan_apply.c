@@ -1,0 +1,353 @@
+/* Applies a plan, batch by batch. */
+#include "shell/transfer/plan.h"
+
+#include "api/message.h"
+#include "base/duration.h"
+#include "base/list.h"
+#include "shell/base/progress.h"
+#include "shell/present/value_text.h"
+#include "shell/transfer/dry_run.h"
+#include "shell/transfer/journal.h"
+
+enum {
+    BATCH_BYTES = 1024 * 1024, /* etcd refuses requests of more than 1.5 MiB */
+    CHANGE_OVERHEAD = 64,      /* tags, lengths, revision and lease of one compare and one put */
+    /* A larger plan is not even tried as one transaction. */
+    ATOMIC_OPERATIONS_MAX = 10000,
+    ATOMIC_BYTES_MAX = 16 * 1024 * 1024,
+    ATTEMPTS_MAX = 20, /* for one batch */
+};
+
+struct held_lease {
+    int64_t id;
+    UT_hash_handle hh;
+};
+
+struct run {
+    struct plan *plan;
+    struct paced paced;
+    struct blocking_client *own_client; /* without a limit on requests, once one is needed */
+    struct arena *arena;                /* for one attempt */
+    size_t operations_max, bytes_max;
+    bool splits_groups; /* the server accepts not even two changes together */
+    uint64_t cluster;
+
+    size_t at; /* no change before this one is pending */
+    struct plan_change **batch;
+    size_t count, bytes; /* of the batch */
+    int attempts;
+    bool is_uncertain; /* the answer to an earlier attempt was lost */
+    bool stops;
+
+    struct held_lease *leases;
+    struct blocking_inbox *renewals;
+};
+
+static int64_t revision_of(const struct record *state)
+{
+    return state != NULL ? state->mod_revision : 0;
+}
+
+/* ---- Leases ---- */
+
+/* Grants the lease unless it exists, and keeps it alive. */
+static struct client_error *hold_lease(struct run *run, const struct record *record)
+{
+    struct held_lease *held;
+    HASH_FIND(hh, run->leases, &record->lease, sizeof(record->lease), held);
+    if (held != NULL) return NULL;
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    Etcdserverpb__LeaseGrantResponse *response = NULL;
+    request.id = record->lease;
+    /* A lease that had ended when its key was exported gets the shortest time. */
+    request.ttl = record->ttl > 0 ? record->ttl : 1;
+    struct client_error *error =
+        paced_call(run->paced, CLIENT_LEASE_GRANT, &request.base, run->arena, &response);
+    if (error != NULL && !client_error_is(error, API_ERROR_LEASE_EXIST)) return error;
+    client_error_free(error);
+    held = arena_zalloc(run->plan->shell->arena, sizeof(*held));
+    held->id = record->lease;
+    HASH_ADD(hh, run->leases, id, sizeof(held->id), held);
+    if (run->renewals == NULL) run->renewals = blocking_inbox_new(run->plan->shell->client);
+    blocking_keep_alive(run->renewals, held->id, held);
+    return NULL;
+}
+
+/* Empties the inbox, which would otherwise pause the renewals. Fails if a lease has ended after all. */
+static struct error *check_renewals(struct run *run)
+{
+    struct blocking_event event;
+    while (run->renewals != NULL && blocking_next(run->renewals, client_now(), &event) == BLOCKING_EVENT) {
+        const struct held_lease *held = event.tag;
+        bool has_ended =
+            event.kind == CLIENT_EVENT_END && client_error_is(event.error, API_ERROR_LEASE_NOT_FOUND);
+        blocking_event_deinit(&event);
+        if (has_ended)
+            return error_new(ERROR_OTHER,
+                             "lease %llx has ended meanwhile, and its keys with it: run the command again",
+                             (unsigned long long)held->id);
+    }
+    return NULL;
+}
+
+/* ---- One attempt ---- */
+
+static size_t size_of(const struct plan_change *change)
+{
+    bool puts = change->after != NULL && change->after != change->before;
+    return 2 * change->key.size + (puts ? change->after->value.size : 0) + CHANGE_OVERHEAD;
+}
+
+/* Takes as many whole groups as fit, and at least one. */
+static void choose_batch(struct run *run)
+{
+    const struct plan *plan = run->plan;
+    while (run->at < plan->count && plan->changes[run->at].state != PLAN_PENDING) run->at++;
+    run->count = run->bytes = 0;
+    size_t count = 0, bytes = 0;
+    for (size_t i = run->at; i < plan->count; i++) {
+        struct plan_change *change = &plan->changes[i];
+        if (change->state == PLAN_PENDING) {
+            run->batch[count++] = change;
+            bytes += size_of(change);
+        }
+        if (run->count > 0 && (count > run->operations_max || bytes > run->bytes_max)) return;
+        if (change->with_next && !run->splits_groups) continue;
+        run->count = count;
+        run->bytes = bytes;
+    }
+}
+
+static Etcdserverpb__Compare *guard_of(const struct plan_change *change, struct arena *arena)
+{
+    Etcdserverpb__Compare *compare = arena_alloc(arena, sizeof(*compare));
+    etcdserverpb__compare__init(compare);
+    compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    compare->key = message_binary(change->key);
+    compare->mod_revision = revision_of(change->before);
+    return compare;
+}
+
+static ProtobufCMessage *request_of(const struct plan_change *change, struct arena *arena)
+{
+    if (change->after == NULL) {
+        Etcdserverpb__DeleteRangeRequest *deletion = arena_alloc(arena, sizeof(*deletion));
+        etcdserverpb__delete_range_request__init(deletion);
+        deletion->key = message_binary(change->key);
+        return &deletion->base;
+    }
+    Etcdserverpb__PutRequest *put = arena_alloc(arena, sizeof(*put));
+    etcdserverpb__put_request__init(put);
+    put->key = message_binary(change->key);
+    put->value = message_binary(change->after->value);
+    put->lease = change->loses_lease ? 0 : change->after->lease;
+    return &put->base;
+}
+
+static void note_applied(struct run *run, const Etcdserverpb__ResponseHeader *header)
+{
+    for (size_t i = 0; i < run->count; i++) {
+        run->batch[i]->state = PLAN_APPLIED;
+        run->batch[i]->revision = run->batch[i]->after != NULL && header != NULL ? header->revision : 0;
+    }
+    if (header != NULL) run->cluster = header->cluster_id;
+    run->plan->transactions++;
+    run->attempts = 0;
+    run->is_uncertain = false;
+}
+
+static struct client_error *send_batch(struct run *run, bool *succeeded)
+{
+    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    request.compare = arena_alloc(run->arena, run->count * sizeof(*request.compare));
+    request.success = arena_alloc(run->arena, run->count * sizeof(*request.success));
+    for (size_t i = 0; i < run->count; i++) {
+        const struct plan_change *change = run->batch[i];
+        if (run->plan->grants_leases && change->after != NULL && change->after->lease != 0) {
+            struct client_error *error = hold_lease(run, change->after);
+            if (error != NULL) return error;
+        }
+        request.compare[request.n_compare++] = guard_of(change, run->arena);
+        if (change->after != change->before)
+            request.success[request.n_success++] =
+                paced_operation(request_of(change, run->arena), run->arena);
+    }
+    Etcdserverpb__TxnResponse *response = NULL;
+    struct client_error *error = paced_call(run->paced, CLIENT_TXN, &request.base, run->arena, &response);
+    *succeeded = error == NULL && response->succeeded;
+    if (*succeeded) note_applied(run, response->header);
+    return error;
+}
+
+/* ---- After an attempt that failed ---- */
+
+static void judge(void *context, size_t index, const struct record *now)
+{
+    struct run *run = context;
+    struct plan_change *change = run->batch[index];
+    enum plan_conflicts conflicts = run->plan->conflicts;
+    if (revision_of(now) == revision_of(change->before)) return;
+    struct record wanted = change->after != NULL ? *change->after : (struct record){0};
+    if (change->loses_lease) wanted.lease = 0;
+    bool is_as_wanted =
+        change->after != change->before && plan_is_same(now, change->after != NULL ? &wanted : NULL);
+    if (is_as_wanted && (run->is_uncertain || conflicts != PLAN_STOP)) {
+        change->state = run->is_uncertain ? PLAN_APPLIED : PLAN_NEEDLESS;
+        change->revision = revision_of(now);
+    } else if (conflicts == PLAN_OVERWRITE && change->after != NULL) {
+        change->before = record_copy(now, run->plan->shell->arena);
+    } else {
+        change->state = PLAN_CONFLICT;
+        run->stops = conflicts == PLAN_STOP;
+    }
+}
+
+static struct client_error *look_again(struct run *run)
+{
+    struct bytes *keys = arena_alloc(run->arena, run->count * sizeof(*keys));
+    for (size_t i = 0; i < run->count; i++) keys[i] = run->batch[i]->key;
+    struct client_error *error = paced_look_up(run->paced, keys, run->count, 0, judge, run);
+    bool is_applied = false, is_settled = true;
+    for (size_t i = 0; i < run->count; i++) {
+        const struct plan_change *change = run->batch[i];
+        is_applied = is_applied || change->state == PLAN_APPLIED;
+        is_settled = is_settled && (change->state != PLAN_PENDING || change->after == change->before);
+    }
+    run->plan->transactions += is_applied;
+    if (is_settled) run->attempts = 0;
+    return error;
+}
+
+/* A value that the server just accepts in a put leaves no room for the guard, so that is read beforehand. */
+static struct client_error *put_alone(struct run *run)
+{
+    struct client_error *error = look_again(run);
+    if (error != NULL || run->batch[0]->state != PLAN_PENDING) return error;
+    Etcdserverpb__PutResponse *response = NULL;
+    error = paced_call(run->paced, CLIENT_PUT, request_of(run->batch[0], run->arena), run->arena, &response);
+    if (error == NULL) note_applied(run, response->header);
+    return error;
+}
+
+/* A server may accept more than clients send by default. */
+static bool lift_own_limit(struct run *run, const struct client_error *error)
+{
+    struct shell *shell = run->plan->shell;
+    struct client_options options = shell->options;
+    if (run->own_client != NULL || options.max_send_bytes != 0 || strstr(error->message, "to send") == NULL)
+        return false;
+    options.max_send_bytes = INT32_MAX;
+    if (shell_dial(shell, &options, &run->own_client) != SHELL_OK) return false;
+    run->paced.client = run->own_client;
+    return true;
+}
+
+static void use_usual_batches(struct run *run)
+{
+    if (run->operations_max > run->plan->operations_max) run->operations_max = run->plan->operations_max;
+    if (run->bytes_max > BATCH_BYTES) run->bytes_max = BATCH_BYTES;
+}
+
+/* Makes the next batch smaller than this one, which has several changes. */
+static void shrink(struct run *run, const struct client_error *error)
+{
+    size_t count = run->count;
+    use_usual_batches(run);
+    if (error->known == API_ERROR_TOO_MANY_OPS && count <= run->operations_max)
+        run->operations_max = count / 2;
+    if (error->known != API_ERROR_TOO_MANY_OPS && run->bytes <= run->bytes_max)
+        run->bytes_max = run->bytes / 2;
+    choose_batch(run);
+    if (run->count == count) run->splits_groups = true;
+}
+
+static struct error *does_not_fit(void)
+{
+    return error_new(ERROR_LIMIT, "this does not fit into one transaction (the server's --max-txn-ops and "
+                                  "--max-request-bytes), so nothing was changed");
+}
+
+static struct error *name_key(struct run *run, struct error *error)
+{
+    struct buf key = {0};
+    value_format_line(run->batch[0]->key, &key);
+    error = error_wrap(error, "%s", buf_string(&key));
+    buf_deinit(&key);
+    return error;
+}
+
+/* Sends the batch once, and prepares the next attempt if that fails. */
+static struct error *attempt(struct run *run)
+{
+    bool succeeded = false;
+    struct client_error *error = send_batch(run, &succeeded);
+    if (succeeded) return NULL;
+    if (paced_is_too_large(error)) {
+        bool repeats = lift_own_limit(run, error);
+        bool is_refused = !repeats && run->plan->extent == PLAN_ATOMIC;
+        bool is_alone = !repeats && run->count == 1;
+        if (!repeats && !is_alone) shrink(run, error);
+        if (is_alone && run->batch[0]->after == NULL) return name_key(run, paced_error(error));
+        client_error_free(error);
+        if (is_refused) return does_not_fit();
+        if (!is_alone) return NULL;
+        error = put_alone(run);
+        if (!paced_is_uncertain(error)) return error == NULL ? NULL : name_key(run, paced_error(error));
+    }
+    while (error == NULL || paced_is_uncertain(error)) {
+        if (++run->attempts > ATTEMPTS_MAX)
+            return error != NULL
+                       ? paced_error(error)
+                       : name_key(run, error_new(ERROR_OTHER, "this key or one after it keeps changing"));
+        run->is_uncertain = run->is_uncertain || error != NULL;
+        bool goes_on = error == NULL || paced_pause(run->paced, SECOND / 8 * run->attempts);
+        client_error_free(error);
+        error = goes_on ? look_again(run) : client_error_canceled();
+        if (error == NULL) break;
+    }
+    return paced_error(error);
+}
+
+static struct error *apply_all(struct run *run)
+{
+    struct plan *plan = run->plan;
+    if (plan->extent == PLAN_IN_BATCHES) use_usual_batches(run);
+    choose_batch(run);
+    if (plan->extent != PLAN_IN_BATCHES && run->count < plan->count) {
+        if (plan->extent == PLAN_ATOMIC) return does_not_fit();
+        use_usual_batches(run);
+    }
+    for (choose_batch(run); run->count > 0 && !run->stops; choose_batch(run)) {
+        if (plan->shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
+        if (plan->progress != NULL) progress_set(plan->progress, run->at, plan->count);
+        arena_reset(run->arena);
+        TRY(attempt(run));
+        TRY(check_renewals(run));
+    }
+    return NULL;
+}
+
+struct error *plan_apply(struct plan *plan)
+{
+    struct shell *shell = plan->shell;
+    if (shell->dry_run != NULL) {
+        dry_run_apply(shell->dry_run, plan);
+        return NULL;
+    }
+    struct run run = {
+        .plan = plan,
+        .paced = plan_paced(shell),
+        .arena = arena_new(),
+        .operations_max = plan->extent == PLAN_IN_BATCHES ? plan->operations_max : ATOMIC_OPERATIONS_MAX,
+        .bytes_max = ATOMIC_BYTES_MAX,
+        .batch = arena_alloc(shell->arena, (plan->count + 1) * sizeof(*run.batch)),
+    };
+    struct error *error = apply_all(&run);
+    if (shell->journal != NULL && !plan->is_undo) journal_add_plan(shell->journal, plan, run.cluster);
+    HASH_CLEAR(hh, run.leases);
+    blocking_inbox_free(run.renewals);
+    blocking_free(run.own_client);
+    arena_free(run.arena);
+    return error;
+}

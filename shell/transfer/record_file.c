@@ -1,0 +1,561 @@
+#include "shell/transfer/record_file.h"
+
+#include "api/json_scan.h"
+#include "base/text.h"
+#include "shell/base/array.h"
+#include "shell/base/slip.h"
+#include "shell/base/text_file.h"
+
+#include <strings.h>
+#include <yaml.h>
+
+enum member {
+    MEMBER_KEY,
+    MEMBER_VALUE,
+    MEMBER_LEASE,
+    MEMBER_TTL,
+    MEMBER_VERSION,
+    MEMBER_CREATED,
+    MEMBER_MODIFIED,
+};
+
+static const struct member_name {
+    const char *name;
+    enum member member;
+    bool is_base64;
+} member_names[] = {
+    {"key", MEMBER_KEY, false},
+    {"key_base64", MEMBER_KEY, true},
+    {"value", MEMBER_VALUE, false},
+    {"value_base64", MEMBER_VALUE, true},
+    {"lease", MEMBER_LEASE, false},
+    {"ttl", MEMBER_TTL, false},
+    {"version", MEMBER_VERSION, false},
+    {"create_revision", MEMBER_CREATED, false},
+    {"mod_revision", MEMBER_MODIFIED, false},
+    {0},
+};
+
+/* A record as it stands in the file. */
+struct draft {
+    struct record record;
+    size_t line;
+    unsigned seen; /* a bit for each member */
+    bool names_base64;
+    bool is_from_get; /* its key and value may still be in base64 */
+    struct bytes lease;
+    bool lease_is_number;
+};
+
+struct reader {
+    const char *name;
+    struct bytes text;
+    struct arena *arena;
+    struct record_file *file;
+    size_t line, line_start; /* the line that is being read, and its offset */
+    struct draft *of_get;    /* these wait until their encoding is known */
+    size_t of_get_count;
+};
+
+static struct error *wrong(const struct reader *reader, size_t line, const char *what)
+{
+    return error_new(ERROR_INVALID, "%s, line %zu: %s", reader->name, line, what);
+}
+
+static bool has(const struct draft *draft, enum member member)
+{
+    return (draft->seen & 1U << member) != 0;
+}
+
+/* Moves on to the line of this number or with this offset, whichever comes first. */
+static void advance(struct reader *reader, size_t line, size_t offset)
+{
+    while (reader->line < line && reader->line_start < offset) {
+        const uint8_t *end =
+            memchr(reader->text.data + reader->line_start, '\n', offset - reader->line_start);
+        if (end == NULL) return;
+        reader->line_start = (size_t)(end - reader->text.data) + 1;
+        reader->line++;
+    }
+}
+
+static size_t last_line(const struct reader *reader)
+{
+    struct reader copy = *reader;
+    advance(&copy, SIZE_MAX, copy.text.size - 1);
+    return copy.line;
+}
+
+/* ---- Records ---- */
+
+static bool decode(struct bytes *text, struct arena *arena)
+{
+    struct buf decoded = {0};
+    bool good = text_parse_base64(*text, &decoded);
+    *text = arena_copy(arena, buf_bytes(&decoded));
+    buf_deinit(&decoded);
+    return good;
+}
+
+/* Returns NULL, or what is wrong. The value is borrowed. */
+static const char *take_member(struct draft *draft, struct bytes name, struct bytes value,
+                               struct arena *arena)
+{
+    const struct member_name *known = member_names;
+    while (known->name != NULL && !bytes_equal(bytes_from_string(known->name), name)) known++;
+    if (bytes_equal(name, BYTES_LITERAL("form")) || bytes_equal(name, BYTES_LITERAL("decoded")))
+        return "a decoded value does not give its bytes back: export without --decode";
+    if (known->name == NULL) {
+        struct buf quoted = {0};
+        text_go_quote(&quoted, bytes_of(name.data, name.size < 40 ? name.size : 40));
+        const char *mistake =
+            arena_printf(arena, "%s is none of key, value, lease, ttl", buf_string(&quoted));
+        buf_deinit(&quoted);
+        return mistake;
+    }
+    if (has(draft, known->member))
+        return arena_printf(arena, "the record has its %s twice; in YAML, each record begins with a dash",
+                            known->name);
+    draft->seen |= 1U << known->member;
+    draft->names_base64 = draft->names_base64 || known->is_base64;
+    if (known->member == MEMBER_LEASE) draft->lease = value;
+    if (known->member == MEMBER_TTL &&
+        !text_parse_int64(arena_string(arena, value), 10, &draft->record.ttl, NULL))
+        return "ttl is a number of seconds";
+    if (known->member > MEMBER_VALUE) return NULL;
+    if (known->is_base64 && !decode(&value, arena)) return "the base64 is malformed";
+    *(known->member == MEMBER_KEY ? &draft->record.key : &draft->record.value) = value;
+    return NULL;
+}
+
+/* export writes the 64 bits of an id in hexadecimal, get as a signed decimal number. */
+static bool read_lease(struct draft *draft, struct arena *arena)
+{
+    if (!has(draft, MEMBER_LEASE)) return true;
+    const char *text = arena_string(arena, draft->lease);
+    if (draft->is_from_get) return text_parse_int64(text, 10, &draft->record.lease, NULL);
+    uint64_t id = 0;
+    if (!text_parse_uint64(text, 16, &id, NULL)) return false;
+    draft->record.lease = (int64_t)id;
+    return true;
+}
+
+static struct error *finish(struct reader *reader, struct draft *draft)
+{
+    if (draft->record.key.size == 0) return wrong(reader, draft->line, "the key is missing or empty");
+    if (!read_lease(draft, reader->arena))
+        return wrong(reader, draft->line,
+                     "this is no id of a lease; export writes it in hexadecimal, in quotes");
+    if (draft->is_from_get) {
+        reader->of_get = array_grow(reader->arena, reader->of_get, reader->of_get_count, sizeof(*draft));
+        reader->of_get[reader->of_get_count++] = *draft;
+        return NULL;
+    }
+    if (!has(draft, MEMBER_VALUE))
+        return wrong(reader, draft->line,
+                     "the record has no value: is the file cut short? An empty value is written \"\"");
+    records_add(&reader->file->records, reader->arena, &draft->record);
+    return NULL;
+}
+
+/* ---- The output of get ---- */
+
+/* Whether encoding some bytes gives exactly this text. *is_text: whether they are printable. */
+static bool is_base64(struct bytes text, bool *is_text)
+{
+    struct buf decoded = {0}, again = {0};
+    bool good = text_parse_base64(text, &decoded);
+    text_base64(&again, buf_bytes(&decoded));
+    good = good && bytes_equal(buf_bytes(&again), text);
+    *is_text = text_is_utf8(buf_bytes(&decoded));
+    for (size_t i = 0; i < decoded.size; i++) *is_text = *is_text && decoded.data[i] >= ' ';
+    buf_deinit(&decoded);
+    buf_deinit(&again);
+    return good;
+}
+
+static enum record_encoding detect_encoding(const struct reader *reader)
+{
+    size_t plausible = 0;
+    for (size_t i = 0; i < reader->of_get_count; i++) {
+        const struct record *record = &reader->of_get[i].record;
+        bool is_text = false;
+        if (reader->of_get[i].names_base64 || !is_base64(record->value, &is_text) ||
+            !is_base64(record->key, &is_text))
+            return RECORD_TEXT;
+        plausible += is_text || record->key.data[record->key.size - 1] == '=';
+    }
+    return 2 * plausible >= reader->of_get_count ? RECORD_BASE64 : RECORD_DETECT;
+}
+
+/* Text in which most keys are plausible base64 is base64 with a mistake. */
+static struct error *check_text(const struct reader *reader)
+{
+    const struct draft *odd = NULL;
+    size_t plausible = 0;
+    for (size_t i = 0; i < reader->of_get_count; i++) {
+        const struct draft *draft = &reader->of_get[i];
+        bool is_text = false, ignored = false;
+        if (draft->names_base64) return NULL;
+        bool has_encoded_key = is_base64(draft->record.key, &is_text);
+        plausible += has_encoded_key && is_text;
+        if (odd == NULL && (!has_encoded_key || !is_base64(draft->record.value, &ignored))) odd = draft;
+    }
+    if (odd == NULL || 2 * plausible < reader->of_get_count) return NULL;
+    return wrong(
+        reader, odd->line,
+        "the keys seem to be in base64, but this record is not; --encoding=text takes all as they stand");
+}
+
+static struct error *finish_get(struct reader *reader, enum record_encoding encoding)
+{
+    if (reader->of_get_count == 0) return NULL;
+    size_t first = reader->of_get[0].line;
+    bool has_values = false;
+    for (size_t i = 0; i < reader->of_get_count; i++)
+        has_values = has_values || has(&reader->of_get[i], MEMBER_VALUE);
+    if (!has_values)
+        return wrong(reader, first, "no key has a value: is this the output of get --keys-only?");
+    if (encoding == RECORD_DETECT) {
+        encoding = detect_encoding(reader);
+        if (encoding == RECORD_TEXT) TRY(check_text(reader));
+    }
+    if (encoding == RECORD_DETECT)
+        return wrong(
+            reader, first,
+            "these keys could be text or base64: import takes --encoding=base64 for the output of get "
+            "-w json, and --encoding=text if that was --readable");
+    for (size_t i = 0; i < reader->of_get_count; i++) {
+        struct record *record = &reader->of_get[i].record;
+        if (encoding == RECORD_BASE64 && (!decode(&record->key, reader->arena) ||
+                                          !decode(&record->value, reader->arena) || record->key.size == 0))
+            return wrong(reader, reader->of_get[i].line, "the base64 is malformed");
+        records_add(&reader->file->records, reader->arena, record);
+    }
+    reader->file->is_from_get = true;
+    return NULL;
+}
+
+/* ---- JSON. Each value is scanned before it is cut into tokens, so these are in a valid order ---- */
+
+static size_t line_at(struct reader *reader, const uint8_t *at)
+{
+    advance(reader, SIZE_MAX, (size_t)(at - reader->text.data));
+    return reader->line;
+}
+
+static bool is_token(struct bytes token, char sign)
+{
+    return token.size == 1 && token.data[0] == (uint8_t)sign;
+}
+
+/* Returns false if the string is not valid Unicode. */
+static bool unquote(struct bytes token, struct arena *arena, struct bytes *text)
+{
+    *text = bytes_of(token.data + 1, token.size - 2);
+    if (!text_is_utf8(*text)) return false;
+    if (text->size == 0 || memchr(text->data, '\\', text->size) == NULL) return true;
+    uint8_t *plain = arena_alloc(arena, text->size);
+    struct buf encoded = {0};
+    size_t size = 0;
+    uint32_t code_point = 0;
+    for (size_t at = 0; at < text->size && !json_is_surrogate(code_point);) {
+        if (text->data[at] != '\\') {
+            plain[size++] = text->data[at++];
+            continue;
+        }
+        at += json_unescape(bytes_of(text->data + at, text->size - at), &code_point);
+        buf_clear(&encoded);
+        text_utf8_encode(&encoded, code_point);
+        memcpy(plain + size, encoded.data, encoded.size);
+        size += encoded.size;
+    }
+    buf_deinit(&encoded);
+    *text = bytes_of(plain, size);
+    return !json_is_surrogate(code_point);
+}
+
+/* The next item of an array or name of a member. Returns false at the closing bracket. */
+static bool next_item(struct bytes *rest, struct bytes *token)
+{
+    *token = json_token(rest);
+    if (is_token(*token, ',')) *token = json_token(rest);
+    return token->size > 0 && !is_token(*token, ']') && !is_token(*token, '}');
+}
+
+static void skip_value(struct bytes *rest, struct bytes token)
+{
+    for (size_t depth = 0; token.size > 0; token = json_token(rest)) {
+        depth += is_token(token, '{') || is_token(token, '[');
+        depth -= is_token(token, '}') || is_token(token, ']');
+        if (depth == 0) return;
+    }
+}
+
+static const char *take_json_member(struct draft *draft, struct bytes name, struct bytes token,
+                                    struct arena *arena)
+{
+    struct bytes value = token;
+    bool is_string = token.data[0] == '"';
+    bool is_lease = bytes_equal(name, BYTES_LITERAL("lease"));
+    if (is_string && !unquote(token, arena, &value)) return "the text is not UTF-8: save the file as UTF-8";
+    if (!is_string && !is_lease && !text_is_integer(arena_string(arena, token), true))
+        return "a value is a text: put quotes round it";
+    /* export writes the value before the revisions, get after them. */
+    if (bytes_equal(name, BYTES_LITERAL("create_revision")) &&
+        !(has(draft, MEMBER_VALUE) && has(draft, MEMBER_VERSION)))
+        draft->is_from_get = true;
+    if (is_lease) draft->lease_is_number = !is_string;
+    return take_member(draft, name, value, arena);
+}
+
+static struct error *read_json_value(struct reader *reader, struct bytes *rest, struct bytes token,
+                                     bool is_kv);
+
+static struct error *read_object(struct reader *reader, struct bytes *rest, bool is_kv)
+{
+    struct draft draft = {.line = reader->line, .is_from_get = is_kv};
+    bool is_response = false;
+    for (struct bytes name; next_item(rest, &name);) {
+        size_t line = line_at(reader, name.data);
+        name = bytes_of(name.data + 1, name.size - 2);
+        json_token(rest);
+        struct bytes token = json_token(rest);
+        if (bytes_equal(name, BYTES_LITERAL("kvs"))) {
+            TRY(read_json_value(reader, rest, token, true));
+        } else if (bytes_equal(name, BYTES_LITERAL("more"))) {
+            reader->file->is_partial = reader->file->is_partial || token.data[0] == 't';
+        } else if (bytes_equal(name, BYTES_LITERAL("header")) || bytes_equal(name, BYTES_LITERAL("count"))) {
+            skip_value(rest, token);
+        } else {
+            const char *mistake = take_json_member(&draft, name, token, reader->arena);
+            if (mistake != NULL) return wrong(reader, line, mistake);
+            continue;
+        }
+        is_response = true;
+    }
+    if (is_response && draft.seen == 0) return NULL;
+    /* jq -S has sorted the members of an export. */
+    if (!is_kv && has(&draft, MEMBER_LEASE) && !draft.lease_is_number) draft.is_from_get = false;
+    return finish(reader, &draft);
+}
+
+/* The scanner has limited the depth of the recursion. */
+static struct error *read_json_value(struct reader *reader, struct bytes *rest, struct bytes token,
+                                     bool is_kv)
+{
+    size_t line = line_at(reader, token.data);
+    if (is_token(token, '{')) return read_object(reader, rest, is_kv);
+    if (!is_token(token, '[')) return wrong(reader, line, "a record is an object with a key and a value");
+    while (next_item(rest, &token)) TRY(read_json_value(reader, rest, token, is_kv));
+    return NULL;
+}
+
+static struct error *read_json(struct reader *reader)
+{
+    for (struct bytes rest = json_skip_blanks(reader->text); rest.size > 0; rest = json_skip_blanks(rest)) {
+        struct json_scanner scanner = {0};
+        size_t used = 0;
+        enum json_scan end = json_scan(&scanner, rest, &used);
+        if (end == JSON_SCAN_MORE)
+            return wrong(reader, last_line(reader),
+                         "the file ends in the middle of a record: it was cut short");
+        if (end == JSON_SCAN_ERROR) {
+            size_t first = line_at(reader, rest.data),
+                   line = line_at(reader, rest.data + (used > 0 ? used - 1 : 0));
+            return wrong(reader, line,
+                         first == line
+                             ? scanner.reason
+                             : arena_printf(reader->arena, "%s, in the JSON that begins on line %zu",
+                                            scanner.reason, first));
+        }
+        struct bytes value = bytes_of(rest.data, used), token = json_token(&value);
+        TRY(read_json_value(reader, &value, token, false));
+        rest = bytes_of(rest.data + used, rest.size - used);
+    }
+    return NULL;
+}
+
+/* ---- YAML ---- */
+
+static struct error *next_event(struct reader *reader, yaml_parser_t *parser, yaml_event_t *event)
+{
+    if (yaml_parser_parse(parser, event) == 1) return NULL;
+    size_t line = parser->problem_mark.line + 1;
+    if (parser->error == YAML_READER_ERROR)
+        line = line_at(reader, reader->text.data + parser->problem_offset);
+    const char *problem = parser->problem != NULL ? parser->problem : "this is no YAML";
+    if (strstr(problem, "end of stream") != NULL)
+        return wrong(reader, parser->context_mark.line + 1,
+                     "the quote is never closed: is the file cut short?");
+    return wrong(reader, line, problem);
+}
+
+/* The rest of the line after a position. */
+static struct bytes text_behind(struct reader *reader, yaml_mark_t mark)
+{
+    advance(reader, mark.line + 1, reader->text.size);
+    size_t at = reader->line_start;
+    for (size_t column = 0; column < mark.column && at < reader->text.size; column++)
+        for (at++; at < reader->text.size && (reader->text.data[at] & 0xc0) == 0x80;) at++;
+    return bytes_of(reader->text.data + at, reader->text.size - at);
+}
+
+/* Text without quotes has no sure end, and YAML gives some of it another meaning. */
+static const char *doubt_about_plain(struct reader *reader, const yaml_event_t *event)
+{
+    const char *text = (const char *)event->data.scalar.value;
+    struct bytes behind = text_behind(reader, event->end_mark);
+    while (behind.size > 0 && (behind.data[0] == ' ' || behind.data[0] == '\t'))
+        behind = bytes_of(behind.data + 1, behind.size - 1);
+    bool has_comment = behind.size > 0 && behind.data[0] == '#';
+    if (has_comment && (text[0] == 0 || (behind.size > 1 && !json_is_blank(behind.data[1]))))
+        return "YAML takes # and what follows for a comment: put quotes round the value";
+    if (text[0] == 0) return "the value is missing: is the file cut short? An empty value is written \"\"";
+    if (strcasecmp(text, "null") == 0 || strcmp(text, "~") == 0)
+        return "null is not a text: put quotes round it, or write \"\" for an empty one";
+    if (slip_begins_with_quote(bytes_from_string(text)))
+        return "the text begins with a typographic quote: write \" instead, or put \" round it";
+    return NULL;
+}
+
+static const char *doubt_about(struct reader *reader, const yaml_event_t *event, bool *is_binary)
+{
+    const char *tag = (const char *)event->data.scalar.tag;
+    yaml_scalar_style_t style = event->data.scalar.style;
+    *is_binary = tag != NULL && strcmp(tag, "tag:yaml.org,2002:binary") == 0;
+    if (event->data.scalar.anchor != NULL || (tag != NULL && strncmp(tag, "tag:yaml.org,", 13) != 0))
+        return "YAML drops a word that begins with & or !: put quotes round the value";
+    if (style == YAML_SINGLE_QUOTED_SCALAR_STYLE || style == YAML_DOUBLE_QUOTED_SCALAR_STYLE) return NULL;
+    const char *doubt = style == YAML_PLAIN_SCALAR_STYLE ? doubt_about_plain(reader, event) : NULL;
+    if (doubt != NULL) return doubt;
+    if (event->data.scalar.length == 0) return "the block has no lines: is the file cut short?";
+    if (reader->text.data[reader->text.size - 1] != '\n' && text_behind(reader, event->end_mark).size == 0)
+        return "the file ends within this text: is it cut short? If it is whole, add a line break";
+    return NULL;
+}
+
+static const char *take_yaml_member(struct reader *reader, struct draft *draft, const char *name,
+                                    const yaml_event_t *event)
+{
+    bool is_binary = false;
+    const char *doubt = doubt_about(reader, event, &is_binary);
+    if (doubt != NULL) return doubt;
+    if (is_binary) name = arena_printf(reader->arena, "%s_base64", name);
+    struct bytes value =
+        arena_copy(reader->arena, bytes_of(event->data.scalar.value, event->data.scalar.length));
+    return take_member(draft, bytes_from_string(name), value, reader->arena);
+}
+
+/* Reads the members up to the end of the mapping. */
+static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, size_t line)
+{
+    struct draft draft = {.line = line};
+    for (const char *name = NULL, *mistake = NULL;;) {
+        yaml_event_t event;
+        TRY(next_event(reader, parser, &event));
+        bool ends = event.type == YAML_MAPPING_END_EVENT;
+        line = event.start_mark.line + 1;
+        if (event.type != YAML_SCALAR_EVENT) {
+            mistake = "a record has a key and a value, which are texts: put quotes round them";
+        } else if (name == NULL) {
+            name = arena_string(reader->arena, bytes_of(event.data.scalar.value, event.data.scalar.length));
+        } else {
+            mistake = take_yaml_member(reader, &draft, name, &event);
+            name = NULL;
+        }
+        yaml_event_delete(&event);
+        if (ends) return finish(reader, &draft);
+        if (mistake != NULL) return wrong(reader, line, mistake);
+    }
+}
+
+static struct error *read_events(struct reader *reader, yaml_parser_t *parser)
+{
+    for (bool in_sequence = false;;) {
+        yaml_event_t event;
+        TRY(next_event(reader, parser, &event));
+        yaml_event_type_t type = event.type;
+        size_t line = event.start_mark.line + 1;
+        bool is_empty = type == YAML_SCALAR_EVENT && event.data.scalar.length == 0;
+        yaml_event_delete(&event);
+        if (type == YAML_STREAM_END_EVENT) return NULL;
+        if (type == YAML_MAPPING_START_EVENT && in_sequence)
+            TRY(read_mapping(reader, parser, line));
+        else if (type == (in_sequence ? YAML_SEQUENCE_END_EVENT : YAML_SEQUENCE_START_EVENT))
+            in_sequence = !in_sequence;
+        else if (type == YAML_SCALAR_EVENT && in_sequence)
+            return wrong(reader, line, "the record has neither key nor value: is the file cut short?");
+        else if (type != YAML_STREAM_START_EVENT && type != YAML_DOCUMENT_START_EVENT &&
+                 type != YAML_DOCUMENT_END_EVENT && !is_empty)
+            return wrong(reader, line,
+                         "a sequence of records was expected (- key: ...), or JSON without comments");
+    }
+}
+
+/* Each line with which export begins must be followed by the one with which it ends. */
+static struct error *check_marks(const struct reader *reader)
+{
+    const struct bytes first = BYTES_LITERAL(RECORD_YAML_FIRST), last = BYTES_LITERAL(RECORD_YAML_LAST);
+    struct reader at = *reader;
+    size_t open = 0;
+    for (size_t line = 1; at.line == line; advance(&at, ++line, at.text.size)) {
+        struct bytes rest = bytes_of(at.text.data + at.line_start, at.text.size - at.line_start);
+        if (bytes_starts_with(rest, first) && open > 0) break;
+        if (bytes_starts_with(rest, first)) open = line;
+        if (bytes_starts_with(rest, last)) open = 0;
+    }
+    if (open == 0) return NULL;
+    return wrong(
+        reader, last_line(&at),
+        arena_printf(
+            reader->arena,
+            "the export was cut short: \"%s\" is missing. To import this part of it, delete line %zu",
+            RECORD_YAML_LAST, open));
+}
+
+static struct error *read_yaml(struct reader *reader)
+{
+    TRY(check_marks(reader));
+    yaml_parser_t parser;
+    if (yaml_parser_initialize(&parser) != 1) return error_new(ERROR_OTHER, "out of memory");
+    yaml_parser_set_input_string(&parser, reader->text.data, reader->text.size);
+    struct error *error = read_events(reader, &parser);
+    yaml_parser_delete(&parser);
+    return error;
+}
+
+/* ---- Either ---- */
+
+/* YAML has brackets too, but seldom quotes round its names. */
+static bool is_json(struct bytes text)
+{
+    bool is_array = text.data[0] == '[';
+    while (text.size > 0 && (text.data[0] == '[' || (is_array && text.data[0] == '{')))
+        text = json_skip_blanks(bytes_of(text.data + 1, text.size - 1));
+    return text.size == 0 || text.data[0] == (is_array ? '"' : '{');
+}
+
+struct error *record_file_parse(const char *name, struct bytes text, enum record_encoding encoding,
+                                struct arena *arena, struct record_file *file)
+{
+    *file = (struct record_file){0};
+    struct reader reader = {.name = name, .text = text, .arena = arena, .file = file, .line = 1};
+    struct bytes start = json_skip_blanks(text);
+    if (start.size == 0) return NULL;
+    if (start.data[0] == 0)
+        return error_new(ERROR_INVALID, "%s is not text; only diff reads a snapshot, and not from a pipe",
+                         name);
+    TRY(is_json(start) ? read_json(&reader) : read_yaml(&reader));
+    TRY(finish_get(&reader, encoding));
+    records_sort(&file->records, arena);
+    return NULL;
+}
+
+struct error *record_file_read(const char *path, enum record_encoding encoding, struct arena *arena,
+                               struct record_file *file)
+{
+    struct bytes text;
+    TRY(text_file_read(path, BYTES_EMPTY, arena, &text));
+    return record_file_parse(text_file_name(path), text, encoding, arena, file);
+}

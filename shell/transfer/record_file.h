@@ -1,0 +1,30 @@
+/* record_file: reads a whole file of records (record.h), and refuses it if anything in it is in doubt.
+ *
+ * It reads what `export` writes, in UTF-8 or UTF-16, and also after an editor or jq has laid it out anew: any
+ * sequence of JSON objects and arrays of them, or YAML of one or more documents. The output of `get -w json`
+ * is read too, whole or key by key. Its keys and values are in base64 unless --readable was given, and only
+ * their look tells which; if they could be either, the caller has to say.
+ *
+ * Errors name the file and the line. Memory is taken from the arena. */
+#ifndef SHELL_TRANSFER_RECORD_FILE_H
+#define SHELL_TRANSFER_RECORD_FILE_H
+
+#include "shell/transfer/record.h"
+
+enum record_encoding { RECORD_DETECT, RECORD_TEXT, RECORD_BASE64 };
+
+struct record_file {
+    struct records records; /* sorted; of a key that comes twice, the later record */
+    bool is_from_get;       /* so it does not have the times of its leases */
+    bool is_partial;        /* get --limit has left out keys */
+};
+
+/* "-" is standard input. */
+struct error *record_file_read(const char *path, enum record_encoding encoding, struct arena *arena,
+                               struct record_file *file) __attribute__((warn_unused_result));
+/* The same for UTF-8 text, from which the records may borrow. `name` is for messages. */
+struct error *record_file_parse(const char *name, struct bytes text, enum record_encoding encoding,
+                                struct arena *arena, struct record_file *file)
+    __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,107 @@
+"""Pastes with and without marks, and in pieces: read whole, stopped by a failure, and never an answer."""
+import re
+import time
+
+import pytest
+
+
+def keys(server):
+    return [kv.key.decode() for kv in server.client.everything().kvs]
+
+
+def marked(shell, text):
+    shell.paste(text)
+
+
+def unmarked(shell, text):
+    shell.send(text.replace("\n", "\r"))
+
+
+def with_crlf(shell, text):
+    shell.paste(text.replace("\n", "\r\n"))
+
+
+def in_pieces(shell, pieces, pause):
+    for piece in pieces:
+        shell.child.send(piece)
+        time.sleep(pause)
+
+
+def marked_in_pieces(shell, text):
+    in_pieces(shell, re.findall("(?s).{1,7}", f"\x1b[200~{text}\x1b[201~\r"), 0.01)
+
+
+def line_by_line(shell, text):
+    in_pieces(shell, text.replace("\n", "\r").splitlines(keepends=True), 0.03)
+
+
+def serial(shell, text):
+    in_pieces(shell, text.replace("\n", "\r"), 0.001)
+
+
+@pytest.fixture(params=[marked, unmarked, with_crlf, marked_in_pieces, *(pytest.param(way, marks=pytest.mark.timed) for way in (line_by_line, serial))])
+def paste(request, shell):
+    return lambda text: request.param(shell, text) or shell
+
+
+def test_a_paste_is_read_whole_stops_at_a_failure_and_answers_nothing(shell, server, paste):
+    paste("put a 1\ndel /app/ \u2014prefix\n").expect(r"(?s)line 2, column 11: .*did you mean --prefix.*Nothing of it was run")
+    shell.prompt()
+    assert keys(server) == []
+    paste('put a "\t1"\ntxn\nvalue("a") = "\\t1"\n\nput b 2\n\n\nget b\nput c 3 --lease=1234\nput d 4\n').expect("Stopped at line 9")
+    shell.prompt()
+    assert keys(server) == ["a", "b"]
+    paste("del --prefix a\ny\n").expect('unknown command "y"')
+    shell.prompt()
+    paste("del --prefix a\ndel b\n").expect(r"\[y/N\] ")
+    assert "the rest was not run" in shell.run("yes please")
+    assert keys(server) == ["a", "b"]
+
+
+def test_neither_typing_ahead_nor_pasting_is_an_answer(shell, server, sandbox):
+    server.client.put(b"a", b"1")
+    go = sandbox.path("go")
+    shell.enter(f"get a | while [ ! -e {go} ]; do sleep 0.1; done".replace("| ", "| sh -c '") + "'; del --prefix a").expect("del --prefix a\r\n")
+    shell.child.send("y\n")
+    shell.expect("y\r\n")
+    go.touch()
+    shell.expect(r"(?s)typed or pasted ahead is ignored.*\[y/N\] ")
+    shell.paste("y").expect(r"(?s)pasted text is no answer.*\[y/N\] ")
+    assert shell.run("") == "not done\n"
+    assert keys(server) == ["a"]
+
+
+def test_the_editor_of_transactions_sends_only_after_yes(shell, server):
+    shell.run("v=1")
+    shell.enter("txn", "").expect("success requests")
+    shell.enter("del a \u2014prefix").expect("did you mean --prefix")
+    shell.paste("put a $v\n\n\n\ny\n").expect(r"(?s)ahead is ignored.*send\? ")
+    shell.enter("").expect(r"send\? ")
+    assert keys(server) == []
+    assert "SUCCESS" in shell.run("y")
+    assert shell.run("get a --raw") == "1\n"
+
+
+def test_a_transaction_is_typed_over_several_lines(shell, server):
+    for line in "txn if version(k) = 0   # is it new?", "", "then put k 'end'", "else":
+        shell.enter(line).expect("txn> ")
+    assert shell.run("end && put new 1 || put old 1").split() == ["SUCCESS", "OK", "OK"]
+    assert keys(server) == ["k", "new"]
+
+
+def test_lines_from_a_manual_are_understood(shell, server):
+    shell.paste(f"""export ETCDCTL_API=3
+export ENDPOINTS=http://{server.address}
+$ etcdctl --endpoints=$ENDPOINTS put user1 bad
+$ etcdctl --endpoints=${{ENDPOINTS}} txn --interactive
+
+compares:
+value("user1") = "bad"
+
+success requests (get, put, delete):
+del user1
+
+failure requests (get, put, delete):
+put user1 good
+""").expect("SUCCESS")
+    assert keys(server) == []

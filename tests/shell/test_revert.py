@@ -1,0 +1,75 @@
+"""revert: keys come back from the history or from a backup, byte for byte."""
+import re
+import time
+from pathlib import Path
+
+import pytest
+from harness.programs import OURS
+
+
+def contents(server):
+    return {kv.key: kv.value for kv in server.client.everything().kvs}
+
+
+@pytest.fixture
+def damaged(server):
+    """The keys before the damage, and their revision."""
+    server.client.fill([(b"/r/lost", b"k8s\0\xff\n"), (b"/r/changed", b"old"), (b"/r/same", b"1"), (b"/s", b"1")])
+    then = contents(server), server.client.revision()
+    server.client.delete(b"/r/lost")
+    server.client.fill([(b"/r/changed", b"new"), (b"/r/added", b"1")])
+    return then
+
+
+@pytest.mark.quick
+def test_only_what_is_missing_comes_back_unless_more_is_asked_for(server, damaged):
+    then, revision = damaged
+    words, before = ("revert", "--prefix", "/r/", f"--rev={revision}"), contents(server)
+    assert "+ /r/lost\n1 would be created" in server.ctl(*words, "--dry-run").stdout
+    assert contents(server) == before
+    assert server.ctl(*words).stdout.endswith("+ /r/lost\n1 created, 0 changed, 0 deleted\n")
+    assert contents(server) == before | {b"/r/lost": then[b"/r/lost"]}
+    assert "nothing to put back" in server.ctl(*words).stdout
+    server.ctl(*words, "--overwrite", "--prune")
+    assert contents(server) == then
+    assert "did not exist then" in server.ctl("revert", "/r/", f"--rev={revision}", status=1).stderr
+    server.ctl("revert", "/r/lost", status=128)
+
+
+def test_what_changes_while_it_asks_is_left_alone(server, damaged, terminal):
+    screen = terminal(OURS.etcdctl, f"--endpoints={server.address}", "--command-timeout=30s", "revert", "--prefix", "/r/",
+                      f"--rev={damaged[1]}", "--overwrite")
+    screen.expect(r"(?s)~ /r/changed.*- new.*\+ old.*\[y/N\] ")
+    server.client.put(b"/r/changed", b"newest")
+    screen.send("y\n").expect("/r/changed was changed by somebody else")
+    assert screen.ended() == 1
+    assert (contents(server)[b"/r/changed"], contents(server)[b"/r/lost"]) == (b"newest", damaged[0][b"/r/lost"])
+
+
+def test_a_backup_reaches_past_a_compaction(member, sandbox):
+    lease = member.client.grant(600).ID
+    revision = member.client.put(b"secret", b"\xff", lease=lease).header.revision
+    backup = sandbox.path("backup")
+    member.ctl("snapshot", "save", backup)
+    member.client.revoke(lease)
+    member.client.compact(member.client.put(b"other").header.revision)
+    assert "--from PATH" in member.ctl("revert", "secret", f"--rev={revision}", status=1).stderr
+    assert "has ended" in member.ctl("revert", "secret", "--from", backup).stdout
+    assert member.client.get(b"secret").kvs[0].value == b"\xff"
+
+
+@pytest.mark.timed
+def test_the_moment_may_be_a_time(member):
+    member.client.put(b"k", b"then")
+    time.sleep(2.5)
+    moment = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    time.sleep(1.5)
+    member.client.delete(b"k")
+    member.ctl("revert", "k", f"--at={moment}")
+    assert contents(member) == {b"k": b"then"}
+
+
+def test_the_examples_of_the_guide_run(server, sandbox):
+    guide = (Path(__file__).parents[2] / "doc/shell.md").read_text()
+    server.ctl(input="".join(re.findall(r"(?s)```etcdctl\n(.*?)```", guide)), cwd=sandbox.folder)
+    assert contents(server) == {b"/service/lock": b"me", **{b"/service/" + name: b"running" for name in (b"state", b"state.old", b"copy")}}
