@@ -13,6 +13,7 @@ const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind)
         [ANSWER_HASH] = &etcdserverpb__hash_kvresponse__descriptor,
         [ANSWER_READ] = &etcdserverpb__range_response__descriptor,
         [ANSWER_CONDITIONS] = &cetcdpb__conditions_response__descriptor,
+        [ANSWER_USAGE] = &cetcdpb__usage_response__descriptor,
     };
     assert(kind < ANSWER_KINDS);
     return descriptors[kind];
@@ -89,6 +90,9 @@ void answer_apply(const struct answer *answer, struct model *model)
         break;
     case ANSWER_CONDITIONS:
         model_apply_conditions(model, answer->serial, message, answer->now);
+        break;
+    case ANSWER_USAGE:
+        model_apply_usage(model, message);
         break;
     case ANSWER_HASH:
         model_apply_hash(model, answer->serial, message);

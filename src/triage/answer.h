@@ -16,6 +16,7 @@ enum answer_kind {
     ANSWER_HASH,       /* HashKVResponse with hash_revision set */
     ANSWER_READ,       /* RangeResponse of a linearizable read at one member */
     ANSWER_CONDITIONS,
+    ANSWER_USAGE, /* UsageResponse for all keys */
     ANSWER_KINDS
 };
 

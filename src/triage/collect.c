@@ -20,8 +20,11 @@ enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 #define ACCESS_PERIOD     (30 * SECOND)
 #define ADVERTISED_PERIOD (10 * SECOND)
 /* Hashing reads the whole key space, so it is rare and skipped for large databases. */
-#define HASH_PERIOD       (60 * SECOND)
-#define HASH_BYTES_MAX    (64 * 1024 * 1024)
+#define HASH_PERIOD    (60 * SECOND)
+#define HASH_BYTES_MAX (64 * 1024 * 1024)
+/* Summing up the prefixes looks at every version of every key. A look at the cluster waits for it a while. */
+#define USAGE_PERIOD      (60 * SECOND)
+#define USAGE_PATIENCE    (10 * SECOND)
 #define TRAFFIC_PERIOD    (15 * SECOND)
 #define TRAFFIC_BYTES_MAX (16 * 1024 * 1024)
 /* Members need a moment to write their metrics, and we to read them. That must not count as the round trip of
@@ -67,7 +70,7 @@ struct collector {
     LIST_HEAD(, scraper) scrapers;
     int64_t round_begun;
     struct loop_timer metrics_timer;
-    int64_t leases_asked, access_asked, advertised_asked, hash_asked;
+    int64_t leases_asked, access_asked, advertised_asked, hash_asked, usage_asked;
     struct client_watch *watch; /* on all keys, for a moment; NULL: none */
     struct traffic traffic;     /* seen by that watch */
     int64_t looked_at; /* the revision at the last look; while it stays, there are no writes to see */
@@ -86,14 +89,21 @@ static struct question *question_new(struct collector *collector, enum answer_ki
     return question;
 }
 
+/* Whether the round goes on until the question is answered. */
+static bool is_awaited(const struct question *question)
+{
+    return question->kind != ANSWER_USAGE || question->collector->model->is_glance;
+}
+
 static void question_free(struct question *question)
 {
     struct collector *collector = question->collector;
+    bool was_awaited = is_awaited(question);
     LIST_REMOVE(question, all);
     buf_deinit(&question->cancel_reason);
     buf_deinit(&question->connection);
     free(question);
-    if (!collector_is_busy(collector) && !collector->closed)
+    if (was_awaited && !collector_is_busy(collector) && !collector->closed)
         collector->handler.on_round(collector->handler.context);
 }
 
@@ -154,7 +164,10 @@ void collector_free(struct collector *collector)
 
 bool collector_is_busy(const struct collector *collector)
 {
-    return !LIST_EMPTY(&collector->questions);
+    const struct question *question;
+    LIST_FOREACH (question, &collector->questions, all)
+        if (is_awaited(question)) return true;
+    return false;
 }
 
 /* ---- Answers ---- */
@@ -404,6 +417,40 @@ static void ask_hashes(struct collector *collector)
         question->revision = revision;
         client_call(collector->client, CLIENT_HASH_KV, &request.base, &options, on_reply, question);
     }
+}
+
+static bool is_short_of_space(const struct model *model)
+{
+    for (size_t i = 0; i < model->finding_count; i++) {
+        const char *id = model->findings[i].id;
+        if (strcmp(id, "no-space") == 0 || strcmp(id, "quota-high") == 0 || strcmp(id, "no-compaction") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* One member is asked, and the leader only if no other can answer. */
+static void ask_usage(struct collector *collector)
+{
+    enum { DIRECTORIES = 1000 };
+    const struct model *model = collector->model;
+    const struct model_member *asked = NULL;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        bool can_answer = member->is_up && !member->is_learner && model_member_is_ours(model, member) &&
+                          !model_member_is_original(member);
+        if (can_answer && (asked == NULL || asked->id == model->leader)) asked = member;
+    }
+    if (asked == NULL || !is_short_of_space(model) || !is_due(&collector->usage_asked, USAGE_PERIOD)) return;
+    Cetcdpb__UsageRequest request = CETCDPB__USAGE_REQUEST__INIT;
+    const struct client_call_options options = {.endpoint = asked->endpoint,
+                                                .deadline = client_now() + (model->is_glance ? USAGE_PATIENCE
+                                                                                             : USAGE_PERIOD)};
+    request.directories = DIRECTORIES;
+    request.keys = 1;
+    request.serializable = true;
+    client_call(collector->client, CLIENT_USAGE, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_USAGE, asked->serial));
 }
 
 /* ---- Write traffic ---- */
@@ -669,6 +716,7 @@ void collector_round(struct collector *collector)
     ask_cluster(collector);
     ask_advertised(collector);
     ask_hashes(collector);
+    ask_usage(collector);
 }
 
 void collector_read(struct collector *collector)

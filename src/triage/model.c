@@ -458,6 +458,36 @@ void model_fail_advertised(struct model *model, uint64_t serial, struct model_fa
     if (member != NULL) model_fail(&member->advertised, failure);
 }
 
+static struct model_share share_of(struct bytes path, bool is_rest, struct usage usage)
+{
+    struct model_share share = {.usage = usage};
+    char shown[MODEL_PATH_SHOWN + 1] = "";
+    for (size_t i = 0; i < path.size && i < MODEL_PATH_SHOWN; i++)
+        shown[i] = (char)(path.data[i] < ' ' || path.data[i] >= 0x7f ? '.' : path.data[i]);
+    if (path.size == 0)
+        snprintf(share.name, sizeof(share.name), "keys outside of large prefixes");
+    else
+        snprintf(share.name, sizeof(share.name), "%s%s%s", is_rest ? "the rest of " : "", shown,
+                 path.size > MODEL_PATH_SHOWN ? "..." : "");
+    return share;
+}
+
+void model_apply_usage(struct model *model, const Cetcdpb__UsageResponse *response)
+{
+    enum { LEAST_PART = 20 }; /* smaller prefixes count for the one around them */
+    struct model_usage *usage = &model->usage;
+    struct arena *arena = arena_new();
+    size_t count;
+    *usage = (struct model_usage){.total = usage_of(response->total)};
+    const struct usage_share *shares =
+        usage_shares(response, usage_size(&usage->total) / LEAST_PART, arena, &count);
+    for (size_t i = 0; i < count && i < MODEL_SHARES; i++)
+        usage->prefixes[i] = share_of(shares[i].path, shares[i].is_rest, shares[i].usage);
+    if (response->n_keys > 0)
+        usage->key = share_of(message_bytes(response->keys[0]->path), false, usage_of(response->keys[0]));
+    arena_free(arena);
+}
+
 void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash)
 {
     struct model_member *member = model_member_by_serial(model, serial);

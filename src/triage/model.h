@@ -14,6 +14,7 @@
 #ifndef TRIAGE_MODEL_H
 #define TRIAGE_MODEL_H
 
+#include "api/usage.h"
 #include "base/buf.h"
 #include "triage/experience.h"
 #include "triage/ring.h"
@@ -22,6 +23,7 @@
 
 #include "conditions.pb-c.h"
 #include "rpc.pb-c.h"
+#include "usage.pb-c.h"
 
 enum {
     MODEL_MEMBERS_MAX = 64, /* one bit each in a uint64_t */
@@ -181,6 +183,20 @@ struct model_event {
 };
 
 /* One cause of trouble (findings.h). */
+enum { MODEL_SHARES = 3, MODEL_PATH_SHOWN = 72 };
+
+/* A prefix or a key, with what it takes. */
+struct model_share {
+    char name[MODEL_PATH_SHOWN + 32]; /* in ASCII; empty: none */
+    struct usage usage;
+};
+
+/* What fills the database. Only our members tell it, and they are asked only while space is a concern. */
+struct model_usage {
+    struct usage total;
+    struct model_share prefixes[MODEL_SHARES], key; /* the largest */
+};
+
 struct model_finding {
     const char *id; /* the rule's id, such as "member-down"; static */
     enum model_severity severity;
@@ -251,6 +267,7 @@ struct model {
     struct ring wall_history; /* the time of each refresh, in seconds since 1970 */
 
     struct traffic traffic;
+    struct model_usage usage;
     struct model_finding findings[MODEL_FINDINGS_MAX]; /* most severe first */
     size_t finding_count;
     struct model_episode episodes[MODEL_EPISODES_MAX]; /* unused ones have no times */
@@ -288,6 +305,7 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
 void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
                             int64_t now);
 void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure);
+void model_apply_usage(struct model *model, const Cetcdpb__UsageResponse *response);
 void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash);
 /* The result of a linearizable read at the member. failure.why is NULL if it succeeded. */
 void model_apply_read(struct model *model, uint64_t serial, struct model_failure failure, int64_t took,

@@ -153,6 +153,31 @@ static const char *while_defragmenting(const struct model *model)
     return "the members keep serving meanwhile";
 }
 
+static void show_share(struct model_finding *finding, const char *what, const struct model_share *share,
+                       const struct usage *total)
+{
+    triage_show(finding, "%s is in %s%s: %s now, %s of history",
+                units_percent((double)usage_size(&share->usage) / (double)usage_size(total)).text, what,
+                share->name, units_bytes((double)share->usage.bytes).text,
+                units_bytes((double)share->usage.history_bytes).text);
+}
+
+/* Names the prefixes that take a tenth or more, and a key that takes a quarter. */
+static void show_largest(const struct model *model, struct model_finding *finding)
+{
+    const struct model_usage *usage = &model->usage;
+    uint64_t total = usage_size(&usage->total);
+    if (total == 0) {
+        triage_show(finding, "etcdctl du shows which prefixes take the space");
+        return;
+    }
+    for (size_t i = 0; i < MODEL_SHARES; i++)
+        if (i == 0 || usage_size(&usage->prefixes[i].usage) > total / 10)
+            show_share(finding, "", &usage->prefixes[i], &usage->total);
+    if (usage_size(&usage->key.usage) > total / 4)
+        show_share(finding, "the key ", &usage->key, &usage->total);
+}
+
 /* Advises the step that frees space right now: defragment if there are free pages, else compact, else the
  * user must decide. */
 static void advise_space(struct triage *triage, struct model_finding *finding,
@@ -171,6 +196,7 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
     else
         triage_show(finding, "revisions since the last compaction: %s; keys: %s", units_count(kept).text,
                     units_count(model->keys).text);
+    show_largest(model, finding);
     SAY(finding, cause, "%s",
         kept > HISTORY_MANY * model->keys ? "old revisions that are never compacted"
         : has_history                     ? "old revisions, and maybe more data than the quota was sized for"
@@ -311,6 +337,7 @@ void rule_no_compaction(struct triage *triage)
                    "history is not compacted: %s revisions of %s keys fill %s of the quota",
                    units_count(kept).text, units_count(model->keys).text, units_percent(part).text);
     triage_show(finding, "the newest revision is %s", units_grouped(model->revision).text);
+    show_largest(model, finding);
     SAY(finding, cause, "--auto-compaction-retention is 0, and no client compacts");
     SAY(finding, advice,
         "compact now, and restart the members with --auto-compaction-retention=1h; otherwise history fills "

@@ -5,7 +5,7 @@ import pytest
 from diagnosis import MIB, comes, faults, first_is, goes, look, rules, run_next
 from harness.client import grpc, refusal
 from harness.load import Writer
-from harness.programs import installed
+from harness.programs import OURS, installed
 from harness.waiting import wait_for
 
 COMMITS_SOON = "--backend-batch-interval=10ms"
@@ -45,7 +45,7 @@ def test_quota_used_up(sandbox, release):
     member = sandbox.member(f"--quota-backend-bytes={quota}", COMMITS_SOON, release=release).start()
     while member.client.status_().dbSize < 0.8 * quota:
         grow(member.client, b"same")
-    first_is("quota-high", [member], health="DEGRADED")
+    first_is("quota-high", [member], health="DEGRADED", says="100% is in the key same" if release is OURS else "etcdctl du")
     use_up_quota(member.client, [b"same"] * 100)
     first_is("no-space", [member], health="CRITICAL")
     follow_the_advice(member)
@@ -57,6 +57,7 @@ def test_quota_full_of_data(sandbox, release):
     use_up_quota(member.client, [b"data/%d" % number for number in range(100)])
     member.client.compact(member.client.revision())
     first_is("no-space", [member], health="CRITICAL", says="the history is compacted")
+    first_is("no-space", [member], says="100% is in data/: " if release is OURS else "etcdctl du")
     member.client.delete(b"data/", range_end=b"data0")
     follow_the_advice(member)
 
