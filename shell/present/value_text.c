@@ -1,14 +1,6 @@
 #include "shell/present/value_text.h"
 
 #include "base/text.h"
-#include "value/value.h"
-
-void value_format(struct bytes value, int columns, struct buf *out)
-{
-    struct value *decoded = value_decode(BYTES_EMPTY, value, 0, &(const struct value_options){0});
-    value_write(decoded, columns, out);
-    value_free(decoded);
-}
 
 void value_format_line(struct bytes value, struct buf *out)
 {

@@ -5,8 +5,6 @@
 
 #include "base/buf.h"
 
-/* Appends what value_write makes of it. */
-void value_format(struct bytes value, int columns, struct buf *out);
 /* Writes the value on one line: as plain text if it fits a prompt, otherwise quoted as in Go. */
 void value_format_line(struct bytes value, struct buf *out);
 /* Reads the result of value_format_line after the user has edited it. A text that begins with '"' is a Go

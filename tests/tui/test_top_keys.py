@@ -37,7 +37,7 @@ def stored(server):
 @pytest.mark.quick
 def test_the_tree_opens_and_shows_values(browse):
     top = browse()
-    top.wait(like("▸ /app/ +2 │"), "/日本/", "plain")
+    top.wait(like("▸ /app/ +45B +2 │"), "/日本/", "plain")
     for opening, closing in (ENTER, ENTER), (RIGHT, LEFT):
         select(top, "/app/").send(opening).wait("▾ /app/", "config", "name")
         top.send(closing).wait("▸ /app/", absent="config")

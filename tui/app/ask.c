@@ -228,12 +228,13 @@ static void on_call(void *context, struct client_reply *reply)
 static void ask_call(struct asker *asker, const struct key_request *request)
 {
     const struct model_member *member = model_member_by_serial(asker->model, request->member);
-    if (member == NULL) return;
+    enum { LONG_CALL_SECONDS = 120 };
+    if (member == NULL && request->member != 0) return;
     struct inquiry *inquiry = inquiry_new(asker);
-    struct client_call_options options = within(COLLECT_TIMEOUT_SECONDS);
+    struct client_call_options options = within(member != NULL ? COLLECT_TIMEOUT_SECONDS : LONG_CALL_SECONDS);
     inquiry->id = request->id;
     inquiry->member = request->member;
-    options.endpoint = member->endpoint;
+    options.endpoint = member != NULL ? member->endpoint : NULL;
     client_call(asker->client, (enum client_rpc)request->method, request->message, &options, on_call,
                 inquiry);
 }

@@ -18,9 +18,9 @@ enum key_request_kind {
     KEY_REQUEST_LEASE,   /* the remaining time of the lease `lease`, and its keys */
     KEY_REQUEST_METRICS, /* the metrics page of the member `member` */
     KEY_REQUEST_RAFT,    /* its variables, which include the state of raft */
-    KEY_REQUEST_CALL,    /* any call of `method` with `message`, at the member `member` */
-    KEY_REQUEST_AUTH,    /* whether authentication is enabled */
-    KEY_REQUEST_USERS,   /* the names of all users */
+    KEY_REQUEST_CALL,  /* any call of `method` with `message` at `member`; 0: at any, and it may take long */
+    KEY_REQUEST_AUTH,  /* whether authentication is enabled */
+    KEY_REQUEST_USERS, /* the names of all users */
     KEY_REQUEST_ROLES,
     KEY_REQUEST_USER, /* the role named `key` */
     KEY_REQUEST_ROLE,

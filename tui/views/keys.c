@@ -5,6 +5,7 @@
 #include "tui/data/key_detail.h"
 #include "tui/data/keyspace.h"
 #include "tui/data/value_lines.h"
+#include "tui/views/sizes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,6 +14,8 @@ enum {
     KEYS_HEADER = 2,
     BOTH_PANES_WIDTH = 60, /* narrower terminals show one pane at a time */
     COUNT_WIDTH = 6,
+    SIZES_KEYS_MAX = 200 * 1000, /* more keys are summed up only when the user asks for it */
+    SIZES_REST = 20,             /* times as long as the sums took, before they are asked for again */
     PATH_SHOWN = 120,
     MARKED_MAX = DELETION_RANGES_MAX,
     WANTED_ROUNDS_MAX = 30, /* pages */
@@ -29,7 +32,8 @@ struct keys_view {
     bool focus_value, with_history;
     struct value_options values; /* as the user has started the program, but for the managed fields */
     const char *arrow;
-    struct buf revealed;                  /* the key whose Secret is shown, as long as it stays selected */
+    struct buf revealed; /* the key whose Secret is shown, as long as it stays selected */
+    bool wants_sizes;
     bool has_moved;                       /* since the last page was loaded */
     int tree_width, value_x, value_width; /* a width of 0: the pane is hidden */
     /* The key and value that a question refers to. */
@@ -65,6 +69,23 @@ static struct key_node *selected_node(const struct keys_view *keys)
 {
     const struct key_row *row = selected_row(keys);
     return row == NULL || row->kind != KEY_ROW_NODE ? NULL : row->node;
+}
+
+static struct key_sizes *sizes_of(const struct keys_view *keys)
+{
+    return view_sizes_data(app_view(keys->app, &view_sizes));
+}
+
+/* Waits until the keys are counted, and until the member has had a rest. */
+static void ask_for_sizes(struct keys_view *keys, int64_t now)
+{
+    const struct key_node *root = keyspace_root(keys->keyspace);
+    struct key_sizes *sizes = sizes_of(keys);
+    if (!keys->wants_sizes || root->count < 0 || root->count > SIZES_KEYS_MAX || sizes->is_wanted) return;
+    if (key_sizes_cover(sizes, key_node_path(root)) && now - sizes->answered < SIZES_REST * sizes->took)
+        return;
+    key_sizes_want(sizes, key_node_path(root), false, now);
+    keys->wants_sizes = false;
 }
 
 /* Keeps the selection on its row while rows above it appear and disappear. */
@@ -114,6 +135,7 @@ static struct value_options value_options_of(const struct keys_view *keys)
 static void set_root(struct keys_view *keys, struct bytes prefix)
 {
     keyspace_set_root(keys->keyspace, prefix);
+    keys->wants_sizes = true;
     keys->rows.selected = keys->rows.top = 0;
     keys->focus_value = false;
 }
@@ -207,6 +229,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
     if (keyspace_set_visible(keys->keyspace, keys->rows.top, visible, keys->has_moved))
         keys->has_moved = false;
     follow_selection(keys);
+    ask_for_sizes(keys, model->now);
     const struct value_look look = {keys->with_history, keys->value_width, value_options_of(keys),
                                     keys->arrow};
     value_lines_make(&keys->lines, &keys->detail, &look);
@@ -252,35 +275,42 @@ static void shown_name(struct bytes name, struct buf *out)
         value_format_line(name, out);
 }
 
-static void draw_node(const struct key_node *node, struct canvas *canvas, int x, int y, int width)
+static void draw_node(const struct key_node *node, const struct key_sizes *sizes, struct canvas *canvas,
+                      int x, int y, int width)
 {
     const struct glyphs *glyphs = canvas->glyphs;
-    int room = width - COUNT_WIDTH - 3;
+    const struct size_row *size = key_sizes_find(sizes, key_node_path(node), node->is_directory);
+    int size_x = width - 2 * COUNT_WIDTH - 1;
+    int room = size != NULL ? size_x - 2 : node->is_directory ? width - COUNT_WIDTH - 3 : width - 3;
     if (node->is_directory)
         canvas_text(canvas, x, y, STYLE_BORDER, node->is_open ? glyphs->opened : glyphs->closed);
     struct buf name = {0};
     shown_name(key_node_name(node), &name);
     if (node->is_marked) canvas_text(canvas, x + 1, y, STYLE_WARNING, glyphs->mark);
-    canvas_put(canvas, x + 2, y, (node->is_directory ? room : width - 3) - x,
+    canvas_put(canvas, x + 2, y, room - x,
                node->is_marked      ? STYLE_WARNING
                : node->is_directory ? STYLE_ACCENT
                                     : STYLE_NORMAL,
                buf_bytes(&name));
     buf_deinit(&name);
+    if (size != NULL)
+        canvas_right(canvas, size_x, y, COUNT_WIDTH, STYLE_NORMAL,
+                     units_bytes((double)usage_size(&size->usage)).text);
     if (!node->is_directory) return;
     const char *count = node->count >= 0 ? units_count((double)node->count).text : "?";
     canvas_right(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH, STYLE_DIM, count);
     canvas_live(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH);
 }
 
-static void draw_row(const struct key_row *row, struct canvas *canvas, int y, int width)
+static void draw_row(const struct key_row *row, const struct key_sizes *sizes, struct canvas *canvas, int y,
+                     int width)
 {
-    int most = width - COUNT_WIDTH - 12;
+    int most = width - 2 * COUNT_WIDTH - 12;
     int x = 2 + 2 * (int)row->depth;
     if (x > most) x = most < 2 ? 2 : most; /* keeps deep rows readable */
     switch (row->kind) {
     case KEY_ROW_NODE:
-        draw_node(row->node, canvas, x, y, width);
+        draw_node(row->node, sizes, canvas, x, y, width);
         break;
     case KEY_ROW_MORE:
         canvas_put(canvas, x + 2, y, width - x - 3, STYLE_DIM,
@@ -300,7 +330,8 @@ static void draw_tree(const struct keys_view *keys, struct canvas *canvas)
     for (size_t i = 0; i < keys->rows.height && keys->rows.top + i < count; i++) {
         int y = KEYS_HEADER + (int)i;
         bool is_selected = keys->rows.top + i == keys->rows.selected;
-        draw_row(keyspace_row(keys->keyspace, keys->rows.top + i), canvas, y, keys->tree_width);
+        draw_row(keyspace_row(keys->keyspace, keys->rows.top + i), sizes_of(keys), canvas, y,
+                 keys->tree_width);
         if (!is_selected) continue;
         canvas_text(canvas, 0, y, STYLE_NORMAL, canvas->glyphs->cursor);
         if (!keys->focus_value) canvas_restyle(canvas, 0, y, keys->tree_width, STYLE_SELECTED);
@@ -347,6 +378,8 @@ static void draw_directory(const struct keys_view *keys, struct canvas *canvas)
     canvas_put(canvas, x, y + 2, width, STYLE_DIM,
                bytes_from_string(node->is_open ? "Enter closes, o looks at it alone"
                                                : "Enter opens, o looks at it alone"));
+    view_sizes_draw_directory(sizes_of(keys), key_node_path(node), canvas, x, y + 4, width,
+                              canvas->height - y - 5);
 }
 
 static void draw_value(const struct keys_view *keys, struct canvas *canvas)
@@ -466,6 +499,15 @@ static void run_reveal(struct view *view, struct app *app)
         app_message(app, MODEL_NOTE, "nothing is masked here");
 }
 
+static void run_sizes(struct view *view, struct app *app)
+{
+    const struct key_node *node = selected_node(keys_of(view));
+    if (node == NULL || !node->is_open)
+        node = node != NULL ? node->parent : keyspace_root(keys_of(view)->keyspace);
+    view_sizes_show(app_view(app, &view_sizes), app, key_node_path(node));
+    app_open(app, &view_sizes);
+}
+
 static void run_fold(struct view *view, struct app *app)
 {
     bool *shows = &keys_of(view)->values.shows_managed_fields;
@@ -491,6 +533,7 @@ static void run_reload(struct view *view, struct app *app)
     struct keys_view *keys = keys_of(view);
     struct kept_row kept = keep_row(keys);
     keyspace_reload(keys->keyspace);
+    keys->wants_sizes = true;
     restore_row(keys, &kept);
     key_detail_refresh(&keys->detail);
 }
@@ -594,7 +637,7 @@ static void run_edit(struct view *view, struct app *app)
         return;
     }
     if (keys->lines.is_masked) {
-        app_message(app, MODEL_NOTE, "editing would show the Secret: R reveals it first");
+        app_message(app, MODEL_NOTE, "editing would show the Secret: V reveals it first");
         return;
     }
     struct buf line = {0};
@@ -730,8 +773,8 @@ static const char *hint(const struct view *view, const struct model *model, cons
 }
 
 static const struct binding bindings[] = {
-    {{'R'},
-     "R",
+    {{'V'},
+     "V",
      "reveal",
      "show the values of this Secret, until another key is selected",
      BINDING_BOTTOM,
@@ -768,6 +811,12 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM | BINDING_CHANGES,
      run_transaction},
     {{' ', INPUT_INSERT}, "Space", "mark", "mark it, for x and T", BINDING_BOTTOM, run_mark},
+    {{'U'},
+     "U",
+     "sizes",
+     "list this level by size, with history and growth, as ncdu does",
+     BINDING_BOTTOM,
+     run_sizes},
     {{INPUT_TAB}, "Tab", "next", "go between the tree and the value", BINDING_BOTTOM, run_pane},
     {{'o'},
      "o",

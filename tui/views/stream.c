@@ -2,11 +2,12 @@
  * for. */
 #include "tui/data/stream.h"
 #include "accounting/summary.h"
-#include "shell/present/value_text.h"
+#include "shell/present/difference.h"
 #include "triage/units.h"
 #include "tui/app/app.h"
 #include "tui/data/diff.h"
 #include "tui/data/poll.h"
+#include "tui/data/value_lines.h"
 #include "tui/screen/table.h"
 
 #include <inttypes.h>
@@ -46,8 +47,12 @@ struct stream_view {
     struct stream_list *streams;
     struct pane panes[PANES_MAX];
     size_t pane_count, focus;
-    size_t detail;       /* number of rows */
-    struct poll authors; /* of the visible events */
+    const char *arrow;
+    /* The event whose Secret is shown, as long as it stays selected; NULL: none. */
+    const struct stream_event *revealed;
+    int64_t revealed_revision; /* tells it from a later event in the same place */
+    size_t detail;             /* number of rows */
+    struct poll authors;       /* of the visible events */
     Cetcdpb__AuthorsRequest authors_request;
     int64_t revisions[AUTHORS_ASKED_MAX];
 };
@@ -66,6 +71,13 @@ static const struct stream_event *selected_event(const struct pane *pane)
 {
     return pane == NULL || pane->count == 0 ? NULL
                                             : stream_at(pane->stream, pane->shown[pane->rows.selected]);
+}
+
+static struct value_options value_options_of(const struct stream_view *own, const struct pane *pane)
+{
+    struct value_options options = pane->stream->values;
+    options.shows_secrets |= own->revealed != NULL && own->revealed == selected_event(pane);
+    return options;
 }
 
 /* ---- Layout ---- */
@@ -135,7 +147,13 @@ static void layout(struct view *view, const struct model *model, int width, int 
         pane->x = (int)i * width / (int)own->pane_count;
         pane->width = (int)(i + 1) * width / (int)own->pane_count - pane->x - (i + 1 < own->pane_count);
         choose_events(pane, own->view.filter, events);
+        for (size_t row = pane->rows.top; row < pane->count && row < pane->rows.top + pane->rows.height;
+             row++)
+            stream_summarize(pane->stream, pane->shown[row], own->arrow);
     }
+    const struct stream_event *selected = selected_event(focused(own));
+    if (selected == NULL || selected != own->revealed || selected->revision != own->revealed_revision)
+        own->revealed = NULL;
     note_visible_revisions(own);
 }
 
@@ -215,6 +233,8 @@ static void draw_value(struct canvas *canvas, int x, int y, int width, const str
     if (event->kind == STREAM_GAP)
         canvas_put(canvas, x, y, width, STYLE_WARNING,
                    BYTES_LITERAL("what came before was compacted and cannot be read"));
+    else if (event->summary.size > 0)
+        canvas_put(canvas, x, y, width, is_put ? STYLE_NORMAL : STYLE_DIM, buf_bytes(&event->summary));
     else if (!is_put)
         canvas_put(canvas, x, y, width, STYLE_DIM, buf_bytes(&event->before));
     else if (event->has_before && !bytes_equal(buf_bytes(&event->before), buf_bytes(&event->value)))
@@ -303,13 +323,21 @@ static void draw_pane_header(const struct stream_view *own, const struct pane *p
 
 /* ---- The selected event ---- */
 
-static void format_sides(const struct stream_event *event, int width, struct buf *out)
+static void format_sides(const struct stream_event *event, const struct value_options *options,
+                         const char *arrow, int width, struct buf *out)
 {
+    struct bytes key = buf_bytes(&event->key), old = buf_bytes(&event->before),
+                 new = buf_bytes(&event->value);
     struct buf before = {0}, after = {0};
-    if (event->has_before) value_format(buf_bytes(&event->before), width, &before);
-    bool is_put = event->kind == STREAM_CREATED || event->kind == STREAM_CHANGED;
-    if (is_put) value_format(buf_bytes(&event->value), width, &after);
+    if (event->summary.size > 0 && old.size > 0 && new.size > 0)
+        difference_values(out, key, old, new, options, arrow);
+    if (out->size > 0) return;
+    struct value *sides[] = {value_decode(key, old, 0, options), value_decode(key, new, 0, options)};
+    value_write(sides[0], width, &before);
+    value_write(sides[1], width, &after);
     diff_lines(buf_bytes(&before), buf_bytes(&after), 2, out);
+    value_free(sides[0]);
+    value_free(sides[1]);
     buf_deinit(&before);
     buf_deinit(&after);
 }
@@ -332,12 +360,13 @@ static void draw_detail(const struct stream_view *own, const struct pane *pane, 
         size += snprintf(text + size, sizeof(text) - (size_t)size, ", which has ended");
     if (event->kind == STREAM_GONE)
         size += snprintf(text + size, sizeof(text) - (size_t)size, "  deleted or expired");
-    if (event->value_size > STREAM_VALUE_MAX || event->before_size > STREAM_VALUE_MAX)
+    if (event->value_size > event->value.size || event->before_size > event->before.size)
         snprintf(text + size, sizeof(text) - (size_t)size, "  (the beginning of the value)");
     int used = canvas_put(canvas, x, y, width, STYLE_DIM, bytes_from_string(text));
     draw_author(own, canvas, x + used, y++, width - used, "  by ", event);
     struct buf lines = {0};
-    format_sides(event, width, &lines);
+    const struct value_options options = value_options_of(own, pane);
+    format_sides(event, &options, own->arrow, width, &lines);
     struct bytes left = buf_bytes(&lines);
     while (left.size > 0 && y < end) {
         const uint8_t *stop = memchr(left.data, '\n', left.size);
@@ -448,7 +477,22 @@ static void run_copy(struct view *view, struct app *app)
 {
     const struct stream_event *event = selected_event(focused(view_of(view)));
     if (event == NULL) return;
-    app_copy(app, buf_bytes(&event->value), "the value, %zu bytes", event->value.size);
+    const struct value_options options = value_options_of(view_of(view), focused(view_of(view)));
+    struct buf text = {0};
+    const char *name =
+        value_lines_copy(buf_bytes(&event->key), buf_bytes(&event->value), event->revision, &options, &text);
+    app_copy(app, buf_bytes(&text), "%s, %zu bytes", name, text.size);
+    buf_deinit(&text);
+}
+
+static void run_reveal(struct view *view, struct app *app)
+{
+    struct stream_view *own = view_of(view);
+    (void)app;
+    own->revealed = own->revealed == NULL ? selected_event(focused(own)) : NULL;
+    if (own->revealed == NULL) return;
+    own->revealed_revision = own->revealed->revision;
+    focused(own)->stream->window.holds = true;
 }
 
 static void run_save(struct view *view, struct app *app)
@@ -493,6 +537,12 @@ static const struct binding bindings[] = {
      run_save},
     {{INPUT_TAB}, "Tab", "next", "the next stream", BINDING_BOTTOM, run_next},
     {{'x', INPUT_DELETE}, "x Del", "end", "end this stream", BINDING_BOTTOM, run_end},
+    {{'V'},
+     "V",
+     "reveal",
+     "show the values of this event's Secret, until another one is selected",
+     0,
+     run_reveal},
     {{'y'}, "y", "copy", "copy the event's value", 0, run_copy},
     VIEW_SIBLINGS,
     {{INPUT_LEFT}, "Left", "back", "back to the view before", 0, view_leave},
@@ -566,6 +616,7 @@ static void answer(struct view *view, const struct key_answer *answer)
 static void init(struct view *view, struct app *app)
 {
     view_of(view)->streams = app_streams(app);
+    view_of(view)->arrow = app_glyphs(app)->arrow;
 }
 
 static void tick(struct view *view, struct app *app)

@@ -1,0 +1,80 @@
+"""etcdtop: what values say, and what fills the database."""
+import json
+
+import pytest
+from harness.kubernetes import ENCRYPTION, STORED, deployment, secret, tells
+from harness.programs import ETCD35, OURS
+from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE, LEFT, UP, like
+
+WEB, DB = b"/registry/deployments/shop/web", b"/registry/secrets/shop/db"
+
+
+def open_key(top, key):
+    top.wait("HEALTHY")
+    return top.send("K", "o", CLEAR, key.decode().rpartition("/")[0] + "/", ENTER)
+
+
+def test_an_object_is_yaml_and_its_history_names_fields(etcdtop, server):
+    for replicas in 3, 4, 5:
+        server.client.put(WEB, deployment(replicas))
+    top = open_key(etcdtop(width=120, height=40), WEB)
+    top.wait("Deployment apps/v1 shop/web", "  replicas: 5", "# managedFields folded: kubectl")
+    top.send("F").wait("- manager: kubectl", absent="managedFields folded")
+    top.send("h").wait(like(r"version 3.*\n.*spec.replicas 4 → 5.*\n.*version 2.*\n.*spec.replicas 3 → 4"))
+
+
+def test_a_secret_is_neither_shown_nor_copied_until_it_is_revealed(etcdtop, server):
+    server.client.fill([(DB, secret()), (DB + b"2", secret("another"))])
+    top = open_key(etcdtop(width=120, height=40), DB)
+    top.wait("password: (masked, 15 bytes)", "V reveal")
+    top.send("y").wait("copied the masked value")
+    assert not tells(top.clipboard().decode())
+    top.send("e").wait("V reveals it first")
+    top.send("T").wait('mod("/registry/secrets/shop/db")', absent="put /registry")
+    assert not tells(top.raw.decode())
+    top.send(ESCAPE).wait("V reveal")
+    top.send("V", "y").wait("copied the decoded value")
+    assert tells(top.text())
+    assert tells(top.clipboard().decode())
+    top.send(DOWN).wait("(masked, 7 bytes)")
+    top.send(UP).wait("(masked, 15 bytes)")
+
+
+def test_a_stream_shows_changed_fields_and_saves_no_secret(etcdtop, server, sandbox):
+    top = etcdtop(width=110, height=40)
+    top.wait("HEALTHY")
+    first = server.client.put(WEB, deployment()).header.revision
+    server.client.put(WEB, deployment(5, generation=2))
+    server.client.put(DB, secret(padding=20000))
+    top.send(f":watch --prefix /registry/ --rev={first}", ENTER).wait(like(r"PUT .*web +spec.replicas 3 → 5"), "Secret v1 shop/db")
+    top.send("f", CLEAR, str(sandbox.path("events")), ENTER).wait("saved to")
+    server.client.put(DB, secret("hunter2-made-up!", padding=20000))
+    top.wait("data.password (masked, 15 bytes) → (masked, 16 bytes)")
+    top.send("y").wait("copied the masked value")
+    saved = sandbox.path("events").read_text()
+    assert not tells(saved + top.raw.decode() + top.clipboard().decode())
+    assert json.loads(saved.splitlines()[-1])["value_masked"]["data"]["password"] == "(masked, 16 bytes)"
+    top.send("V").until("the Secret is shown", lambda: tells(top.text()))
+
+
+def test_encrypted_values_open_with_the_configuration(etcdtop, server, sandbox):
+    key = "/registry/configmaps/t/small"
+    server.client.put(key.encode(), STORED[key][0])
+    sandbox.path("keys").write_text(ENCRYPTION)
+    open_key(etcdtop(width=120), key.encode()).wait("encrypted with aesgcm, key gcm")
+    open_key(etcdtop("--encryption-config", sandbox.path("keys"), width=120), key.encode()).wait("decrypted with aesgcm", "  a: b")
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_sizes_lead_to_the_largest_key(etcdtop, sandbox, release):
+    member = sandbox.member(release=release).start()
+    member.client.fill([*((b"/a/%d" % i, b"x") for i in range(40)), (b"/z/small", b""), *[(b"/z/deep/large", bytes(10227))] * 3])
+    top = etcdtop(on=member.address, width=100)
+    top.wait("HEALTHY")
+    total = "30K" if release is OURS else "10K"
+    top.send("K").wait(like(f"/z/ +{total}\\S* +2 │") if release is OURS else "U sums up")
+    top.send("U").wait(like(rf"▸ +{total}.* 10K\S* +{'20K' if release is OURS else '[?]'}.* 2 /z/\n.* 40 /a/"))
+    top.send(DOWN, ENTER).wait("sizes  /a/")
+    top.send(LEFT).wait(like("▸.* /a/"))
+    top.send("B").wait(like("▸.* /z/deep/large"))
+    top.send(ENTER).wait("│ /z/deep/large", "binary 10")

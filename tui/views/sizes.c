@@ -1,0 +1,419 @@
+/* What fills the database, one directory at a time and the largest first, as ncdu shows a disk. The keys view
+ * opens it, and shows its numbers, too. */
+#include "tui/views/sizes.h"
+#include "base/memory.h"
+#include "shell/present/value_text.h"
+#include "tui/app/sheet.h"
+#include "tui/screen/bar.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { SIZE_COLUMN = 6, BAR_COLUMN = 10 };
+
+enum column {
+    COLUMN_TOTAL,
+    COLUMN_SHARE,
+    COLUMN_NOW,
+    COLUMN_HISTORY,
+    COLUMN_GROWTH,
+    COLUMN_KEYS,
+    COLUMN_NAME,
+    COLUMNS
+};
+
+static const struct table_column columns[COLUMNS] = {
+    [COLUMN_TOTAL] = {"TOTAL", 7, 0, TABLE_RIGHT, 0},   [COLUMN_SHARE] = {"SHARE", 15, 0, TABLE_LEFT, 2},
+    [COLUMN_NOW] = {"NOW", 7, 0, TABLE_RIGHT, 1},       [COLUMN_HISTORY] = {"HISTORY", 8, 0, TABLE_RIGHT, 1},
+    [COLUMN_GROWTH] = {"GROWTH", 7, 0, TABLE_RIGHT, 3}, [COLUMN_KEYS] = {"KEYS", 6, 0, TABLE_RIGHT, 1},
+    [COLUMN_NAME] = {"NAME", 20, 1000, TABLE_LEFT, 0},
+};
+
+struct sizes_view {
+    struct sheet sheet;
+    struct key_sizes sizes;
+    struct buf path; /* of the directory that is shown */
+    struct buf left; /* the directory to select, because the user has just left it */
+    enum key_sizes_listing listing;
+    /* Made by layout. */
+    const struct size_row *directory; /* NULL: the last result lacks it */
+    const struct size_row **rows;
+    size_t count;
+    struct usage rest;
+};
+
+static struct sizes_view *own_of(struct view *view)
+{
+    return (struct sizes_view *)view;
+}
+
+struct key_sizes *view_sizes_data(struct view *view)
+{
+    return &own_of(view)->sizes;
+}
+
+/* ---- Numbers ---- */
+
+static struct unit_text growth_text(const struct usage *usage)
+{
+    struct unit_text text;
+    int64_t growth = usage_growth(usage);
+    snprintf(text.text, sizeof(text.text), "%s%.12s",
+             growth > 0   ? "+"
+             : growth < 0 ? "-"
+                          : "",
+             units_bytes(fabs((double)growth)).text);
+    return text;
+}
+
+static struct bytes name_in(const struct size_row *directory, const struct size_row *row)
+{
+    return bytes_of(row->path.data + directory->path.size, row->path.size - directory->path.size);
+}
+
+static void draw_name(struct canvas *canvas, int x, int y, int width, const struct size_row *directory,
+                      const struct size_row *row)
+{
+    struct buf text = {0};
+    value_format_line(name_in(directory, row), &text);
+    if (text.size == 0) buf_append_string(&text, "(the prefix itself)");
+    if (row->usage.keys == 0) buf_append_string(&text, " (deleted)");
+    canvas_put(canvas, x, y, width,
+               row->usage.keys == 0 ? STYLE_DIM
+               : row->is_directory  ? STYLE_ACCENT
+                                    : STYLE_NORMAL,
+               buf_bytes(&text));
+    buf_deinit(&text);
+}
+
+static double share_of(const struct usage *part, const struct usage *whole)
+{
+    return usage_size(whole) == 0 ? 0 : (double)usage_size(part) / (double)usage_size(whole);
+}
+
+/* ---- Within the keys view ---- */
+
+static int draw_largest(const struct key_sizes *sizes, const struct size_row *directory,
+                        enum key_sizes_listing listing, struct canvas *canvas, int x, int y, int width,
+                        int rows_max)
+{
+    size_t count;
+    struct usage rest;
+    const struct size_row **rows = key_sizes_list(sizes, directory, listing, &count, &rest);
+    int name_x = x + SIZE_COLUMN + BAR_COLUMN + 2;
+    if (count > 0 && rows_max > 0)
+        canvas_put(canvas, x, ++y, width, STYLE_TITLE,
+                   bytes_from_string(listing == KEY_SIZES_KEYS ? "largest keys" : "largest in it"));
+    for (size_t i = 0; i < count && (int)i < rows_max; i++) {
+        canvas_right(canvas, x, ++y, SIZE_COLUMN, STYLE_NORMAL,
+                     units_bytes((double)usage_size(&rows[i]->usage)).text);
+        bar_draw(canvas, x + SIZE_COLUMN + 1, y, BAR_COLUMN, STYLE_ACCENT,
+                 share_of(&rows[i]->usage, &directory->usage));
+        draw_name(canvas, name_x, y, x + width - name_x, directory, rows[i]);
+    }
+    free(rows);
+    return y + 1;
+}
+
+void view_sizes_draw_directory(const struct key_sizes *sizes, struct bytes path, struct canvas *canvas, int x,
+                               int y, int width, int height)
+{
+    const struct size_row *directory = key_sizes_find(sizes, path, true);
+    struct buf text = {0};
+    if (directory == NULL)
+        buf_append_string(&text, "U sums up what they take");
+    else
+        buf_printf(&text, "%s now", units_bytes((double)directory->usage.bytes).text);
+    if (directory != NULL && sizes->since != 0)
+        buf_printf(&text, ", %s history, %s growth", units_bytes((double)directory->usage.history_bytes).text,
+                   growth_text(&directory->usage).text);
+    canvas_put(canvas, x, y++, width, directory == NULL ? STYLE_DIM : STYLE_NORMAL, buf_bytes(&text));
+    buf_deinit(&text);
+    if (directory == NULL) return;
+    int rows = (height - 1) / 2 - 2;
+    bool has_directories = false;
+    for (const struct size_row *row = directory + 1;
+         row < sizes->rows + sizes->count && bytes_starts_with(row->path, path); row++)
+        has_directories |= row->is_directory;
+    if (has_directories) y = draw_largest(sizes, directory, KEY_SIZES_CHILDREN, canvas, x, y, width, rows);
+    draw_largest(sizes, directory, KEY_SIZES_KEYS, canvas, x, y, width, has_directories ? rows : height - 3);
+}
+
+/* ---- The page ---- */
+
+static struct sheet_value sort_value(const void *context, size_t item, size_t column)
+{
+    const struct sizes_view *own = context;
+    const struct usage *usage = &own->rows[item]->usage;
+    const double numbers[COLUMNS] = {(double)usage_size(usage),
+                                     (double)usage_size(usage),
+                                     (double)usage->bytes,
+                                     (double)usage->history_bytes,
+                                     (double)usage_growth(usage),
+                                     (double)usage->keys,
+                                     NAN};
+    struct sheet_value value = {.number = numbers[column]};
+    struct bytes name = name_in(own->directory, own->rows[item]);
+    if (column == COLUMN_NAME)
+        snprintf(value.text, sizeof(value.text), "%.*s", (int)name.size, (const char *)name.data);
+    return value;
+}
+
+static bool passes(const struct sizes_view *own, const struct size_row *row)
+{
+    struct bytes name = name_in(own->directory, row);
+    const char *filter = own->sheet.view.filter;
+    return filter[0] == 0 || memmem(name.data, name.size, filter, strlen(filter)) != NULL;
+}
+
+static void list_rows(struct sizes_view *own)
+{
+    free(own->rows);
+    own->rows = NULL;
+    own->count = 0;
+    own->directory = key_sizes_find(&own->sizes, buf_bytes(&own->path), true);
+    if (own->directory == NULL) return;
+    size_t all;
+    const struct size_row **rows = own->rows =
+        key_sizes_list(&own->sizes, own->directory, own->listing, &all, &own->rest);
+    size_t *order = mem_zalloc(all + 1, sizeof(*order));
+    sheet_order(&own->sheet, order, all, sort_value, own);
+    own->rows = mem_zalloc(all + 1, sizeof(const struct size_row *));
+    for (size_t i = 0; i < all; i++)
+        if (passes(own, rows[order[i]])) own->rows[own->count++] = rows[order[i]];
+    free(order);
+    free(rows);
+}
+
+static void layout(struct view *view, const struct model *model, int width, int height)
+{
+    struct sizes_view *own = own_of(view);
+    list_rows(own);
+    for (size_t i = 0; i < own->count; i++)
+        if (own->rows[i]->is_directory && bytes_equal(own->rows[i]->path, buf_bytes(&own->left)))
+            own->sheet.selected = i;
+    if (own->directory != NULL) buf_clear(&own->left);
+    sheet_layout(view, model, width, height);
+}
+
+/* `row` is NULL for the rest. */
+static void draw_row(const struct sizes_view *own, struct canvas *canvas, const struct table_layout *table,
+                     int y, const struct size_row *row)
+{
+    const struct usage *usage = row != NULL ? &row->usage : &own->rest;
+    const struct unit_text unknown = {"?"};
+    double share = share_of(usage, &own->directory->usage);
+    const struct unit_text cells[COLUMNS] = {
+        [COLUMN_TOTAL] = units_bytes((double)usage_size(usage)),
+        [COLUMN_NOW] = units_bytes((double)usage->bytes),
+        [COLUMN_HISTORY] = own->sizes.since != 0 ? units_bytes((double)usage->history_bytes) : unknown,
+        [COLUMN_GROWTH] = own->sizes.since != 0 ? growth_text(usage) : unknown,
+        [COLUMN_KEYS] = units_count((double)usage->keys),
+    };
+    for (size_t place = 0; place < table->count; place++) {
+        size_t column = table->shown[place].column;
+        int x = table->shown[place].x, width = table->shown[place].width;
+        if (column == COLUMN_SHARE) {
+            bar_draw(canvas, x, y, BAR_COLUMN, STYLE_ACCENT, share);
+            canvas_right(canvas, x + BAR_COLUMN, y, width - BAR_COLUMN, STYLE_DIM, units_percent(share).text);
+        } else if (column == COLUMN_NAME && row != NULL) {
+            draw_name(canvas, x, y, width, own->directory, row);
+        } else {
+            table_draw_cell(canvas, table, columns, place, y, row != NULL ? STYLE_NORMAL : STYLE_DIM,
+                            column == COLUMN_NAME ? "(smaller ones)" : cells[column].text);
+        }
+    }
+}
+
+static void write_state(const struct key_sizes *sizes, struct page *page)
+{
+    uint64_t done = sizes->keys_read, total = sizes->keys_in_all;
+    if (sizes->failure != NULL) page_note(page, STYLE_BAD, "the sizes cannot be read: %s", sizes->failure);
+    if (sizes->is_wanted && sizes->pages == NULL) page_note(page, STYLE_DIM, "summing up");
+    if (sizes->pages == NULL) return;
+    page_note(page, STYLE_WARNING, "an original etcd has to send all values: %s of %s keys",
+              units_grouped((int64_t)done).text, units_grouped((int64_t)total).text);
+    int y = page_line(page);
+    if (y >= 0)
+        bar_draw(page->canvas, 2, y, page->width / 2, STYLE_ACCENT,
+                 total == 0 ? 0 : (double)done / (double)total);
+}
+
+static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
+{
+    const struct sizes_view *own = (const struct sizes_view *)sheet;
+    struct table_layout table;
+    write_state(&own->sizes, page);
+    if (own->directory == NULL) return;
+    const struct unit_text age =
+        units_age(model->now > own->sizes.answered ? model->now - own->sizes.answered : 0);
+    if (own->sizes.since != 0)
+        page_note(page, STYLE_DIM, "at rev %s, %s ago; growth since rev %s",
+                  units_grouped(own->sizes.revision).text, age.text, units_grouped(own->sizes.since).text);
+    else
+        page_note(page, STYLE_DIM, "at rev %s, %s ago; an original etcd does not tell its history",
+                  units_grouped(own->sizes.revision).text, age.text);
+    page_own_table(page, sheet, &table);
+    for (size_t i = 0; i < own->count; i++) {
+        int y = page_row(page, NULL);
+        if (y >= 0) draw_row(own, page->canvas, &table, y, own->rows[i]);
+    }
+    int y = usage_size(&own->rest) > 0 ? page_line(page) : -1;
+    if (y >= 0) draw_row(own, page->canvas, &table, y, NULL);
+    if (usage_size(&own->directory->usage) == 0) page_note(page, STYLE_DIM, "no keys");
+}
+
+static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
+{
+    const struct sizes_view *own = (const struct sizes_view *)sheet;
+    (void)model;
+    if (own->path.size == 0) buf_append_string(out, "all");
+    value_format_line(buf_bytes(&own->path), out);
+    if (own->directory != NULL)
+        buf_printf(out, "  %s", units_bytes((double)usage_size(&own->directory->usage)).text);
+    if (own->listing == KEY_SIZES_KEYS) buf_append_string(out, "  largest keys");
+}
+
+/* ---- Keys ---- */
+
+static void run_reload(struct view *view, struct app *app)
+{
+    struct sizes_view *own = own_of(view);
+    key_sizes_want(&own->sizes, buf_bytes(&own->path), true, app_model(app)->now);
+}
+
+/* A directory is summed up by itself if the last result lacks it, or more than a tenth of it. */
+void view_sizes_show(struct view *view, struct app *app, struct bytes path)
+{
+    struct sizes_view *own = own_of(view);
+    struct buf copy = {0};
+    buf_append_bytes(&copy, path);
+    buf_deinit(&own->path);
+    own->path = copy;
+    own->listing = KEY_SIZES_CHILDREN;
+    own->sheet.selected = own->sheet.top = 0;
+    view_set_filter(view, "");
+    list_rows(own);
+    if (own->directory == NULL || (own->directory != own->sizes.rows &&
+                                   usage_size(&own->rest) > usage_size(&own->directory->usage) / 10))
+        run_reload(view, app);
+}
+
+static void choose(struct sheet *sheet, struct app *app)
+{
+    struct sizes_view *own = own_of(&sheet->view);
+    list_rows(own);
+    if (sheet->selected >= own->count) return;
+    const struct size_row *row = own->rows[sheet->selected];
+    if (row->is_directory) {
+        view_sizes_show(&sheet->view, app, row->path);
+    } else if (row->usage.keys == 0) {
+        app_message(app, MODEL_NOTE, "this key is deleted: a compaction frees its history");
+    } else {
+        view_keys_show(app_view(app, &view_keys), row->path);
+        app_open(app, &view_keys);
+    }
+}
+
+static void run_up(struct view *view, struct app *app)
+{
+    struct sizes_view *own = own_of(view);
+    struct bytes path = buf_bytes(&own->path);
+    if (path.size == 0) {
+        app_leave(app);
+        return;
+    }
+    buf_clear(&own->left);
+    buf_append_bytes(&own->left, path);
+    do path.size--;
+    while (path.size > 0 && (path.size == 1 || path.data[path.size - 1] != '/'));
+    view_sizes_show(view, app, path);
+}
+
+static void run_largest(struct view *view, struct app *app)
+{
+    struct sizes_view *own = own_of(view);
+    (void)app;
+    own->listing = own->listing == KEY_SIZES_KEYS ? KEY_SIZES_CHILDREN : KEY_SIZES_KEYS;
+    own->sheet.selected = own->sheet.top = 0;
+}
+
+static const struct binding bindings[] = {
+    {{INPUT_ENTER, INPUT_RIGHT},
+     "Enter Right",
+     "open",
+     "go into the prefix, or to the key's value",
+     BINDING_BOTTOM,
+     sheet_choose},
+    {{INPUT_LEFT}, "Left", "back", "go to the prefix around this one", BINDING_BOTTOM, run_up},
+    {{'B'},
+     "B",
+     "biggest keys",
+     "list the largest keys at any depth; again: the prefixes",
+     BINDING_BOTTOM,
+     run_largest},
+    {{INPUT_F(5), INPUT_CONTROL('R')},
+     "F5 ^R",
+     "reload",
+     "sum up this prefix again",
+     BINDING_BOTTOM,
+     run_reload},
+    VIEW_SIBLINGS,
+    SHEET_TABLE,
+    SHEET_MOVES,
+};
+
+/* ---- Asking ---- */
+
+static void enter(struct view *view, struct app *app)
+{
+    struct sizes_view *own = own_of(view);
+    if (key_sizes_find(&own->sizes, buf_bytes(&own->path), true) == NULL) run_reload(view, app);
+}
+
+static void note(struct view *view, const struct model *model)
+{
+    key_sizes_tick(&own_of(view)->sizes, model->now);
+}
+
+static bool next_request(struct view *view, struct key_request *request)
+{
+    return key_sizes_next(&own_of(view)->sizes, request);
+}
+
+static void answer(struct view *view, const struct key_answer *answer)
+{
+    key_sizes_answer(&own_of(view)->sizes, answer);
+    list_rows(own_of(view));
+}
+
+static void deinit(struct view *view)
+{
+    struct sizes_view *own = own_of(view);
+    key_sizes_deinit(&own->sizes);
+    buf_deinit(&own->path);
+    buf_deinit(&own->left);
+    free(own->rows);
+}
+
+const struct view_type view_sizes = {
+    .name = "sizes",
+    .help = "what fills the database",
+    .size = sizeof(struct sizes_view),
+    VIEW_BINDINGS(bindings),
+    SHEET_FUNCTIONS,
+    SHEET_COLUMNS(columns),
+    VIEW_FILTER,
+    .deinit = deinit,
+    .enter = enter,
+    .note = note,
+    .layout = layout,
+    .draw = sheet_draw,
+    .write = write_page,
+    .headline = headline,
+    .choose = choose,
+    .next_request = next_request,
+    .answer = answer,
+    .asks_while_hidden = true, /* for the keys view */
+};
