@@ -1,0 +1,96 @@
+"""etcdctl du: on our members, on an original etcd, through a proxy and on a snapshot."""
+import base64
+import collections
+import json
+import random
+
+import pytest
+from harness import users
+from harness.options import seeds
+from harness.programs import ETCD35, OURS, run
+
+
+def du(member, *words):
+    return json.loads(member.ctl("du", "-w", "json", *words).stdout)
+
+
+def sums(report, name="bytes"):
+    return {row["prefix"]: row[name] for row in report["prefixes"] if row[name]}
+
+
+def fill(member, seed):
+    """Returns the revision after the first half of the writes."""
+    rng = random.Random(seed)
+
+    def write(count):
+        member.client.fill(("".join(f"/{rng.choice(['a', 'b', 'a.b', 'é'])}" for _ in range(rng.randint(1, 4))).encode(),
+                            bytes(rng.choice([0, 10, 3000]))) for _ in range(count))
+        return member.client.revision()
+    middle = write(150)
+    member.client.delete(b"/b/a", range_end=b"/b/b")
+    write(150)
+    return middle
+
+
+def exported_sums(member, depth, *flags):
+    found = collections.Counter()
+    for record in map(json.loads, member.ctl("export", *flags).stdout.splitlines()):
+        value = record["value"].encode() if "value" in record else base64.b64decode(record["value_base64"])
+        found["".join(f"/{part}" for part in record["key"].split("/")[1:-1][:depth]) + "/"] += len(record["key"].encode() + value)
+    return {prefix.removesuffix("/") if prefix == "/" else prefix: size for prefix, size in found.items()}
+
+
+@pytest.mark.parametrize("seed", seeds([1]))
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_the_sums_are_those_of_an_export(sandbox, release, seed):
+    member = sandbox.member(release=release).start()
+    middle = fill(member, seed)
+    for depth in 1, 3:
+        report = du(member, f"--depth={depth}", "--limit=0", f"--since={middle}")
+        now, before = exported_sums(member, depth), exported_sums(member, depth, f"--rev={middle}")
+        assert sums(report) == now
+        assert sums(report, "growth") == {prefix: growth for prefix in now | before if (growth := now.get(prefix, 0) - before.get(prefix, 0))}
+    assert sums(du(member, "--depth=3", "--limit=0", f"--rev={middle}")) == before
+    short = du(member, "--limit=2")
+    assert sum(sums(short).values()) + short["smaller"]["bytes"] == short["total"]["bytes"] == sum(now.values())
+    assert ("history_bytes" in short["total"]) == (release is OURS)
+    # The snapshot of any etcd tells its history.
+    member.ctl("snapshot", "save", sandbox.path("snapshot"))
+    stored = json.loads(run(OURS.etcdctl, "du", "--from", sandbox.path("snapshot"), "--depth=3", "--limit=0", "-w", "json").stdout)
+    assert sums(stored) == now
+    assert stored["total"]["history_versions"] > 150
+
+
+@pytest.mark.quick
+def test_the_largest_comes_first_and_a_compaction_frees_history(member):
+    member.client.fill([(b"/app/cache/%d" % i, bytes(1000)) for i in range(5)] + [(b"/app/log", bytes(992))] * 9)
+    member.client.put(b"/gone/\x1b[2J", bytes(500))
+    revision = member.client.delete(b"/gone/\x1b[2J").header.revision
+    lines = [line.split() for line in member.ctl("du").stdout.splitlines()]
+    assert lines[1] == ["1.0", "kB", "8.0", "kB", "+1.0", "kB", "1", "61.7%", "/app/", "(the", "rest)"]
+    assert lines[2][-1] == "/app/cache/"
+    assert member.ctl("du", "/gone").stdout.endswith('"/gone/\\x1b[2J" (deleted)\n')
+    member.client.compact(member.client.put(b"k").header.revision)
+    assert du(member)["total"]["history_bytes"] == 0
+    assert "compacted" in member.ctl("du", f"--since={revision}", status=1).stderr
+
+
+def test_other_separators_and_wrong_flags(server):
+    server.client.fill([(b"user:1:name", b"x"), (b"user:2:name", b"x"), (b"job:1", b"")])
+    assert sums(du(server, "--separator=:", "--depth=1")) == {"user:": 24, "job:": 5}
+    assert du(server, "nothing")["total"]["keys"] == 0
+    for flag in "--depth=33", "--limit=-1", "--separator=::":
+        assert flag.split("=")[0] in server.ctl("du", flag, status=128).stderr
+
+
+def test_a_user_and_a_proxy_see_only_their_keys(sandbox):
+    member = sandbox.member("--bcrypt-cost=4").start()
+    member.client.fill([(b"/mine/a/1", b"x"), (b"/theirs/a/1", b"x")])
+    proxy = sandbox.proxy([member.endpoint], "--namespace=/mine").start()
+    assert sums(du(proxy)).keys() == {"/a/"}
+    for words in ("user add ann:pw", "role add own", "role grant-permission own read /mine/ --prefix", "user grant-role ann own"):
+        member.ctl(*words.split())
+    users.enable(member).close()
+    assert sums(du(member, "--user=ann:pw", "/mine/")).keys() == {"/mine/a/"}
+    member.ctl("role", "grant-permission", "own", "read", "/", "--user=root:rootpw")  # the key "/" is not the prefix
+    assert "permission denied" in member.ctl("du", "/", "--user=ann:pw", status=1).stderr

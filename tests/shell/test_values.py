@@ -1,0 +1,159 @@
+"""What values say: get, watch and export with --decode, diff, and the interactive shell."""
+import base64
+import gzip
+import json
+
+import pytest
+from harness.kubernetes import ENCRYPTION, KEYS, PASSWORD, STORED, deployment, encryption, secret, tells, wrapped
+from harness.wire import message
+
+WEB, DB = "/registry/deployments/shop/web", "/registry/secrets/shop/db"
+
+
+@pytest.fixture
+def keyring(sandbox):
+    path = sandbox.path("encryption.yaml")
+    path.write_text(ENCRYPTION)
+    return f"--encryption-config={path}"
+
+
+def put(server, key, value):
+    return server.client.put(key.encode(), value).header.revision
+
+
+def decoded(server, key, *flags, **settings):
+    return server.ctl("get", "--decode", "--print-value-only", key, *flags, **settings).stdout
+
+
+def test_objects_of_a_real_api_server_are_printed_as_kubectl_prints_them(server, keyring):
+    revisions = {key: put(server, key, value) for key, (value, _) in STORED.items()}
+    printed = decoded(server, "/registry/", "--prefix", "--show-secrets", keyring).split("\n---\n")
+    for key, text in zip(sorted(STORED), printed, strict=True):
+        lines = [line for line in text.splitlines() if not line.lstrip().startswith("# ")]
+        lines.remove(f'  resourceVersion: "{revisions[key]}"')
+        assert lines == STORED[key][1].splitlines(), key
+
+
+@pytest.mark.quick
+def test_only_a_flag_changes_what_one_shot_commands_print(server):
+    put(server, DB, secret())
+    put(server, WEB, deployment())
+    assert server.ctl("get", "--print-value-only", DB, text=False).stdout == secret() + b"\n"
+    assert base64.b64decode(json.loads(server.ctl("export", DB).stdout)["value_base64"]) == secret()
+    assert "metadata:\n  # managedFields folded: kubectl\n" in decoded(server, WEB)
+    assert "  - manager: kubectl\n" in decoded(server, WEB, "--show-managed-fields")
+
+
+def test_what_the_table_lacks_is_shown_by_number(server):
+    put(server, "/a", wrapped("apps/v1", "Deployment", {1: {1: "web"}, 2: {1: 2, 77: [{1: "new"}, {2: 5}], 5: "no number"}}))
+    put(server, "/b", wrapped("later.example/v9", "Thing", {1: {1: "it"}, 2: {1: 7}}))
+    known, unknown = (kv["decoded"] for kv in json.loads(server.ctl("get", "--prefix", "/", "--decode", "-w", "json").stdout)["kvs"])
+    assert known["spec"] == {"replicas": 2, "selector": None, "77": [{"1": "new"}, {"2": 5}], "5": "no number"}
+    assert unknown == {"apiVersion": "later.example/v9", "kind": "Thing", "metadata": {"name": "it"}, "2": {"1": 7}}
+
+
+AS_JSON = {"metadata": {"name": "db"}, "stringData": {"password": PASSWORD}, "kind": "Secret", "apiVersion": "v1"}
+SECRETS = {DB: secret(), "/other/prefix": secret(), "/cut": secret()[:-30], "/gzip": gzip.compress(secret()),
+           "/json": json.dumps(AS_JSON).encode(), "/registry/secrets/shop/odd": PASSWORD.encode(),
+           "/yaml": f"apiVersion: v1\nkind: Secret\nstringData:\n  password: {PASSWORD}\n".encode()}
+
+
+def test_secrets_are_masked_wherever_values_are_decoded(server):
+    last = max(put(server, key, value) for key, value in SECRETS.items())
+    server.client.fill((key.encode(), secret("another-password")) for key in SECRETS)
+    for words in (["get", "--prefix", "/", "--decode"], ["export", "--decode"], ["export", "--decode", "--format=yaml"],
+                  *(["get", "--prefix", "/", "--decode", flag] for flag in ("--hex", "-wjson", "-wfields", "-wprotobuf"))):
+        assert not tells(server.ctl(*words, f"--rev={last}").stdout), words
+        assert tells(server.ctl(*words, f"--rev={last}", "--show-secrets").stdout), words
+    changes = server.ctl("diff", "/", f"--rev={last}", status=1).stdout
+    assert "data.password (masked, 15 bytes) → (masked, 16 bytes)" in changes
+    assert not tells(changes)
+    assert not tells(changes, "another-password")
+    assert tells(server.ctl("diff", "/", f"--rev={last}", "--show-secrets", status=1).stdout)
+
+
+def test_the_shell_masks_secrets_in_every_format_until_it_is_told(server, shell):
+    for key, value in SECRETS.items():
+        put(server, key, value)
+    shell.run("watch --prefix / --prev-kv &")
+    put(server, DB, secret("hunter3-made-up"))
+    shell.expect(r"data.password \(masked, 15 bytes\) (→|->) \(masked, 15 bytes\)")
+    shell.prompt()  # drawn again below the event
+    shell.run("\\unwatch 1")
+    for line in ("get --prefix /", "export", f"\\history {DB}", "\\history /registry/secrets/shop/odd", "get --prefix / --hex",
+                 *(f"get --prefix / -w {form}" for form in ("json", "table", "fields")), "del --prev-kv /json -w json"):
+        shell.run(line)
+        assert not tells(shell.raw.decode(errors="replace")), line
+    assert "masked" in shell.run("get /other/prefix")
+    assert int(shell.run("get /other/prefix --print-value-only | wc -c")) == len(secret()) + 1
+    assert tells(shell.run("get /other/prefix --show-secrets"))
+    shell.run("\\secrets on")
+    assert tells(shell.run("get /other/prefix"))
+    assert tells(shell.run(f"\\history {DB}"))
+
+
+def test_changes_are_shown_by_field(server, shell):
+    first = put(server, WEB, deployment())
+    put(server, WEB, deployment(5, "web:2", generation=2))
+    changes = ["metadata.generation 1 → 2", "spec.replicas 3 → 5", "spec.template.spec.containers[app].image web:1 → web:2"]
+    assert server.ctl("diff", WEB, f"--rev={first}", status=1).stdout == f"~ {WEB}\n" + "".join(f"    {line}\n" for line in changes)
+    history = shell.run(f"\\history {WEB}").replace("->", "→")
+    assert "\n".join(changes) in history
+    assert "Deployment apps/v1 shop/web" in history
+
+
+def test_a_decoded_export_is_for_reading_and_cannot_be_imported(server, sandbox):
+    put(server, "/json", b'{"a": 1}')
+    put(server, WEB, deployment())
+    plain, web = map(json.loads, server.ctl("export", "--decode").stdout.splitlines())
+    assert plain == {"key": "/json", "value": '{"a": 1}'}
+    assert (web["form"], web["decoded"]["spec"]["replicas"]) == ("Deployment apps/v1 shop/web", 3)
+    for form in "json", "yaml":
+        server.ctl("export", "--decode", f"--format={form}", "-o", sandbox.path(form))
+        server.ctl("import", sandbox.path(form), status=3)
+    assert "  decoded:\n    apiVersion: apps/v1\n" in sandbox.path("yaml").read_text()
+    assert server.client.get(WEB.encode()).kvs[0].value == deployment()
+
+
+def test_encrypted_values_say_why_they_stay_so(server, sandbox, keyring):
+    sealed = {key: value for key, (value, _) in STORED.items() if value.startswith(b"k8s:enc:")}
+    server.client.fill((key.encode(), value) for key, value in sealed.items())
+    put(server, "/registry/kms", b"k8s:enc:kms:v2:vault:\x0a\x01\xff")
+    closed = decoded(server, "/registry/", "--prefix")
+    for provider, (name, _) in KEYS.items():
+        assert f"(encrypted with {provider}, key {name}, " in closed
+    assert "(encrypted with kms v2, provider vault, " in closed
+    opened = decoded(server, "/registry/", "--prefix", keyring)
+    assert (opened.count("# decrypted with"), tells(opened)) == (3, False)
+    path = sandbox.path("other.yaml")
+    for keys, reason in (({provider: (name, key[::-1]) for provider, (name, key) in KEYS.items()}, "does not decrypt it"),
+                         ({provider: ("new", key) for provider, (_, key) in KEYS.items()}, "has no such key")):
+        path.write_text(encryption(keys))
+        assert decoded(server, "/registry/", "--prefix", f"--encryption-config={path}").count(reason) == 3
+    put(server, "/moved", sealed["/registry/configmaps/t/small"])  # aesgcm authenticates the key
+    assert "does not decrypt it" in decoded(server, "/moved", keyring)
+
+
+def test_the_encryption_configuration_is_read_however_it_was_saved_or_is_refused(server, sandbox):
+    key, path = "/registry/secrets/t/s", sandbox.path("encryption")
+    put(server, key, STORED[key][0])
+    box = {"keys": [{"name": "box", "secret": base64.b64encode(KEYS["secretbox"][1]).decode()}]}
+    for content in (ENCRYPTION.replace("\n", "\r\n").encode("utf-8-sig"), ENCRYPTION.encode("utf-16"),
+                    json.dumps({"resources": [{"providers": [{"secretbox": box}]}]}, indent="\t").encode()):
+        path.write_bytes(content)
+        assert "kind: Secret" in decoded(server, key, f"--encryption-config={path}")
+    assert "kind: Secret" in decoded(server, key, "--encryption-config=/dev/stdin", input=ENCRYPTION)
+    for content, cause in (("kind: Pod\n", 'no list "resources"'), ("a: [\n", "line 2"), ("", "no document"),
+                           (encryption({"aescbc": ("k", b"short")}), "has 5 bytes instead of 16, 24 or 32")):
+        path.write_text(content)
+        assert cause in server.ctl("get", key, f"--encryption-config={path}", status=128).stderr
+
+
+def test_other_values_are_shown_by_their_kind(server):
+    values = {"/1": (gzip.compress(b'{"a":[1]}'), '# gzip, JSON\n{\n  "a": [\n    1\n  ]\n}\n'),
+              "/2": (message({1: "name", 2: {1: [5, 6]}}), '# protobuf\n"1": name\n"2":\n  "1":\n  - 5\n  - 6\n'),
+              "/3": (b"a: 1 # stays\nb: [x]", "a: 1 # stays\nb: [x]\n"), "/4": (b"\x00\x01\xff", "0000  00 01 ff"),
+              "/5": (gzip.compress(bytes(17 << 20)), "(gzip of more than 16 MiB)\n0000  1f 8b")}
+    for key, (value, start) in values.items():
+        put(server, key, value)
+        assert decoded(server, key).startswith(start)
