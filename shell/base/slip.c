@@ -112,7 +112,7 @@ const char *slip_in_word(struct bytes word, const struct flag_set *flags, struct
 const char *slip_in_range_end(struct bytes word, const struct flag_set *flags, struct arena *arena)
 {
     static const char *const remarks[] = {"#", "//", "/*", "(", "%", "<"};
-    const char *option = option_like(word, flags, word.size > 5 ? 1 : 0, arena), *likely = NULL;
+    const char *option = option_like(word, flags, word.size >= 5 ? 1 : 0, arena), *likely = NULL;
     if (option != NULL) likely = arena_printf(arena, "did you mean %s?", option);
     for (size_t i = 0; i < sizeof(remarks) / sizeof(remarks[0]); i++)
         if (bytes_starts_with(word, bytes_from_string(remarks[i])))

@@ -171,9 +171,12 @@ static bool trickles(void)
 static bool begins_unmarked_paste(void)
 {
     uint8_t first = input.queue.data[0];
-    bool may_go_on = input.has_unmarked_paste || trickles() || (first == '\r' && is_faster_than_typing());
+    /* A Tab must not complete anything in the first line of a paste. */
+    bool is_tab_in_line = first == '\t' && input.queue.data[input.queue.size - 1] == '\r';
+    bool may_go_on = is_tab_in_line || input.has_unmarked_paste || trickles() ||
+                     (first == '\r' && is_faster_than_typing());
     while (!has_text_after_break()) {
-        bool is_last = is_break(first) && text_size() == input.queue.size;
+        bool is_last = (is_break(first) || is_tab_in_line) && text_size() == input.queue.size;
         if (!is_last || !fill(may_go_on ? QUIET_MILLISECONDS : 0)) return false;
     }
     return true;

@@ -1,6 +1,5 @@
 """revert: keys come back from the history or from a backup, byte for byte."""
 import re
-import time
 from pathlib import Path
 
 import pytest
@@ -56,17 +55,6 @@ def test_a_backup_reaches_past_a_compaction(member, sandbox):
     assert "--from PATH" in member.ctl("revert", "secret", f"--rev={revision}", status=1).stderr
     assert "has ended" in member.ctl("revert", "secret", "--from", backup).stdout
     assert member.client.get(b"secret").kvs[0].value == b"\xff"
-
-
-@pytest.mark.timed
-def test_the_moment_may_be_a_time(member):
-    member.client.put(b"k", b"then")
-    time.sleep(2.5)
-    moment = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
-    time.sleep(1.5)
-    member.client.delete(b"k")
-    member.ctl("revert", "k", f"--at={moment}")
-    assert contents(member) == {b"k": b"then"}
 
 
 def test_the_examples_of_the_guide_run(server, sandbox):

@@ -164,7 +164,8 @@ static void check_entry(void *context, const struct command_path *path)
     command_flags(path, arena, true, &flags);
     for (size_t i = 0; i < flags.count; i++) {
         assert_true(flags.values[i].flag->help[0] != 0);
-        /* No two flags have the same name or letter. */
+        /* No two flags have the same name or letter, except that a command's own --from hides the global one. */
+        if (flags.values[i].inherited && strcmp(flags.values[i].flag->name, "from") == 0) continue;
         assert_ptr_equal(flag_find(&flags, flags.values[i].flag->name), &flags.values[i]);
         if (flags.values[i].flag->shorthand != 0)
             assert_ptr_equal(flag_find_shorthand(&flags, flags.values[i].flag->shorthand), &flags.values[i]);
