@@ -3,6 +3,7 @@
 #include "base/duration.h"
 
 #include <math.h>
+#include <string.h>
 
 #define SILENCE         (3 * SECOND) /* members exchange something every two seconds, even if idle */
 #define UNACKNOWLEDGED  1000         /* ms */
@@ -56,7 +57,9 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
         .error = told->dial_error,
     };
     bool is_open = told->send_error[0] == 0, can_dial = told->dial_error[0] == 0;
-    bool is_silent = told->silence * MILLISECOND > SILENCE;
+    /* Keepalives come only over the connection that this member opens. */
+    bool is_closed_to_us = is_open && strncmp(told->dial_error, "dial ", 5) == 0;
+    bool is_silent = told->silence * MILLISECOND > SILENCE && !is_closed_to_us;
     if (told->unacknowledged >= UNACKNOWLEDGED)
         link.host_is_silent = MODEL_YES;
     else if (is_open)

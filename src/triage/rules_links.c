@@ -154,7 +154,7 @@ static void report(struct triage *triage, size_t at, enum fault fault)
     const struct model_member *member = model->members[at];
     uint64_t links = faulty_links(triage, at, fault);
     struct triage_names others = {.count = 0};
-    bool is_dialed = true;
+    bool is_dialed = true, is_refused = false;
     /* A distance is a choice, as long as clients are served. */
     enum model_severity severity = fault == SLOW ? MODEL_NOTE
                                    : model->leader == 0 || (model->verdict.spare == 0 && fault <= CUT)
@@ -167,12 +167,18 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         if ((links >> i & 1) == 0) continue;
         triage_name(&others, model->members[i]);
         is_dialed &= link_of(model, model->members[i], member).state < LINK_ONE_WAY;
+        is_refused |= strstr(link_of(model, model->members[i], member).error, "refused") != NULL;
         show_link(model, finding, model->members[i], member);
         show_link(model, finding, member, model->members[i]);
     }
     say_what(finding, fault, member, others.text, is_dialed);
     SAY(finding, cause, "%s", words[fault].cause);
     SAY(finding, advice, "%s", words[fault].advice);
+    if (fault == NOT_DIALED && is_refused) {
+        finding->resource = RESOURCE(SETTINGS);
+        SAY(finding, cause,
+            "its host answers, but nothing listens at that URL; or a firewall rejects connections to it");
+    }
     if (member->report == NULL && member->is_up && fault >= CUT) {
         finding->resource = RESOURCE(UNSPECIFIED);
         SAY(finding, cause, "%s; or names or peer certificates. Which one, etcd says only in its log",

@@ -236,10 +236,18 @@ void rule_memory_short(struct triage *triage)
     }
 }
 
+/* Short stalls do not make a sync or a read take much longer than they do. */
+static bool is_worse_than_stalls(const struct model_member *member, double longest)
+{
+    return model_log_wait(member) > 2 * longest || member->fsync_typical > longest ||
+           member->experience.read_typical > 4 * longest;
+}
+
 static bool is_starved(const struct model *model, const struct model_member *member)
 {
     struct triage_tally stalls = stalls_of(member, STALLS_WINDOW, 0);
     double others = 0;
+    if (is_worse_than_stalls(member, stalls_of(member, FREEZES_WINDOW, 0).longest)) return false;
     if (stalls_of(member, FREEZES_WINDOW, FREEZE).count >= 2 &&
         stalls_of(member, FREEZES_WINDOW / 2.0, FREEZE).count > 0)
         return true;
@@ -249,7 +257,8 @@ static bool is_starved(const struct model *model, const struct model_member *mem
     /* A single stop is over once the member answers. */
     if (stalls.count < 2 || stalls.seconds - stalls.longest < stalls.longest / 2) return false;
     return stalls.share >= STALLED_SHARE ||
-           (stalls.share >= STALLED_SUSPECT && stalls.share >= 3 * others && triage_has_symptoms(model));
+           (stalls.share >= STALLED_SUSPECT && stalls.share >= 3 * others &&
+            !(member->fsync > 2 * stalls.longest) && triage_has_symptoms(model));
 }
 
 /* The worst comes first: on a shared host, all members may stall somewhat. */

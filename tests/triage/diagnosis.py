@@ -2,6 +2,8 @@
 suggest a next step, and the finding must go once the fault is repaired. If that step repairs it, the test takes it."""
 import json
 import shlex
+import threading
+import time
 
 import pytest
 from harness.programs import OURS, run
@@ -66,3 +68,23 @@ def goes(rule, members, *flags):
 def run_next(finding, member):
     """As a user would, by pressing its key and confirming."""
     member.ctl(*shlex.split(finding["next"]))
+
+
+class Overload(threading.Thread):
+    """Notices when the machine keeps this test waiting. Then it does so with the members, and findings about that are true."""
+
+    FINDINGS = (*DISKS, "unexplained")
+
+    def __init__(self, over):
+        super().__init__()
+        self.over, self.delays = over, []
+        self.start()
+
+    def run(self):
+        before = time.monotonic()
+        while not self.over.wait(0.05):
+            self.delays.append((time.monotonic(), time.monotonic() - before - 0.05))
+            before = time.monotonic()
+
+    def since(self, begin):
+        return sum(delay for at, delay in self.delays[-600:] if at > begin and delay > 0.03) > 0.3

@@ -1,13 +1,11 @@
 """Clients that do harm, and those that only keep a cluster busy."""
 import os
 import threading
-import time
 
 import pytest
-from diagnosis import DISKS, MIB, faults, first_is, goes, look, rules
-from harness import options
+from diagnosis import MIB, faults, first_is, goes, look, rules
 from harness.client import put_op, rpc
-from harness.load import Load, Worker
+from harness.load import Worker
 from harness.waiting import wait_for
 
 pytestmark = pytest.mark.soak
@@ -88,22 +86,6 @@ def test_member_far_behind(sandbox, release):
         nuisance.finish()
     victim.place.delay(0)
     goes("behind", cluster)
-
-
-def test_no_rule_fires_on_a_busy_cluster_and_only_the_right_one_in_a_rolling_restart(cluster):
-    def unexpected(*allowed):
-        return faults(look(cluster, interval="1s"), but=(*DISKS, *allowed))
-    load, end = Load(cluster), time.monotonic() + 10 * options.seconds
-    while time.monotonic() < end:
-        assert unexpected() == []
-    for member in cluster:
-        member.stop()
-        cluster.leader()
-        assert unexpected("member-down") == []
-        member.start()
-        load.goes_on()
-        assert unexpected() == []
-    load.finish()
 
 
 @pytest.mark.timed
