@@ -195,6 +195,31 @@ static bool runs(const struct model *model, const struct model_member *member)
            !member->report->is_stopping;
 }
 
+/* Members behind a load balancer all advertise its address, where any of them may answer. */
+static bool is_balanced(const struct model *model, const struct model_member *member)
+{
+    bool is_shared = false, leads_to_one = false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        if (member->client_url[0] == 0 || strcmp(other->client_url, member->client_url) != 0) continue;
+        is_shared |= other != member;
+        leads_to_one |= other->advertised.good && model_member_by_id(model, other->advertised_id) != NULL;
+    }
+    return is_shared && leads_to_one;
+}
+
+/* The members whose own address is not known, because they advertise a load balancer's, as a bit mask. */
+static uint64_t hidden_members(const struct model *model)
+{
+    uint64_t hidden = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->listed && !member->is_up && !member->from_user && is_balanced(model, member))
+            hidden |= UINT64_C(1) << i;
+    }
+    return hidden;
+}
+
 /* The voters that do not answer. */
 static uint64_t missing_voters(const struct triage *triage)
 {
@@ -418,12 +443,15 @@ void rule_client_path(struct triage *triage)
 
 void rule_member_down(struct triage *triage)
 {
-    uint64_t which = silent_members(triage, MODEL_REFUSED);
+    uint64_t which = silent_members(triage, MODEL_REFUSED) | hidden_members(triage->model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         const Cetcdpb__Report *last = member->last_report;
         struct model_finding *finding = report_silent(triage, member, "is down");
         SAY(finding, cause, "etcd is not running on its host: nothing listens at its client URL");
         SAY(finding, advice, "check systemctl status etcd and journalctl -u etcd on its host, and start it");
+        if (member->trouble != MODEL_REFUSED)
+            SAY(finding, cause,
+                "the others do not reach it; it cannot be asked, since it advertises a load balancer");
         if (last == NULL) continue;
         triage_show(finding, "last heard %s ago, when it used %s of memory, of %s",
                     units_age(triage->model->now - member->reported).text,
@@ -490,7 +518,7 @@ void rule_member_unreachable(struct triage *triage)
             is_name ? "run getent hosts with the name"
                     : "check that its host is up, then check the network path to it");
     }
-    which = silent_members(triage, MODEL_OTHER_TROUBLE);
+    which = silent_members(triage, MODEL_OTHER_TROUBLE) & ~hidden_members(model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         struct model_finding *finding = report_silent(triage, member, "does not answer like an etcd member");
         finding->resource = RESOURCE(UNSPECIFIED);
@@ -503,6 +531,9 @@ void rule_member_unreachable(struct triage *triage)
 void rule_endpoint_dead(struct triage *triage)
 {
     const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++)
+        if ((hidden_members(model) >> i & 1) != 0 && !model->members[i]->is_connected)
+            return; /* it may be that one's */
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (member->listed || member->is_up || !is_asked(member) || triage_is_explained(triage, i)) continue;
@@ -519,16 +550,6 @@ void rule_endpoint_dead(struct triage *triage)
 }
 
 /* ---- Client URLs ---- */
-
-/* Members behind a load balancer all advertise its address, where any of them may answer. */
-static bool is_balanced(const struct model *model, const struct model_member *member)
-{
-    bool is_shared = false;
-    for (size_t i = 0; i < model->member_count; i++)
-        is_shared |=
-            model->members[i] != member && strcmp(model->members[i]->client_url, member->client_url) == 0;
-    return is_shared && member->advertised.good && model_member_by_id(model, member->advertised_id) != NULL;
-}
 
 /* Whether the member runs, but its advertised client URL leads nowhere or to another member. */
 static bool has_wrong_client_url(const struct model *model, const struct model_member *member)
@@ -553,8 +574,7 @@ void rule_client_url_wrong(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!member->listed || member->client_url[0] == 0 || triage_is_explained(triage, i)) continue;
-        bool is_hidden = is_balanced(model, member) && !member->is_up;
-        if (is_hidden && member->is_connected) triage_explain(triage, i);
+        if ((hidden_members(model) >> i & 1) != 0 && member->is_connected) triage_explain(triage, i);
         if (is_balanced(model, member) || !has_wrong_client_url(model, member)) continue;
         struct model_finding *finding =
             triage_add(triage, wrong_client_url_severity(member), member->serial,
