@@ -361,6 +361,7 @@ static unsigned patience_with(const struct model *model, const struct model_memb
     bool may_restart = is_original && uptime < 10 && oldest > uptime + 3 && member->start_count < 2;
     if (member->experience.is_doubtful || is_filling(member) || is_connecting || may_restart)
         return PATIENCE_MOST;
+    if (is_original && model->voters > 2) return LINKS_WATCH_SECONDS;
     return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ? PATIENCE_SOME
                                                                                            : 1;
 }

@@ -82,7 +82,7 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
 static enum model_answer hears(const struct model_member *member, uint64_t other)
 {
     const struct scrape *now = model_scrape(member, 0);
-    const struct scrape_peer *last = scrape_peer(now, other);
+    const struct scrape_peer *last = other == 0 ? NULL : scrape_peer(now, other);
     for (size_t age = 1; last != NULL && age < member->scrape_count; age++) {
         const struct scrape *scrape = model_scrape(member, age);
         const struct scrape_peer *before = scrape_peer(scrape, other);
@@ -90,6 +90,29 @@ static enum model_answer hears(const struct model_member *member, uint64_t other
         if (now->at - scrape->at >= SILENCE / 2) return last->received > 0 ? MODEL_NO : MODEL_NOT_KNOWN;
     }
     return MODEL_NOT_KNOWN;
+}
+
+/* Bytes per second; NAN: not watched for long enough. */
+static double keepalive_rate(const struct model_member *member)
+{
+    if (!member->has_metrics) return NAN;
+    const struct scrape *now = model_scrape(member, 0),
+                        *first = model_scrape(member, member->scrape_count - 1);
+    const struct scrape_peer *before = scrape_peer(first, 0), *after = scrape_peer(now, 0);
+    if (before == NULL || after == NULL || now->at - first->at < LINKS_WATCH_SECONDS * SECOND) return NAN;
+    return scrape_rate(before->received, after->received, now->at - first->at);
+}
+
+/* Followers exchange only keepalives, and etcd counts them without their sender. So all that shows is that a
+ * member gets fewer than another. */
+static bool misses_keepalives(const struct model *model, const struct model_member *member)
+{
+    double most = 0, senders = -1;
+    for (size_t i = 0; i < model->member_count; i++) {
+        most = fmax(most, keepalive_rate(model->members[i]));
+        senders += model->members[i]->listed && model->members[i]->is_connected;
+    }
+    return senders > 1 && keepalive_rate(member) < most * (1 - 0.55 / senders);
 }
 
 /* Some releases take minutes to give up a dead connection. But a leader and its followers talk all the time,
@@ -106,6 +129,7 @@ static enum link_state scraped_state(const struct model *model, const struct mod
     bool is_settled = model->wall - model->leader_since >= SILENCE || !model->leader_since_is_known;
     if (has_leader && is_settled && heard == MODEL_NO) return LINK_CUT;
     if (from->is_isolated && heard != MODEL_YES && hears(from, model->leader) != MODEL_YES) return LINK_CUT;
+    if (!has_leader && misses_keepalives(model, from) && misses_keepalives(model, to)) return LINK_UNKNOWN;
     bool has_restarted =
         !(model_uptime(model, to) > (double)MODEL_WINDOW * (double)model->interval / 1e9 + 5);
     if (first != NULL && peer->sent_failures > first->sent_failures && !has_restarted) return LINK_LOSSY;

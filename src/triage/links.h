@@ -5,6 +5,8 @@
 
 #include "triage/model.h"
 
+enum { LINKS_WATCH_SECONDS = 5 }; /* until a cut between two followers of etcd itself shows */
+
 enum link_state {
     LINK_UNKNOWN,
     LINK_WHOLE,

@@ -53,6 +53,27 @@ static void show_all(const struct triage *triage, uint64_t which, struct model_f
 
 /* ---- Access ---- */
 
+/* If the stranger answers at the URL of one of our members, the endpoints are right. */
+static void blame_data_directory(struct triage *triage, struct model_finding *finding,
+                                 const struct model_member *stranger)
+{
+    for (size_t i = 0; i < triage->model->member_count; i++) {
+        const struct model_member *member = triage->model->members[i];
+        if (!member->listed || member->is_up || member == stranger || member->client_url[0] == 0 ||
+            !model_same_endpoint(member->client_url, stranger->endpoint))
+            continue;
+        finding->member = member->serial;
+        finding->resource = RESOURCE(DATA);
+        SAY(finding, text, "two clusters: a member of another one answers at the address of %s",
+            LABEL(member));
+        SAY(finding, cause,
+            "it was started on another cluster's data directory, or on an empty one with other flags");
+        SAY(finding, advice,
+            "stop it, since its clients see other data; keep that directory, and start it on its own");
+        triage_explain(triage, i);
+    }
+}
+
 void rule_two_clusters(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -75,6 +96,7 @@ void rule_two_clusters(struct triage *triage)
             member->endpoint);
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "endpoint status -w json shows the same cluster_id for all endpoints");
+        blame_data_directory(triage, finding, member);
     }
 }
 
@@ -190,7 +212,8 @@ static bool runs(const struct model *model, const struct model_member *member)
     for (size_t i = 0; i < model->member_count; i++)
         is_reached |=
             model->members[i]->is_up && link_carries(link_of(model, model->members[i], member).state);
-    if (member->last_report == NULL) return is_reached && member->trouble != MODEL_HANGS;
+    if (member->last_report == NULL)
+        return is_reached && member->is_connected && member->trouble != MODEL_HANGS;
     return is_reached && member->report != NULL && member->report->age < REPORT_LATE &&
            !member->report->is_stopping;
 }

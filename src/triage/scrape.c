@@ -109,7 +109,7 @@ static uint64_t id_of(struct bytes text)
 static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
 {
     uint64_t id = id_of(text);
-    if (id == 0) return NULL;
+    if (id == 0 && !bytes_equal(text, BYTES_LITERAL("0"))) return NULL; /* etcd counts keepalives there */
     struct scrape_peer *known = (struct scrape_peer *)(uintptr_t)scrape_peer(scrape, id);
     if (known != NULL || scrape->peer_count == SCRAPE_PEERS_MAX) return known;
     known = &scrape->peers[scrape->peer_count++];

@@ -163,7 +163,9 @@ static const struct model_member *find_suspect(const struct model *model, uint64
              member->experience.read_worst > worst->experience.read_worst))
             worst = member;
     }
-    return leader != NULL && count > 1 && 2 * count > model->voters ? leader : worst;
+    bool is_apart =
+        leader != NULL && worst != NULL && worst->experience.cannot_read && !leader->experience.cannot_read;
+    return leader != NULL && count > 1 && 2 * count > model->voters && !is_apart ? leader : worst;
 }
 
 static void show_outliers(struct model_finding *finding, const struct model_member *member,
