@@ -139,6 +139,7 @@ static void make_io(struct server *server)
         .backend = server->member.backend,
         .logger = server->logger,
         .helpers = server->helpers,
+        .clock = server->clock,
         .tokens = &server->tokens,
         .watches = &server->watch_metrics,
         .election_timeout = (int64_t)options->election_timeout * MILLISECOND,
@@ -415,12 +416,45 @@ static struct error *open_data(struct server *server)
     return error;
 }
 
+static struct error *make_clock(struct server *server)
+{
+    const struct revision_clock_config config = {
+        .loop = server->control,
+        .engine = server->engine,
+        .backend = server->member.backend,
+        .directory = server->member.directory.member,
+        .cluster_id = server->member.cluster_id,
+        .election_timeout = (int64_t)server->options->election_timeout * MILLISECOND,
+        .logger = server->logger,
+    };
+    return revision_clock_new(&config, &server->clock);
+}
+
+static struct error *start_archiver(struct server *server)
+{
+    const struct archiver_config config = {
+        .loop = server->control,
+        .engine = server->engine,
+        .backend = server->member.backend,
+        .clock = server->clock,
+        .member_id = server->member.id,
+        .cluster_id = server->member.cluster_id,
+        .member_directory = server->member.directory.member,
+        .options = server->options,
+        .logger = server->logger,
+    };
+    TRY(archiver_new(&config, &server->archiver));
+    server->metrics.archiver = server->archiver;
+    return NULL;
+}
+
 /* This changes the data directory, so everything that may refuse the start comes before it. */
 static struct error *start_engine(struct server *server)
 {
     TRY(member_begin(&server->member));
     TRY(startup_defragment(server->options, server->member.backend, server->logger));
     server->member.wal = NULL;
+    TRY(start_archiver(server));
     parallel_leave_half(); /* only the start may take all processors */
     vitals_start(server);
     engine_start(server->engine);
@@ -517,6 +551,7 @@ static struct error *start(struct server *server)
     server->helpers = helper_pool_new(choose_helpers(), HELPER_QUEUE_MAX);
     TRY(open_audit_log(server));
     TRY(open_data(server));
+    TRY(make_clock(server));
     connect_metrics(server);
     trace_calls(server);
     make_io(server);

@@ -108,6 +108,8 @@ struct server {
     struct token_provider tokens;
     struct helper_pool *helpers;
     struct compactor *compactor;
+    struct revision_clock *clock;
+    struct archiver *archiver; /* NULL: there is no archive */
     struct service_context services;
     struct grpc_server_config grpc_config;
     struct node_config node_config;

@@ -144,12 +144,15 @@ struct error *server_stop(struct server *server)
     compactor_stop(server->compactor);
     drain_connections(server);
     upkeep_stop(server);
+    revision_clock_stop(server->clock);
     struct error *error = engine_stop(server->engine);
     vitals_stop(server);
     halt_peers(server);
     loop_run_once(server->control, 0); /* run the last callback of the compactor */
     compactor_free(server->compactor);
     free_io(server);
+    archiver_free(server->archiver);
+    revision_clock_free(server->clock);
     accounting_free(server->accounting);
     audit_close(server->metrics.audit);
     tracer_free(server->tracer);

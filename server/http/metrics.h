@@ -15,6 +15,7 @@
 #include "server/services/call_observer.h"
 #include "server/services/rate_limit.h"
 #include "server/services/service.h"
+#include "server/upkeep/archiver.h"
 #include "server/upkeep/auto_maintenance.h"
 #include "tls/tls.h"
 #include "wal/snap.h"
@@ -42,6 +43,7 @@ struct metrics_sources {
     struct service_watch_metrics *watches;
     struct rate_limiter *limiter;           /* NULL: clients are not limited */
     struct audit *audit;                    /* NULL: there is no audit log */
+    struct archiver *archiver;              /* NULL: there is no archive */
     struct auto_maintenance *maintenance;   /* NULL: not running */
     const struct tls *tls[METRICS_TLS_MAX]; /* settings of all kinds of connections; NULL: unused */
     const bool *gates;                      /* array of OPTIONS_GATE_COUNT */

@@ -112,6 +112,8 @@ struct options {
     uint64_t auto_defrag_min_bytes;
     uint64_t backup_keep; /* 0: all */
     int64_t backup_interval;
+    int64_t archive_retention;  /* 0: no archive */
+    uint64_t archive_max_bytes; /* 0: by the quota */
     int64_t backend_batch_limit;
     int64_t compaction_batch_limit;
     int64_t quota_backend_bytes;

@@ -178,6 +178,8 @@ static struct error *complete_upkeep(struct options *options)
                          options->auto_defrag_window);
     if (options->backup_interval < SECOND)
         return error_new(ERROR_INVALID, "--backup-interval must be at least 1s");
+    if (options->archive_retention != 0 && options->archive_retention < SECOND)
+        return error_new(ERROR_INVALID, "--archive-retention must be at least 1s, or 0 for no archive");
     return NULL;
 }
 

@@ -189,11 +189,19 @@ const struct option option_table[] = {
     OURS("auto-disarm-nospace", OPTION_BOOL, auto_disarm_nospace, "false",
          "Disarm the NOSPACE alarm of this member once its database is below 90 % of the quota."),
     OURS("backup-dir", OPTION_STRING, backup_dir, "",
-         "Directory for automatic backups; empty: no backups. One member makes them, and another takes over "
+         "Directory for automatic backups and the archive of changes; empty: none. One member makes the "
+         "backups, and another takes over "
          "if it fails. Set it on every member."),
     OURS("backup-interval", OPTION_DURATION, backup_interval, "24h0m0s", "Time between automatic backups."),
     OURS("backup-keep", OPTION_UINT, backup_keep, "7",
          "Number of backups to keep; older ones are deleted. 0: all."),
+    OURS("archive-retention", OPTION_DURATION, archive_retention, "72h0m0s",
+         "Every change goes to an archive in --backup-dir, so that any moment of this last period can be "
+         "restored. "
+         "0: no archive."),
+    OURS("archive-max-bytes", OPTION_UINT, archive_max_bytes, "0",
+         "The oldest files of the archive are deleted earlier if it takes more than this. 0: four times the "
+         "quota."),
 
     /* Clustering */
     LIVE("initial-advertise-peer-urls", OPTION_URLS, initial_advertise_peer_urls, "http://localhost:2380",

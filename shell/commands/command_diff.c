@@ -1,6 +1,8 @@
 /* diff: shows the differences between two sets of keys. */
 #include "base/duration.h"
 #include "base/text.h"
+#include "client/times.h"
+#include "shell/base/at.h"
 #include "shell/base/shell.h"
 #include "shell/base/values.h"
 #include "shell/commands/commands.h"
@@ -13,7 +15,9 @@
 
 static const struct flag diff_flags[] = {
     {"rev", 0, FLAG_INT, "0", "the first prefix as it was at this revision (0: now)", NULL},
+    AT_FLAG("at", "the first prefix as it was at this time"),
     {"to-rev", 0, FLAG_INT, "0", "the second prefix as it was at this revision (0: now)", NULL},
+    AT_FLAG("to-at", "the second prefix as it was at this time"),
     {"to-endpoints", 0, FLAG_STRING, "", "look for the second prefix in the cluster with these members",
      NULL},
     {"from-file", 0, FLAG_STRING, "", "look for the first prefix in this snapshot, directory or export",
@@ -159,13 +163,23 @@ static struct error *open_stored(struct shell *shell, struct keys_origin *origin
     return NULL;
 }
 
-static struct error *compare_origins(struct comparison *comparison, struct keys_origin origins[2])
+static struct error *find_revision(struct keys_origin *origin, const char *time)
+{
+    if (origin->file != NULL)
+        return error_new(ERROR_INVALID, "%s is an export, which has no times", origin->file);
+    return times_revision_at(origin->client, time, origin->timeout, &origin->revision);
+}
+
+/* `times` has the text of --at for each side, or "". */
+static struct error *compare_origins(struct comparison *comparison, struct keys_origin origins[2],
+                                     const char *const times[2])
 {
     struct stored_side stored[2] = {{0}, {0}};
     struct keys *sides[2] = {NULL, NULL};
     struct error *error = NULL;
     for (size_t i = 0; i < 2 && error == NULL; i++) {
         error = open_stored(comparison->shell, &origins[i], &stored[i]);
+        if (error == NULL && times[i][0] != 0) error = find_revision(&origins[i], times[i]);
         if (error == NULL) error = keys_open(&origins[i], &sides[i]);
     }
     if (error == NULL) error = compare(comparison, sides);
@@ -215,16 +229,20 @@ static int run_diff(struct shell *shell, const struct invocation *line)
          .revision = flag_int(&line->flags, "to-rev")},
     };
     struct blocking_client *other = NULL;
-    int status = SHELL_OK;
+    const char *const times[2] = {flag_string(&line->flags, "at"), flag_string(&line->flags, "to-at")};
+    int status = at_read(shell, line, "at", "rev", &(int64_t){0}, &origins[0].revision);
+    if (status == SHELL_OK)
+        status = at_read(shell, line, "to-at", "to-rev", &(int64_t){0}, &origins[1].revision);
     /* Two files can be compared without a cluster. */
-    if (origins[0].file == NULL || origins[1].file == NULL) status = shell_open(shell, line);
+    if (status == SHELL_OK && (origins[0].file == NULL || origins[1].file == NULL))
+        status = shell_open(shell, line);
     if (status == SHELL_OK) status = values_prepare(shell, &line->flags);
     if (status == SHELL_OK) status = open_other(shell, line, &other);
     if (status != SHELL_OK) return status;
     origins[0].client = shell->client;
     origins[1].client = other != NULL ? other : shell->client;
     origins[0].timeout = origins[1].timeout = shell->command_timeout;
-    struct error *error = compare_origins(&comparison, origins);
+    struct error *error = compare_origins(&comparison, origins, times);
     blocking_free(other);
     return finish(&comparison, error);
 }
@@ -235,7 +253,7 @@ const struct command command_diff = {
     .usage = "[options] <prefix> [prefix]",
     .summary = "Shows what two sets of keys do not have in common",
     .description =
-        "Compares two prefixes, or one prefix at two revisions (--rev, --to-rev), in two clusters "
+        "Compares two prefixes, or one prefix at two revisions or times (--rev, --to-rev, --at, --to-at), in two clusters "
         "(--to-endpoints), or\n"
         "with a snapshot, a directory or an export (--from-file, --to-file). Lines begin with - "
         "for keys that "

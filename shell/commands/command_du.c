@@ -1,6 +1,7 @@
 /* du: shows which prefixes and keys fill the database. */
 #include "api/message.h"
 #include "client/usage_pages.h"
+#include "shell/base/at.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_usage.h"
@@ -11,6 +12,7 @@ static const struct flag du_flags[] = {
     {"largest", 0, FLAG_INT, "5", "how many of the largest keys to show", NULL},
     {"separator", 0, FLAG_STRING, "/", "the character between the levels of a key", NULL},
     {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
+    AT_FLAG("at", "the keys as they were at this time"),
     {"since", 0, FLAG_INT, "0", "count growth from this revision (0: the oldest that is not compacted)",
      NULL},
     {"consistency", 0, FLAG_STRING, "l", "l: linearizable; s: one member's own data, also without a quorum",
@@ -120,6 +122,7 @@ static int run_du(struct shell *shell, const struct invocation *line)
     Cetcdpb__UsageResponse *response = NULL;
     int status = read_request(shell, line, &request);
     if (status == SHELL_OK) status = shell_open(shell, line);
+    if (status == SHELL_OK) status = at_revision(shell, line, shell->client, "at", "rev", &request.revision);
     if (status != SHELL_OK) return status;
     struct progress progress;
     progress_begin(&progress, shell, line, "summing up", PROGRESS_KEYS);

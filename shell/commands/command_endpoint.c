@@ -1,6 +1,7 @@
 /* endpoint health, status and hashkv. */
 #include "base/memory.h"
 #include "base/text.h"
+#include "shell/base/at.h"
 #include "shell/base/endpoints.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_cluster.h"
@@ -58,15 +59,17 @@ static int run_status(struct shell *shell, const struct invocation *line)
 
 static const struct flag hash_flags[] = {
     {"rev", 0, FLAG_INT, "0", "hash up to this revision (0: all)", NULL},
+    AT_FLAG("at", "hash up to this time"),
     {0},
 };
 
 static int run_hash(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
-    request.revision = flag_int(&line->flags, "rev");
     struct visits visits;
-    int status = visit_all(shell, line, CLIENT_HASH_KV, &request.base, "hash", &visits);
+    int status = flag_changed(&line->flags, "at") ? shell_open(shell, line) : SHELL_OK;
+    if (status == SHELL_OK) status = at_revision(shell, line, shell->client, "at", "rev", &request.revision);
+    if (status == SHELL_OK) status = visit_all(shell, line, CLIENT_HASH_KV, &request.base, "hash", &visits);
     if (status != SHELL_OK) return status;
     const struct endpoint_answers answers = {visits.answers, visits.count};
     status = shell_show(shell, &present_endpoint_hash_kv, &answers, NULL);

@@ -1,5 +1,6 @@
 /* export: writes the keys below a prefix at one revision as text for people and programs. */
 #include "fs/replacement.h"
+#include "shell/base/at.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/keys.h"
@@ -13,6 +14,7 @@ static const struct flag export_flags[] = {
     {"format", 0, FLAG_STRING, "json", "json (an object a line) or yaml", "json yaml"},
     {"output", 'o', FLAG_STRING, "", "write to this file instead of standard output", NULL},
     {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
+    AT_FLAG("at", "the keys as they were at this time"),
     {"revisions", 0, FLAG_BOOL, "false", "also write each key's version and revisions", NULL},
     DECODE_FLAG,
     PROGRESS_FLAG,
@@ -134,13 +136,15 @@ static int run_export(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_FEATURE, "there is no format %s: there are json and yaml", format);
     int status = shell_open(shell, line);
     struct target target = {.shell = shell, .descriptor = -1};
+    int64_t revision = 0;
+    if (status == SHELL_OK) status = at_revision(shell, line, shell->client, "at", "rev", &revision);
     if (status != SHELL_OK) return status;
     static const struct bytes single_key = {NULL, 0};
     target.origin = (struct keys_origin){
         .range_end = flag_bool(&line->flags, "exact") ? &single_key : NULL,
         .client = shell->client,
         .timeout = shell->command_timeout,
-        .revision = flag_int(&line->flags, "rev"),
+        .revision = revision,
         .leases = true,
     };
     struct error *error = export_to_output(&target, line);

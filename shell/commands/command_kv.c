@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "shell/base/at.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
@@ -218,6 +219,9 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     int status = kv_get_request(line, shell->arena, &request, &reason);
     if (status != SHELL_OK) return refuse(shell, status, &reason);
     status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    if (flag_changed(&line->flags, "at"))
+        status = at_revision(shell, line, shell->client, "at", "rev", &request.revision);
     if (status != SHELL_OK) return status;
     bool is_cut = shell->style.on_terminal && !flag_changed(&line->flags, "limit");
     if (is_cut) request.limit = KEYS_ON_TERMINAL;

@@ -2,6 +2,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
+#include "shell/base/at.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
@@ -13,6 +14,7 @@ static const struct flag mirror_flags[] = {
     PROGRESS_FLAG,
     {"prefix", 0, FLAG_STRING, "", "copy only keys that start so", NULL},
     {"rev", 0, FLAG_INT, "0", "copy nothing, follow changes from this revision on", NULL},
+    AT_FLAG("at", "copy nothing, follow the changes after this time"),
     {"max-txn-ops", 0, FLAG_UINT, "128", "most changes in one transaction on the destination", NULL},
     {"dest-prefix", 0, FLAG_STRING, "", "what the keys start with at the destination", NULL},
     {"no-dest-prefix", 0, FLAG_BOOL, "false", "drop the prefix at the destination", NULL},
@@ -263,10 +265,9 @@ static int open_destination(struct shell *shell, const struct invocation *line,
     return shell_dial(shell, &options, destination);
 }
 
-static struct client_error *run_mirror(struct mirror *mirror, const struct invocation *line)
+static struct client_error *run_mirror(struct mirror *mirror, const struct invocation *line, int64_t revision)
 {
     const struct flag_set *flags = &line->flags;
-    int64_t revision = flag_int(flags, "rev");
     if (revision > 1) return follow(mirror, revision);
     /* Like etcdctl, uses the source's prefix at the destination only for a full copy. */
     if (!flag_bool(flags, "no-dest-prefix") && mirror->destination_prefix.size == 0)
@@ -289,6 +290,8 @@ static int run_make_mirror(struct shell *shell, const struct invocation *line)
             "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
     struct blocking_client *destination = NULL;
     int status = shell_open(shell, line);
+    int64_t revision = 0;
+    if (status == SHELL_OK) status = at_start_revision(shell, line, shell->client, &revision);
     if (status == SHELL_OK) status = open_destination(shell, line, &destination);
     if (status != SHELL_OK) return status;
     uint64_t limit = flag_uint(flags, "max-txn-ops");
@@ -301,7 +304,7 @@ static int run_make_mirror(struct shell *shell, const struct invocation *line)
         .next_report = client_now() + REPORT_INTERVAL,
         .arena = arena_new(),
     };
-    struct client_error *error = run_mirror(&mirror, line);
+    struct client_error *error = run_mirror(&mirror, line, revision);
     blocking_free(destination);
     arena_free(mirror.arena);
     if (error == NULL) return shell_fail(shell, SHELL_FAILED, "the watch on the source ended");

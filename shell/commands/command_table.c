@@ -75,7 +75,7 @@ static const struct command *const root_children[] = {
     &command_du,
     &command_client,
     &command_slow_log,
-    &command_diagnose,
+    &command_diagnose, &command_backup,
     &command_bundle,
     NULL,
 };

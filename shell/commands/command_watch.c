@@ -2,6 +2,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/text.h"
+#include "shell/base/at.h"
 #include "shell/base/environment.h"
 #include "shell/base/program.h"
 #include "shell/commands/commands.h"
@@ -18,6 +19,7 @@ const struct flag watch_flags[] = {
     {"interactive", 'i', FLAG_BOOL, "false", "read watch commands line by line from standard input", NULL},
     {"prefix", 0, FLAG_BOOL, "false", "all keys that start with the given one", NULL},
     {"rev", 0, FLAG_INT, "0", "revision to start at (0: from now on)", NULL},
+    AT_FLAG("at", "start with the changes after this time"),
     {"prev-kv", 0, FLAG_BOOL, "false", "show what the key held before each event", NULL},
     {"progress-notify", 0, FLAG_BOOL, "false", "ask the server to report its progress now and then", NULL},
     {0},
@@ -207,7 +209,8 @@ static int add_watch(struct shell *shell, struct blocking_inbox *inbox, struct b
             ? watch_request_read(&line, shell->environment, shell->arena, request, &refusable, &reason)
             : SHELL_BAD_ARGUMENTS;
     if (status == SHELL_OK) {
-        blocking_watch(inbox, &request->options, request);
+        if (at_start_revision(shell, &line, shell->client, &request->options.start_revision) == SHELL_OK)
+            blocking_watch(inbox, &request->options, request);
     } else if (refusable) {
         skip_line(shell, text, buf_string(&reason));
         status = SHELL_OK;
@@ -303,6 +306,8 @@ static int run_watch(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) shell_fail(shell, status, "%s", buf_string(&reason));
     buf_deinit(&reason);
     if (status == SHELL_OK) status = shell_open(shell, line);
+    if (status == SHELL_OK && !interactive)
+        status = at_start_revision(shell, line, shell->client, &request.options.start_revision);
     if (status == SHELL_OK) status = interactive ? watch_lines(shell) : watch_one(shell, &request);
     watch_request_deinit(&request);
     return status;

@@ -23,6 +23,8 @@ extern const struct command command_client, command_slow_log;
 extern const struct command command_cp, command_mv, command_revert;
 /* command_diagnose.c */
 extern const struct command command_diagnose, command_bundle;
+/* command_backup.c */
+extern const struct command command_backup;
 /* command_auth.c */
 extern const struct command command_auth, command_user, command_role;
 /* command_information.c */

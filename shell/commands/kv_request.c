@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "shell/base/at.h"
 #include "shell/base/shell.h"
 #include "shell/transfer/dry_run.h"
 
@@ -31,6 +32,7 @@ const struct flag kv_get_flags[] = {
     {"prefix", 0, FLAG_BOOL, "false", "all keys that start with the given one", NULL},
     {"from-key", 0, FLAG_BOOL, "false", "all keys from the given one on, in byte order", NULL},
     {"rev", 0, FLAG_INT, "0", "as it was at this revision (0: now)", NULL},
+    AT_FLAG("at", "as it was at this time"),
     {"keys-only", 0, FLAG_BOOL, "false", "leave out the values", NULL},
     {"count-only", 0, FLAG_BOOL, "false", "only the number of keys", NULL},
     {"stream", 0, FLAG_BOOL, "false", "have the keys sent in parts: easier on the server; from etcd 3.7 on",

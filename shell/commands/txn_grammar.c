@@ -324,6 +324,10 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
         return kv_put_request(line, BYTES_EMPTY, request->request_put, reason);
     }
     if (strcmp(line->command->name, "get") == 0) {
+        if (flag_changed(&line->flags, "at")) {
+            buf_append_string(reason, "within a transaction, get takes --rev but not --at");
+            return SHELL_BAD_ARGUMENTS;
+        }
         request->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
         request->request_range = arena_alloc(arena, sizeof(*request->request_range));
         return kv_get_request(line, arena, request->request_range, reason);

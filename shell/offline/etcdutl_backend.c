@@ -1,14 +1,19 @@
 /* defrag, hashkv and migrate: commands for a backend that no server has open. */
+#include "archive/revision_times.h"
 #include "backend/backend.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "client/times.h"
 #include "member/datadir.h"
 #include "member/migrate.h"
 #include "mvcc/store.h"
+#include "net/loop.h"
+#include "shell/base/at.h"
 #include "shell/offline/etcdutl.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define LOCK_RETRY      (50 * MILLISECOND)
 #define LOCK_TOLD_AFTER SECOND
@@ -123,6 +128,7 @@ const struct command etcdutl_defrag = {
 
 static const struct flag hashkv_flags[] = {
     {"rev", 0, FLAG_INT, "0", "Highest revision that counts (0: the latest)", NULL},
+    AT_FLAG("at", "The same as a time, for the database in a data directory"),
     {0},
 };
 
@@ -201,7 +207,26 @@ static struct error *hash_store(struct mvcc_store *store, int64_t revision, stru
     return error;
 }
 
-static struct error *hash_file(struct shell *shell, const struct invocation *line, struct mvcc_hash *hash)
+/* The times lie beside the folder of the database. */
+static struct error *find_revision(struct shell *shell, const char *database, int64_t time, int64_t *revision)
+{
+    Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
+    struct revision_times times = {0};
+    char *snap = fs_parent(database);
+    const char *path = arena_printf(shell->arena, "%s/../" REVISION_TIMES_FILE, snap);
+    free(snap);
+    revision_times_load(&times, 0, fs_real(), path);
+    request.time = time;
+    *revision =
+        times_revision_in_response(revision_times_answer(&times, &request, clock_wall(), shell->arena));
+    revision_times_deinit(&times);
+    return *revision != 0
+               ? NULL
+               : error_new(ERROR_NOT_FOUND, "%s does not tell the revision at that time: use --rev", path);
+}
+
+static struct error *hash_file(struct shell *shell, const struct invocation *line, int64_t revision,
+                               struct mvcc_hash *hash)
 {
     const char *path = word_string(&line->words, 0);
     struct patience patience = patience_of(shell, line, path);
@@ -211,7 +236,7 @@ static struct error *hash_file(struct shell *shell, const struct invocation *lin
     TRY(etcdutl_stat(path));
     TRY(open_patiently(&patience, &options, &backend));
     struct error *error = mvcc_open(backend, &(const struct mvcc_options){.logger = NULL}, &store);
-    if (error == NULL) error = hash_store(store, flag_find(&line->flags, "rev")->integer, hash);
+    if (error == NULL) error = hash_store(store, revision, hash);
     mvcc_close(store);
     struct error *second = backend_close(backend);
     if (error == NULL) return second;
@@ -225,8 +250,12 @@ static int run_hashkv(struct shell *shell, const struct invocation *line)
     if (line->words.count != 1)
         return etcdutl_misuse(shell, line, "accepts 1 arg(s), received %zu", line->words.count);
     int status = etcdutl_take_format(shell, line);
+    int64_t time = 0, revision = 0;
+    if (status == SHELL_OK) status = at_read(shell, line, "at", "rev", &time, &revision);
     if (status != SHELL_OK) return status;
-    struct error *error = hash_file(shell, line, &hash);
+    struct error *error =
+        time == 0 ? NULL : find_revision(shell, word_string(&line->words, 0), time, &revision);
+    if (error == NULL) error = hash_file(shell, line, revision, &hash);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
     return shell_show(shell, &present_hash, &hash, NULL);
 }

@@ -2,8 +2,10 @@
 #include "base/text.h"
 #include "member/restore.h"
 #include "member/snapshot_file.h"
+#include "shell/base/at.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
+#include "shell/offline/etcdutl_archive.h"
 #include "shell/offline/snapshot_input.h"
 
 #include <inttypes.h>
@@ -140,6 +142,7 @@ static int fail_on_snapshot(struct shell *shell, const struct snapshot_input *in
 
 static int run_verify(struct shell *shell, const struct invocation *line)
 {
+    if (etcdutl_names_archive(line)) return etcdutl_verify_archive(shell, line);
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot verify requires exactly one argument");
     int result = etcdutl_take_format(shell, line);
@@ -156,6 +159,8 @@ static int run_verify(struct shell *shell, const struct invocation *line)
 }
 
 static const struct flag verify_flags[] = {
+    ETCDUTL_ARCHIVE_FLAG,
+    PROGRESS_FLAG,
     {"skip-hash-check", 0, FLAG_BOOL, "false",
      "Do not check the file's SHA-256; a db file copied from a data directory has none", NULL},
     {0},
@@ -165,6 +170,9 @@ static const struct command snapshot_verify = {
     .name = "verify",
     .usage = "<filename> [options]",
     .summary = "Proves that a snapshot can be restored, without restoring it (not in etcd)",
+    .description =
+        "Given a --backup-dir, it reads all its backups and its archive, and lists the moments that can\n"
+        "be restored, the gaps, and the damaged files. Only damage makes it fail.",
     .flags = verify_flags,
     .run = run_verify,
 };
@@ -172,9 +180,11 @@ static const struct command snapshot_verify = {
 /* ---- restore ---- */
 
 const struct flag etcdutl_restore_flags[] = {
+    AT_FLAG("at", "The moment to restore from an archive"),
     {"bump-revision", 0, FLAG_UINT, "0",
      "Add this to the revision, so that clients never see it go back; needs --mark-compacted", NULL},
     {"data-dir", 0, FLAG_STRING, "", "Data directory to create (empty: NAME.etcd)", NULL},
+    ETCDUTL_ARCHIVE_FLAG,
     {"initial-advertise-peer-urls", 0, FLAG_STRING, "http://localhost:2380",
      "URLs at which the other members will reach this one", NULL},
     {"initial-cluster", 0, FLAG_STRING, "default=http://localhost:2380",
@@ -187,6 +197,7 @@ const struct flag etcdutl_restore_flags[] = {
      "Count all earlier revisions as compacted, so that watchers start afresh; needs --bump-revision", NULL},
     {"name", 0, FLAG_STRING, "default", "Which member of --initial-cluster this is", NULL},
     PROGRESS_FLAG,
+    {"rev", 0, FLAG_INT, "0", "The revision to restore from an archive (0: the last)", NULL},
     {"skip-hash-check", 0, FLAG_BOOL, "false",
      "Do not check the file's SHA-256; a db file copied from a data directory has none", NULL},
     {"wal-dir", 0, FLAG_STRING, "",
@@ -235,17 +246,30 @@ static struct error *give_to_volume_owners(const struct restore_options *options
     return etcdutl_give_to_owner(options->wal_directory, options->data_directory);
 }
 
+static int restore_archive(struct shell *shell, const struct invocation *line,
+                           struct restore_options *options)
+{
+    int status = etcdutl_restore_archive(shell, line, options);
+    struct error *error = status == SHELL_OK ? give_to_volume_owners(options) : NULL;
+    return error == NULL ? status : etcdutl_fail(shell, SHELL_FAILED, error);
+}
+
 static int run_restore(struct shell *shell, const struct invocation *line)
 {
     const struct flag_set *flags = &line->flags;
-    if (line->words.count != 1)
+    bool is_archive = etcdutl_names_archive(line);
+    if (!is_archive && (flag_changed(flags, "at") || flag_changed(flags, "rev")))
+        return shell_fail(
+            shell, SHELL_BAD_ARGUMENTS,
+            "a snapshot has only one moment: --at and --rev need an archive, as in --from DIRECTORY");
+    if (!is_archive && line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot restore requires exactly one argument");
     uint64_t amount = flag_find(flags, "bump-revision")->unsigned_integer;
     int result = check_bump(shell, amount, flag_bool(flags, "mark-compacted"));
     if (result != SHELL_OK) return result;
     const char *data = flag_string(flags, "data-dir"), *name = flag_string(flags, "name");
     struct restore_options options = {
-        .snapshot = word_string(&line->words, 0),
+        .snapshot = is_archive ? NULL : word_string(&line->words, 0),
         .name = name,
         .data_directory = data[0] != 0 ? data : arena_printf(shell->arena, "%s.etcd", name),
         .wal_directory = flag_string(flags, "wal-dir"),
@@ -259,6 +283,7 @@ static int run_restore(struct shell *shell, const struct invocation *line)
         .logger = etcdutl_logger(shell),
         .sha1 = etcdutl_sha1,
     };
+    if (is_archive) return restore_archive(shell, line, &options);
     struct progress progress;
     progress_begin(&progress, shell, line, arena_printf(shell->arena, "restoring %s", options.snapshot),
                    PROGRESS_BYTES);
@@ -275,7 +300,9 @@ const struct command etcdutl_snapshot_restore = {
     .name = "restore",
     .usage = "<filename> [options]",
     .summary = "Makes the data directory for one member of a new cluster from a snapshot",
-    .description = "The snapshot may be packed with gzip and may come from a pipe; - is the standard input.",
+    .description =
+        "The snapshot may be packed with gzip and may come from a pipe; - is the standard input.\n"
+        "With --from, any moment of a continuous archive is restored: --at, --rev, or else the last.",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
 };

@@ -3,6 +3,7 @@
  * The events of all of them arrive in one inbox and are printed above the edited line. A watch with a command
  * has its own inbox and thread, which runs the command for one event after the other. The command's output
  * arrives through a pipe. */
+#include "shell/base/at.h"
 #include "shell/repl/repl_internal.h"
 
 #include "api/message.h"
@@ -218,7 +219,8 @@ static bool read_request(struct repl *repl, struct repl_watch *watch, const stru
         good = false;
     if (!good) repl_fail(repl, "%s", buf_string(&reason));
     buf_deinit(&reason);
-    return good;
+    return good && at_start_revision(repl->shell, &line, repl->shell->session,
+                                     &watch->request.options.start_revision) == SHELL_OK;
 }
 
 int repl_watch_start(struct repl *repl, const struct words *words, const char *text)

@@ -99,11 +99,11 @@ static void drop_candidate(struct duty *duty)
     duty->candidate = NULL;
 }
 
-static struct error *open_series(struct duty *duty, const struct series *all, size_t count)
+static struct error *open_series(struct duty *duty, const struct archive_series *all, size_t count)
 {
     const struct writer_config *config = &duty->config.writer;
-    const struct series *newest = NULL;
-    for (const struct series *series = all; series < all + count; series++) {
+    const struct archive_series *newest = NULL;
+    for (const struct archive_series *series = all; series < all + count; series++) {
         if (series->cluster != config->cluster || series->is_from_api) continue;
         newest = series->id == duty->config.series ? NULL : series;
         if (newest != NULL || duty->writer != NULL) continue;
@@ -124,7 +124,7 @@ static struct error *open_series(struct duty *duty, const struct series *all, si
 
 static struct error *list_series(struct duty *duty)
 {
-    struct series *all;
+    struct archive_series *all;
     size_t count;
     if (duty->writer != NULL && !has_waited(duty, duty->listed_at, MARK_INTERVAL)) return NULL;
     struct arena *arena = arena_new();
@@ -133,9 +133,7 @@ static struct error *list_series(struct duty *duty)
     if (error == NULL) error = open_series(duty, all, count);
     arena_free(arena);
     duty->listed_at = duty->view.clock;
-    if (!error_is(error, ERROR_NOT_FOUND)) return error;
-    error_free(error); /* a new series creates the directory */
-    return NULL;
+    return error;
 }
 
 /* If two members have each begun a series, both go on with the newer one, once it has a base. */
@@ -355,7 +353,7 @@ static struct error *write_base(struct duty *duty, struct base *base)
     struct fs_file *file;
     TRY(writer_begin_base(duty->writer, base->size, duty->view.reserve, &file));
     struct error *error = end_reading(duty, snapshot_file_save(file, &source, digest));
-    return writer_end_base(duty->writer, file, error, base->mark.position, base->mark.time);
+    return writer_end_base(duty->writer, file, error, &base->mark.position, base->mark.time);
 }
 
 /* Takes over the error. */

@@ -44,7 +44,8 @@ struct duty_member {
     struct revision_period (*period_of)(void *context, int64_t revision);
     /* From now on, and after a restart, this is duty_config.series. `why` is static text if the member has begun
      * the series, and NULL if it has joined it. `lost_after` is the last revision before a gap; 0: none. */
-    void (*has_series)(void *context, const struct series *series, const char *why, int64_t lost_after);
+    void (*has_series)(void *context, const struct archive_series *series, const char *why,
+                       int64_t lost_after);
     void *context;
 };
 

@@ -10,6 +10,9 @@
 /* Two series whose times of one revision differ by more than this have different histories. */
 #define CLOCK_TOLERANCE MINUTE
 
+/* A writer that has missed an election is in doubt for a few seconds. That is worth a note, but no refusal. */
+#define DOUBT_MAX (10 * SECOND)
+
 enum { SERIES_SHOWN = 8 };
 
 /* ---- stock ---- */
@@ -23,7 +26,7 @@ static void *grown(struct arena *arena, const void *items, size_t count, size_t 
 
 static struct error *add_series(struct plan_stock *stock, const char *directory)
 {
-    struct series *all;
+    struct archive_series *all;
     size_t count;
     TRY(series_list(stock->fs, directory, stock->arena, &all, &count));
     stock->series = grown(stock->arena, stock->series, stock->count, count, sizeof(*stock->series));
@@ -84,7 +87,8 @@ struct error *plan_take_stock(const struct archive_place *place, struct arena *a
 
 void plan_drop_base(struct plan_stock *stock, const struct plan *plan)
 {
-    struct series *series = plan->series == NULL ? NULL : &stock->series[plan->series - stock->series];
+    struct archive_series *series =
+        plan->series == NULL ? NULL : &stock->series[plan->series - stock->series];
     struct series_file *bases = series == NULL ? stock->backups : series->bases;
     size_t *count = series == NULL ? &stock->backup_count : &series->base_count;
     --*count;
@@ -102,7 +106,7 @@ bool plan_includes(struct archive_target target, struct changes_position before,
 }
 
 struct trial {
-    struct replay replay;
+    struct series_replay replay;
     struct archive_target target;
     uint64_t entries;
     struct changes_entry next; /* the first after the target */
@@ -119,27 +123,39 @@ static bool try_entry(void *context, const struct changes_entry *entry)
     return true;
 }
 
-static struct error *check_doubt(const struct trial *trial, int64_t end)
+/* Whether the first entry after the target may in truth have been before it. */
+static bool is_in_doubt(const struct trial *trial, int64_t end)
 {
     const struct changes_entry *next = &trial->next;
-    if (trial->target.time == 0 || !trial->replay.is_stopped || next->earliest >= trial->target.time ||
-        moment_is_precise(next->earliest, next->time, end))
-        return NULL;
+    return trial->target.time != 0 && trial->replay.is_stopped && next->earliest < trial->target.time &&
+           !moment_is_precise(next->earliest, next->time, end);
+}
+
+static struct error *refuse_doubt(const struct trial *trial)
+{
     return error_new(
         ERROR_NOT_FOUND,
         "the writer of %s was not following the cluster at %s, and got the changes after revision "
         "%" PRId64 " only at %s: add the directory of another member, or use --rev",
         trial->replay.series->path, moment_text(trial->target.time).text, trial->replay.at.position.revision,
-        moment_text(next->time).text);
+        moment_text(trial->next.time).text);
+}
+
+/* Only the end of the whole archive can be lag. Any other is the beginning of a gap. */
+static bool is_within_lag(const struct plan_stock *stock, int64_t end, int64_t time)
+{
+    for (size_t i = 0; i < stock->count; i++)
+        if (stock->ends[i].time >= time) return false;
+    return time <= end + PLAN_LAG_TOLERANCE;
 }
 
 /* Leaves plan->series NULL if the series ends too early. */
 static struct error *try_base(const struct plan_stock *stock, size_t index, struct series_file *base,
                               struct archive_target target, struct plan *plan)
 {
-    const struct series *series = &stock->series[index];
+    const struct archive_series *series = &stock->series[index];
     struct trial trial = {{stock->fs, series, try_entry, .context = &trial}, .target = target};
-    struct error *error = replay_run(&trial.replay, base);
+    struct error *error = series_replay_run(&trial.replay, base);
     const struct changes_mark *at = &trial.replay.at;
     bool is_reached = trial.replay.is_stopped || (target.time != 0 && at->time >= target.time) ||
                       (target.revision != 0 && at->position.revision >= target.revision);
@@ -147,8 +163,11 @@ static struct error *try_base(const struct plan_stock *stock, size_t index, stru
         return error_wrap(error, "the changes can be read only up to revision %" PRId64 " at %s",
                           at->position.revision, moment_text(at->time).text);
     error_free(error);
-    if (!is_reached && (target.revision != 0 || target.time > at->time + PLAN_LAG_TOLERANCE)) return NULL;
-    TRY(check_doubt(&trial, stock->ends[index].time));
+    if (!is_reached &&
+        (target.revision != 0 || (target.time != 0 && !is_within_lag(stock, at->time, target.time))))
+        return NULL;
+    bool is_doubted = is_in_doubt(&trial, stock->ends[index].time);
+    if (is_doubted && trial.next.time - trial.next.earliest > DOUBT_MAX) return refuse_doubt(&trial);
     *plan = (struct plan){
         .series = series,
         .base = base,
@@ -156,6 +175,7 @@ static struct error *try_base(const struct plan_stock *stock, size_t index, stru
         .bytes = trial.replay.bytes,
         .entries = trial.entries,
         .is_partial = changes_is_partial(at->position),
+        .doubt_until = is_doubted ? trial.next.time : 0,
         .is_beyond_end = !is_reached && target.time != 0,
     };
     return NULL;
@@ -166,7 +186,7 @@ static struct error *try_base(const struct plan_stock *stock, size_t index, stru
 static struct error *try_series(const struct plan_stock *stock, size_t index, struct archive_target target,
                                 struct plan *plan)
 {
-    const struct series *series = &stock->series[index];
+    const struct archive_series *series = &stock->series[index];
     struct series_file *base = series->bases, *end = base + series->base_count;
     struct error *error = NULL;
     *plan = (struct plan){0};
@@ -181,17 +201,18 @@ static struct error *try_series(const struct plan_stock *stock, size_t index, st
 
 /* ---- all series ---- */
 
-static int64_t end_time(const struct plan_stock *stock, const struct series *series)
+static int64_t end_time(const struct plan_stock *stock, const struct archive_series *series)
 {
     return stock->ends[series - stock->series].time;
 }
 
-static int64_t start_time(const struct series *series)
+static int64_t start_time(const struct archive_series *series)
 {
     return series->change_count > 0 ? series->changes[0].time : series->created;
 }
 
-static bool overlap(const struct plan_stock *stock, const struct series *a, const struct series *b)
+static bool overlap(const struct plan_stock *stock, const struct archive_series *a,
+                    const struct archive_series *b)
 {
     return start_time(a) < end_time(stock, b) && start_time(b) < end_time(stock, a);
 }
@@ -214,9 +235,10 @@ static bool is_better(const struct plan_stock *stock, struct archive_target targ
     if (a->is_beyond_end != b->is_beyond_end) return b->is_beyond_end;
     if (target.revision == 0 && !overlap(stock, a->series, b->series))
         return end_time(stock, a->series) > end_time(stock, b->series);
-    if (a->is_partial != b->is_partial) return b->is_partial;
     if (a->at.position.revision != b->at.position.revision)
         return a->at.position.revision > b->at.position.revision;
+    if (a->is_partial != b->is_partial) return b->is_partial;
+    if ((a->doubt_until == 0) != (b->doubt_until == 0)) return a->doubt_until == 0;
     if (a->series->is_from_api != b->series->is_from_api) return b->series->is_from_api;
     int order = changes_compare(a->at.position, b->at.position);
     return target.revision != 0 ? order < 0 : order > 0;
@@ -269,7 +291,7 @@ static struct error *refuse_target(const struct plan_stock *stock, struct archiv
 
 /* An older series must not pass for the last state because the newest is damaged. */
 static bool hides_failure(const struct plan_stock *stock, const struct plan *plan,
-                          const struct series *failed)
+                          const struct archive_series *failed)
 {
     return end_time(stock, failed) > plan->at.time &&
            (!overlap(stock, failed, plan->series) ||
@@ -280,7 +302,7 @@ struct error *plan_choose(const struct plan_stock *stock, struct archive_target 
 {
     bool is_last = target.revision == 0 && target.time == 0;
     struct plan *plans = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*plans)), *best = NULL;
-    const struct series *failed = NULL;
+    const struct archive_series *failed = NULL;
     struct error *failure = NULL;
     for (size_t i = 0; i < stock->count; i++) {
         struct error *error = try_series(stock, i, target, &plans[i]);

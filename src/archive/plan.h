@@ -2,8 +2,8 @@
 #ifndef ARCHIVE_PLAN_H
 #define ARCHIVE_PLAN_H
 
-#include "archive/replay.h"
 #include "archive/restore.h"
+#include "archive/series_replay.h"
 #include "base/duration.h"
 
 /* A series that is being written lags by about a second, and "now" should be found in it. */
@@ -13,19 +13,21 @@
 struct plan_stock {
     struct fs *fs;
     struct arena *arena;
-    struct series *series;     /* with their files; of each directory the oldest first */
-    struct changes_mark *ends; /* for each of them */
+    struct archive_series *series; /* with their files; of each directory the oldest first */
+    struct changes_mark *ends;     /* for each of them */
     size_t count;
     struct series_file *backups; /* the full ones, oldest first, without positions */
     size_t backup_count;
 };
 
 struct plan {
-    const struct series *series; /* NULL: the base is a full backup, and there is nothing to replay */
+    const struct archive_series *series; /* NULL: the base is a full backup, and there is nothing to replay */
     struct series_file *base;
     struct changes_mark at; /* where the replay ends */
     uint64_t bytes, entries;
-    bool is_partial;    /* leases, users and the compaction are those of an earlier moment */
+    int64_t
+        doubt_until; /* the writer got the next change only then, and it may be from before the time; or 0 */
+    bool is_partial; /* leases, users and the compaction are those of an earlier moment */
     bool is_beyond_end; /* the time lies just after the end of the series */
 };
 

@@ -23,7 +23,7 @@ struct restoring {
     struct archive_restored *restored;
     struct plan plan;
     struct backend *backend;
-    struct replay replay;
+    struct series_replay replay;
     uint64_t made_leases;
     struct error *error; /* of a callback */
 };
@@ -112,8 +112,8 @@ static struct error *replay_changes(struct restoring *restoring)
     if (plan->entries == 0) return NULL;
     TRY(report(restoring, ARCHIVE_REPLAYING, 0, plan->bytes));
     restoring->replay =
-        (struct replay){restoring->restore->place.fs, plan->series, take_entry, .context = restoring};
-    struct error *error = replay_run(&restoring->replay, plan->base);
+        (struct series_replay){restoring->restore->place.fs, plan->series, take_entry, .context = restoring};
+    struct error *error = series_replay_run(&restoring->replay, plan->base);
     bool is_complete = restoring->restored->entries == plan->entries &&
                        restoring->replay.at.position.revision == plan->at.position.revision;
     if (restoring->error == NULL && !is_complete)
@@ -255,6 +255,11 @@ static void describe(const struct plan_stock *stock, struct archive_target targe
     if (plan->is_beyond_end)
         add_note(restored, arena_printf(stock->arena, "the archive ends just before that time, at %s",
                                         moment_text(plan->at.time).text));
+    if (plan->doubt_until != 0)
+        add_note(restored, arena_printf(stock->arena,
+                                        "the writer of the archive was out of touch until %s, so changes of "
+                                        "the last seconds before that time may be missing",
+                                        moment_text(plan->doubt_until).text));
     if (plan->is_partial)
         add_note(restored, "the keys are exact, but leases, users and the compaction are those of an earlier "
                            "moment: the writer of the archive was interrupted then");

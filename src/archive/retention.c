@@ -8,8 +8,8 @@ struct survey {
     struct fs *fs;
     struct arena *arena;
     const struct writer *writer;
-    struct series *series; /* those that count, oldest first, and the writer's last */
-    int64_t *ends;         /* their last times */
+    struct archive_series *series; /* those that count, oldest first, and the writer's last */
+    int64_t *ends;                 /* their last times */
     size_t count;
     uint64_t bytes;
 };
@@ -22,29 +22,14 @@ static struct error *unless_gone(struct error *error)
     return NULL;
 }
 
-static uint64_t size_of(struct fs *fs, const struct series_file *files, size_t count)
-{
-    uint64_t sum = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct fs_file *file = NULL;
-        uint64_t size = 0;
-        if (files[i].path != NULL) error_free(fs_open(fs, files[i].path, FS_READ, &file));
-        if (file == NULL) continue;
-        error_free(fs_file_size(file, &size));
-        error_free(fs_file_close(file));
-        sum += size;
-    }
-    return sum;
-}
-
-static struct error *add_series(struct survey *survey, struct series series)
+static struct error *add_series(struct survey *survey, struct archive_series series)
 {
     struct changes_mark end = survey->writer->tail;
     TRY(series_list_files(survey->fs, survey->arena, &series));
     if (series.id != survey->writer->series.id) TRY(series_find_end(survey->fs, &series, &end));
     if (end.position.revision > survey->writer->tail.position.revision) return NULL;
-    survey->bytes += size_of(survey->fs, series.bases, series.base_count) +
-                     size_of(survey->fs, series.changes, series.change_count);
+    survey->bytes += series_size_of(survey->fs, series.bases, series.base_count) +
+                     series_size_of(survey->fs, series.changes, series.change_count);
     survey->ends[survey->count] = end.time > series.created ? end.time : series.created;
     survey->series[survey->count++] = series;
     return NULL;
@@ -52,8 +37,8 @@ static struct error *add_series(struct survey *survey, struct series series)
 
 static struct error *make_survey(struct survey *survey)
 {
-    const struct series *own = &survey->writer->series;
-    struct series *all;
+    const struct archive_series *own = &survey->writer->series;
+    struct archive_series *all;
     size_t count;
     TRY(series_list(survey->fs, survey->writer->config.directory, survey->arena, &all, &count));
     survey->series = arena_alloc(survey->arena, (count + 1) * sizeof(*survey->series));
@@ -66,7 +51,7 @@ static struct error *make_survey(struct survey *survey)
 
 static struct error *remove_file(struct survey *survey, const struct series_file *file)
 {
-    uint64_t size = size_of(survey->fs, file, 1);
+    uint64_t size = series_size_of(survey->fs, file, 1);
     struct fs_file *opened;
     if (file->path == NULL) return NULL;
     struct error *error = fs_open(survey->fs, file->path, FS_WRITE, &opened);
@@ -76,7 +61,7 @@ static struct error *remove_file(struct survey *survey, const struct series_file
 }
 
 /* The last file stays, because it holds the tail. */
-static struct error *remove_changes_before(struct survey *survey, struct series *series,
+static struct error *remove_changes_before(struct survey *survey, struct archive_series *series,
                                            struct changes_position position)
 {
     size_t kept = 0;
@@ -97,7 +82,7 @@ static struct error *remove_changes_before(struct survey *survey, struct series 
     return NULL;
 }
 
-static struct error *remove_generation(struct survey *survey, struct series *series)
+static struct error *remove_generation(struct survey *survey, struct archive_series *series)
 {
     TRY(remove_changes_before(survey, series, series->bases[1].position));
     TRY(remove_file(survey, &series->bases[0]));
@@ -106,7 +91,7 @@ static struct error *remove_generation(struct survey *survey, struct series *ser
     return NULL;
 }
 
-static struct error *remove_series(struct survey *survey, const struct series *series)
+static struct error *remove_series(struct survey *survey, const struct archive_series *series)
 {
     for (size_t i = series->change_count; i-- > 0;) TRY(remove_file(survey, &series->changes[i]));
     for (size_t i = 0; i < series->base_count; i++) TRY(remove_file(survey, &series->bases[i]));
@@ -116,7 +101,7 @@ static struct error *remove_series(struct survey *survey, const struct series *s
 static struct error *remove_old(struct survey *survey, const struct retention_policy *policy, int64_t now)
 {
     for (size_t i = 0; i < survey->count; i++) {
-        struct series *series = &survey->series[i];
+        struct archive_series *series = &survey->series[i];
         while (series->base_count > 1 &&
                (series->bases[1].time <= now - policy->age || survey->bytes > policy->bytes_max))
             TRY(remove_generation(survey, series));
@@ -127,8 +112,8 @@ static struct error *remove_old(struct survey *survey, const struct retention_po
     return NULL;
 }
 
-static bool is_base_due(struct fs *fs, const struct series *series, const struct retention_policy *policy,
-                        int64_t now)
+static bool is_base_due(struct fs *fs, const struct archive_series *series,
+                        const struct retention_policy *policy, int64_t now)
 {
     const struct series_file *base = &series->bases[series->base_count - 1];
     size_t first = 0;
@@ -136,7 +121,7 @@ static bool is_base_due(struct fs *fs, const struct series *series, const struct
            changes_compare(series->changes[first].position, base->position) < 0)
         first++;
     return now - base->time >= policy->age / GENERATIONS_PER_AGE ||
-           size_of(fs, series->changes + first, series->change_count - first) >=
+           series_size_of(fs, series->changes + first, series->change_count - first) >=
                policy->bytes_max / GENERATIONS_PER_SIZE;
 }
 
@@ -144,7 +129,7 @@ static struct error *apply(struct survey *survey, const struct retention_policy 
                            struct retention_state *state)
 {
     TRY(make_survey(survey));
-    const struct series *own = &survey->series[survey->count - 1];
+    const struct archive_series *own = &survey->series[survey->count - 1];
     bool has_base = own->base_count > 0;
     struct error *error = has_base && policy != NULL ? remove_old(survey, policy, now) : NULL;
     *state = (struct retention_state){

@@ -178,3 +178,11 @@ void revision_times_read(struct revision_times *times, uint64_t cluster, struct 
     if (times->count > 0) times->known_until = times->periods[times->count - 1].latest;
     if (times->count > 0 && offset == file.size && until > times->known_until) times->known_until = until;
 }
+
+void revision_times_load(struct revision_times *times, uint64_t cluster, struct fs *fs, const char *path)
+{
+    struct buf content = {0};
+    error_free(fs_read_file(fs, path, (size_t)2 * REVISION_TIMES_FILE_SIZE, &content));
+    revision_times_read(times, cluster, buf_bytes(&content));
+    buf_deinit(&content);
+}

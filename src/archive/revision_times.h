@@ -1,4 +1,4 @@
-/* revision_times: a member's map from revisions to times, and its file. There is no I/O here.
+/* revision_times: a member's map from revisions to times, and its file.
  *
  * Each period says that the revisions after the one before, up to its own, were made between two times. A member
  * that follows its cluster adds periods of no length. One that was down or cut off adds a long one. To stay
@@ -13,12 +13,18 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "fs/fs.h"
 
 #include "times.pb-c.h"
 
 #define REVISION_TIMES_FILE "times"
 
-enum { REVISION_TIMES_MAX = 65536, REVISION_TIMES_RECORD_SIZE = 28 };
+enum {
+    REVISION_TIMES_MAX = 65536,
+    REVISION_TIMES_RECORD_SIZE = 28,
+    REVISION_TIMES_FILE_SIZE =
+        2 * REVISION_TIMES_MAX * REVISION_TIMES_RECORD_SIZE, /* a larger one is written anew */
+};
 
 /* Times are nanoseconds since 1970. */
 struct revision_period {
@@ -57,5 +63,7 @@ void revision_times_write(const struct revision_times *times, int64_t revision, 
 /* Reads into an empty map as far as the file is intact; nothing if it is that of another cluster. With
  * `cluster` 0, it may be of any. */
 void revision_times_read(struct revision_times *times, uint64_t cluster, struct bytes file);
+/* The same from the disk. A file that cannot be read leaves the map empty. */
+void revision_times_load(struct revision_times *times, uint64_t cluster, struct fs *fs, const char *path);
 
 #endif

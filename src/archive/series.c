@@ -28,11 +28,11 @@ static bool take_number(const char **at, int base, uint64_t most, uint64_t *numb
     return true;
 }
 
-static bool parse_series(const char *name, struct series *series)
+static bool parse_series(const char *name, struct archive_series *series)
 {
     struct tm parts = {0};
     const char *at = strptime(name, TIME_FORMAT "-", &parts);
-    *series = (struct series){0};
+    *series = (struct archive_series){0};
     if (at == NULL || parts.tm_year < 70 || parts.tm_year > 300 ||
         !take_number(&at, 16, UINT64_MAX, &series->cluster) || !take_number(&at, 16, UINT64_MAX, &series->id))
         return false;
@@ -41,7 +41,7 @@ static bool parse_series(const char *name, struct series *series)
     return series->is_from_api || *at == '\0';
 }
 
-const char *series_path(const char *directory, const struct series *series, struct arena *arena)
+const char *series_path(const char *directory, const struct archive_series *series, struct arena *arena)
 {
     char text[32];
     struct tm parts;
@@ -64,8 +64,8 @@ static bool parse_file(const char *at, struct series_file *file, bool *is_base)
     return *is_base || (take_number(&at, 16, UINT64_MAX, &file->writer) && strcmp(at, CHANGES) == 0);
 }
 
-const char *series_file_path(const struct series *series, const struct series_file *file, bool is_base,
-                             struct arena *arena)
+const char *series_file_path(const struct archive_series *series, const struct series_file *file,
+                             bool is_base, struct arena *arena)
 {
     const char *end = is_base ? BASE : arena_printf(arena, "-%" PRIx64 CHANGES, file->writer);
     return arena_printf(arena, "%s/%012" PRId64 "-%012" PRIu64 "-%" PRId64 "%s", series->path,
@@ -74,8 +74,8 @@ const char *series_file_path(const struct series *series, const struct series_fi
 
 /* ---- lists ---- */
 
-static struct error *list_folder(struct fs *fs, const char *folder, struct arena *arena, struct series **all,
-                                 size_t *count)
+static struct error *list_folder(struct fs *fs, const char *folder, struct arena *arena,
+                                 struct archive_series **all, size_t *count)
 {
     char **names;
     size_t name_count;
@@ -88,8 +88,8 @@ static struct error *list_folder(struct fs *fs, const char *folder, struct arena
     return NULL;
 }
 
-struct error *series_list(struct fs *fs, const char *directory, struct arena *arena, struct series **all,
-                          size_t *count)
+struct error *series_list(struct fs *fs, const char *directory, struct arena *arena,
+                          struct archive_series **all, size_t *count)
 {
     char *path = arena_printf(arena, "%s", directory);
     for (size_t size = strlen(path); size > 1 && path[size - 1] == '/';) path[--size] = '\0';
@@ -111,7 +111,7 @@ static int compare_files(const void *first, const void *second)
                                 &(const struct changes_mark){b->position, b->time, 0});
 }
 
-struct error *series_list_files(struct fs *fs, struct arena *arena, struct series *series)
+struct error *series_list_files(struct fs *fs, struct arena *arena, struct archive_series *series)
 {
     char **names;
     size_t count;
@@ -135,7 +135,22 @@ struct error *series_list_files(struct fs *fs, struct arena *arena, struct serie
     return NULL;
 }
 
-bool series_is_superseded(const struct series *series, size_t i, struct changes_position position)
+uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t count)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct fs_file *file = NULL;
+        uint64_t size = 0;
+        if (files[i].path != NULL) error_free(fs_open(fs, files[i].path, FS_READ, &file));
+        if (file == NULL) continue;
+        error_free(fs_file_size(file, &size));
+        error_free(fs_file_close(file));
+        sum += size;
+    }
+    return sum;
+}
+
+bool series_is_superseded(const struct archive_series *series, size_t i, struct changes_position position)
 {
     for (size_t later = i + 1; later < series->change_count; later++)
         if (series->changes[later].writer == series->changes[i].writer)
@@ -161,8 +176,9 @@ static struct error *read_from(struct fs *fs, const char *path, uint64_t offset,
     return error;
 }
 
-struct error *series_read_file(struct fs *fs, const struct series *series, const struct series_file *file,
-                               struct changes_file *at, series_visit_block *visit, void *context)
+struct error *series_read_file(struct fs *fs, const struct archive_series *series,
+                               const struct series_file *file, struct changes_file *at,
+                               series_visit_block *visit, void *context)
 {
     struct buf content = {0};
     struct error *error = read_from(fs, file->path, at->offset, &content);
@@ -189,8 +205,8 @@ static bool keep_mark(void *context, struct bytes entries, const struct changes_
     return true;
 }
 
-struct error *series_read_end(struct fs *fs, const struct series *series, const struct series_file *file,
-                              struct series_end *end)
+struct error *series_read_end(struct fs *fs, const struct archive_series *series,
+                              const struct series_file *file, struct series_end *end)
 {
     if (end->file.time != file->time || changes_compare(end->file.position, file->position) != 0)
         *end = (struct series_end){.file = *file, .mark = {file->position, file->time, 0}};
@@ -201,7 +217,7 @@ struct error *series_read_end(struct fs *fs, const struct series *series, const 
     return NULL;
 }
 
-struct error *series_find_end(struct fs *fs, const struct series *series, struct changes_mark *mark)
+struct error *series_find_end(struct fs *fs, const struct archive_series *series, struct changes_mark *mark)
 {
     *mark = (struct changes_mark){0};
     for (size_t i = 0; i < series->change_count; i++) {

@@ -34,7 +34,7 @@ struct series_file {
     uint64_t writer; /* of changes */
 };
 
-struct series {
+struct archive_series {
     const char *path;
     int64_t created;
     uint64_t cluster, id;
@@ -46,22 +46,25 @@ struct series {
 
 /* All series in `directory`, oldest first. It may also be the folder "archive", or that of one series. Here and
  * below, results lie in `arena`. */
-struct error *series_list(struct fs *fs, const char *directory, struct arena *arena, struct series **all,
-                          size_t *count) __attribute__((warn_unused_result));
-struct error *series_list_files(struct fs *fs, struct arena *arena, struct series *series)
+struct error *series_list(struct fs *fs, const char *directory, struct arena *arena,
+                          struct archive_series **all, size_t *count) __attribute__((warn_unused_result));
+struct error *series_list_files(struct fs *fs, struct arena *arena, struct archive_series *series)
     __attribute__((warn_unused_result));
 
+/* The bytes in these files. One that cannot be opened counts as empty. */
+uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t count);
+
 /* The paths for new ones. */
-const char *series_path(const char *directory, const struct series *series, struct arena *arena);
-const char *series_file_path(const struct series *series, const struct series_file *file, bool is_base,
-                             struct arena *arena);
+const char *series_path(const char *directory, const struct archive_series *series, struct arena *arena);
+const char *series_file_path(const struct archive_series *series, const struct series_file *file,
+                             bool is_base, struct arena *arena);
 
 /* Reads a file of changes from at->offset on, and moves *at. `visit` gets each block, and returns false to stop.
  * An incomplete block at the end is no error. */
 typedef bool series_visit_block(void *context, struct bytes entries, const struct changes_mark *mark);
-struct error *series_read_file(struct fs *fs, const struct series *series, const struct series_file *file,
-                               struct changes_file *at, series_visit_block *visit, void *context)
-    __attribute__((warn_unused_result));
+struct error *series_read_file(struct fs *fs, const struct archive_series *series,
+                               const struct series_file *file, struct changes_file *at,
+                               series_visit_block *visit, void *context) __attribute__((warn_unused_result));
 
 /* The last mark of a file. Begin with zeros; later calls read only what is new. Damage ends the file. */
 struct series_end {
@@ -69,12 +72,13 @@ struct series_end {
     struct changes_file at;
     struct changes_mark mark;
 };
-struct error *series_read_end(struct fs *fs, const struct series *series, const struct series_file *file,
-                              struct series_end *end) __attribute__((warn_unused_result));
+struct error *series_read_end(struct fs *fs, const struct archive_series *series,
+                              const struct series_file *file, struct series_end *end)
+    __attribute__((warn_unused_result));
 /* Whether the writer of changes[i] has a later file that begins at or before `position`. */
-bool series_is_superseded(const struct series *series, size_t i, struct changes_position position);
+bool series_is_superseded(const struct archive_series *series, size_t i, struct changes_position position);
 /* The furthest mark of the series; its revision is 0 if there is none. */
-struct error *series_find_end(struct fs *fs, const struct series *series, struct changes_mark *mark)
+struct error *series_find_end(struct fs *fs, const struct archive_series *series, struct changes_mark *mark)
     __attribute__((warn_unused_result));
 
 #define SERIES_NO_LIMIT ((struct changes_position){INT64_MAX, UINT64_MAX})

@@ -13,9 +13,9 @@ struct verification {
     struct plan_stock stock;
     const struct archive_progress *progress;
     struct archive_report *report;
-    uint64_t done, total; /* files */
+    uint64_t done, total; /* bytes */
     /* Of the series that is being replayed. */
-    struct replay replay;
+    struct series_replay replay;
     uint32_t *digests; /* of the newest row in each base */
     size_t next_base;  /* the first that the replay has not passed */
     const char *flaw;
@@ -36,12 +36,15 @@ static bool check(struct verification *verification, struct error *error)
     return false;
 }
 
-static struct error *count_file(struct verification *verification, size_t *count)
+static struct error *count_file(struct verification *verification, const struct series_file *file,
+                                size_t *count)
 {
     const struct archive_progress *progress = verification->progress;
+    uint64_t done = verification->done;
     ++*count;
+    verification->done += series_size_of(verification->stock.fs, file, 1);
     if (progress->goes_on == NULL ||
-        progress->goes_on(progress->context, ARCHIVE_VERIFYING, verification->done++, verification->total))
+        progress->goes_on(progress->context, ARCHIVE_VERIFYING, done, verification->total))
         return NULL;
     return error_new(ERROR_CANCELED, "it was canceled");
 }
@@ -71,7 +74,7 @@ static bool accept_block(void *context, struct bytes entries, const struct chang
 }
 
 /* Keeps only the bases that are intact. */
-static struct error *read_files(struct verification *verification, struct series *series)
+static struct error *read_files(struct verification *verification, struct archive_series *series)
 {
     struct fs *fs = verification->stock.fs;
     size_t intact = 0;
@@ -79,14 +82,14 @@ static struct error *read_files(struct verification *verification, struct series
         arena_zalloc(verification->stock.arena, (series->base_count + 1) * sizeof(uint32_t));
     for (size_t i = 0; i < series->base_count; i++) {
         const struct series_file *base = &series->bases[i];
-        if (base->path != NULL) TRY(count_file(verification, &verification->report->bases));
+        if (base->path != NULL) TRY(count_file(verification, base, &verification->report->bases));
         if (base->path == NULL || check(verification, read_base(fs, base, &verification->digests[intact])))
             series->bases[intact++] = *base;
     }
     series->base_count = intact;
     for (size_t i = 0; i < series->change_count; i++) {
         struct changes_file at = {0};
-        TRY(count_file(verification, &verification->report->change_files));
+        TRY(count_file(verification, &series->changes[i], &verification->report->change_files));
         check(verification, series_read_file(fs, series, &series->changes[i], &at, accept_block, NULL));
     }
     return NULL;
@@ -108,8 +111,8 @@ static bool has_valid_rows(const struct changes_entry *entry)
 static bool check_entry(void *context, const struct changes_entry *entry)
 {
     struct verification *verification = context;
-    const struct replay *replay = &verification->replay;
-    const struct series *series = replay->series;
+    const struct series_replay *replay = &verification->replay;
+    const struct archive_series *series = replay->series;
     for (size_t *i = &verification->next_base;
          *i < series->base_count && series->bases[*i].position.revision <= replay->at.position.revision; ++*i)
         if (changes_digests_differ(verification->digests[*i], replay->at.digest))
@@ -120,15 +123,15 @@ static bool check_entry(void *context, const struct changes_entry *entry)
 }
 
 /* Returns the first base after the span. */
-static size_t find_span(struct verification *verification, const struct series *series, size_t first)
+static size_t find_span(struct verification *verification, const struct archive_series *series, size_t first)
 {
     const struct changes_mark *at = &verification->replay.at;
     const struct series_file *base = &series->bases[first];
     verification->replay =
-        (struct replay){verification->stock.fs, series, check_entry, .context = verification};
+        (struct series_replay){verification->stock.fs, series, check_entry, .context = verification};
     verification->next_base = first + 1;
     verification->flaw = NULL;
-    check(verification, replay_run(&verification->replay, base));
+    check(verification, series_replay_run(&verification->replay, base));
     if (verification->flaw != NULL)
         check(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64, series->path,
                                       verification->flaw, at->position.revision));
@@ -145,7 +148,7 @@ static size_t find_span(struct verification *verification, const struct series *
     return first;
 }
 
-static struct error *check_series(struct verification *verification, struct series *series)
+static struct error *check_series(struct verification *verification, struct archive_series *series)
 {
     bool had_base = series->base_count > 0;
     TRY(read_files(verification, series));
@@ -187,15 +190,19 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
     struct changes_mark mark;
     *report = (struct archive_report){0};
     TRY(plan_take_stock(place, arena, &verification.stock));
-    verification.total = stock->backup_count;
-    for (size_t i = 0; i < stock->count; i++)
-        verification.total += stock->series[i].base_count + stock->series[i].change_count;
+    size_t files = stock->backup_count;
+    verification.total = series_size_of(stock->fs, stock->backups, stock->backup_count);
+    for (const struct archive_series *series = stock->series; series < stock->series + stock->count;
+         series++) {
+        files += series->base_count + series->change_count;
+        verification.total += series_size_of(stock->fs, series->bases, series->base_count) +
+                              series_size_of(stock->fs, series->changes, series->change_count);
+    }
     /* Each file has at most one problem of its own, and the replay from a base one more. */
-    report->problems =
-        arena_alloc(arena, (2 * verification.total + stock->count + 1) * sizeof(*report->problems));
-    report->spans = arena_alloc(arena, (verification.total + 1) * sizeof(*report->spans));
+    report->problems = arena_alloc(arena, (2 * files + stock->count + 1) * sizeof(*report->problems));
+    report->spans = arena_alloc(arena, (files + 1) * sizeof(*report->spans));
     for (size_t i = 0; i < stock->backup_count; i++) {
-        TRY(count_file(&verification, &report->backups));
+        TRY(count_file(&verification, &stock->backups[i], &report->backups));
         check(&verification, read_snapshot(stock->fs, stock->backups[i].path, &mark));
     }
     for (size_t i = 0; i < stock->count; i++) TRY(check_series(&verification, &stock->series[i]));

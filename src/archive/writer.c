@@ -1,5 +1,6 @@
 #include "archive/writer.h"
 
+#include "archive/rows.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "fs/space.h"
@@ -15,13 +16,13 @@
 #define FILE_AGE_MAX (6 * HOUR)
 enum { FILE_SIZE_MAX = 16 << 20, FILES_PER_LIMIT = 16 };
 
-static struct writer *writer_new(const struct writer_config *config, const struct series *series)
+static struct writer *writer_new(const struct writer_config *config, const struct archive_series *series)
 {
     struct writer *writer = mem_zalloc(1, sizeof(*writer));
     writer->config = *config;
     writer->arena = arena_new();
     writer->listing = arena_new();
-    writer->series = (struct series){
+    writer->series = (struct archive_series){
         .path = series->path == NULL ? series_path(config->directory, series, writer->arena)
                                      : arena_printf(writer->arena, "%s", series->path),
         .created = series->created,
@@ -67,7 +68,7 @@ static bool is_open(struct writer *writer, const struct series_file *file)
 
 static struct error *find_tail(struct writer *writer)
 {
-    const struct series *series = &writer->series;
+    const struct archive_series *series = &writer->series;
     struct changes_mark tail = {0};
     uint64_t author = 0;
     bool has_file = false;
@@ -179,7 +180,7 @@ static struct error *finish_opening(struct writer *opened, struct error *error, 
     return error;
 }
 
-struct error *writer_open(const struct writer_config *config, const struct series *series,
+struct error *writer_open(const struct writer_config *config, const struct archive_series *series,
                           struct writer **writer)
 {
     return finish_opening(writer_new(config, series), NULL, writer);
@@ -188,7 +189,7 @@ struct error *writer_open(const struct writer_config *config, const struct serie
 struct error *writer_create(const struct writer_config *config, uint32_t id, const struct changes_mark *start,
                             struct writer **writer)
 {
-    const struct series series = {
+    const struct archive_series series = {
         .created = start->time,
         .cluster = config->cluster,
         .id = id,
@@ -238,21 +239,32 @@ struct error *writer_begin_base(struct writer *writer, uint64_t size, uint64_t r
     return NULL;
 }
 
-struct error *writer_end_base(struct writer *writer, struct fs_file *file, struct error *error,
-                              struct changes_position position, int64_t time)
+static struct error *name_base(struct writer *writer, const char *part, struct changes_position *position,
+                               int64_t time)
 {
     struct fs *fs = writer->config.fs;
-    const struct series_file base = {.position = position, .time = time};
-    const char *part = part_path(writer),
-               *path = series_file_path(&writer->series, &base, true, writer->listing);
+    const struct archive_series *series = &writer->series;
+    struct changes_mark mark;
+    struct fs_file *file;
+    TRY(snapshot_file_verify(fs, part, false));
+    TRY(rows_read_file_mark(fs, part, &mark));
+    position->revision = mark.position.revision;
+    if (series->change_count > 0 && position->revision < series->changes[0].position.revision)
+        return error_new(ERROR_UNAVAILABLE, "the snapshot is from a member that lags behind");
+    TRY(fs_open(fs, part, FS_READ, &file));
+    fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED); /* it must not push the database out of the cache */
+    error_free(fs_file_close(file));
+    const struct series_file base = {.position = *position, .time = time};
+    TRY(fs_rename(fs, part, series_file_path(series, &base, true, writer->listing)));
+    return fs_sync_directory(fs, series->path);
+}
+
+struct error *writer_end_base(struct writer *writer, struct fs_file *file, struct error *error,
+                              struct changes_position *position, int64_t time)
+{
+    const char *part = part_path(writer);
     error_free(fs_file_close(file)); /* on SMB, its lock would keep out the verification */
-    if (error == NULL) error = snapshot_file_verify(fs, part, false);
-    if (error == NULL) error = fs_open(fs, part, FS_READ, &file);
-    if (error == NULL) {
-        fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED); /* it must not push the database out of the cache */
-        error_free(fs_file_close(file));
-        error = fs_rename(fs, part, path);
-    }
-    if (error != NULL) error_free(fs_remove(fs, part));
-    return error != NULL ? error : fs_sync_directory(fs, writer->series.path);
+    if (error == NULL) error = name_base(writer, part, position, time);
+    if (error != NULL) error_free(fs_remove(writer->config.fs, part));
+    return error;
 }

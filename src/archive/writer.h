@@ -19,10 +19,10 @@ struct writer_config {
 
 struct writer {
     struct writer_config config;
-    struct series series;     /* with its files, as of the last writer_look */
-    struct changes_mark tail; /* how far the series reaches */
-    bool has_tail;            /* this writer has written it; of several, the one with the lowest id */
-    uint64_t written;         /* bytes so far */
+    struct archive_series series; /* with its files, as of the last writer_look */
+    struct changes_mark tail;     /* how far the series reaches */
+    bool has_tail;                /* this writer has written it; of several, the one with the lowest id */
+    uint64_t written;             /* bytes so far */
     /* These are private. */
     struct arena *arena, *listing;
     struct series_end *ends; /* of the newest file of each writer */
@@ -32,7 +32,7 @@ struct writer {
 
 /* Both need writer_free after success. `series` is copied. `id` must be random, and `start` is the state
  * before the first change. The series can be restored once it has a base. */
-struct error *writer_open(const struct writer_config *config, const struct series *series,
+struct error *writer_open(const struct writer_config *config, const struct archive_series *series,
                           struct writer **writer) __attribute__((warn_unused_result));
 struct error *writer_create(const struct writer_config *config, uint32_t id, const struct changes_mark *start,
                             struct writer **writer) __attribute__((warn_unused_result));
@@ -50,11 +50,11 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
 
 /* Creates an empty file for a base, if `size` and `reserve` more bytes are free. Write a snapshot file into it
  * and sync it. Then pass the result of that to writer_end_base, which closes the file, verifies it and gives it
- * its name. `time` is one by which all changes in it had happened. */
+ * its name. `time` is one by which all changes in it had happened. The position's revision is read from the file. */
 struct error *writer_begin_base(struct writer *writer, uint64_t size, uint64_t reserve, struct fs_file **file)
     __attribute__((warn_unused_result));
 struct error *writer_end_base(struct writer *writer, struct fs_file *file, struct error *error,
-                              struct changes_position position, int64_t time)
+                              struct changes_position *position, int64_t time)
     __attribute__((warn_unused_result));
 
 #endif

@@ -129,6 +129,11 @@ struct error *times_revision_at(struct blocking_client *client, const char *text
     return error;
 }
 
+int64_t times_revision_in_response(const Cetcdpb__RevisionTimesResponse *response)
+{
+    return is_certain(response) ? response->revision : 0;
+}
+
 int64_t times_in_response(const Cetcdpb__RevisionTimesResponse *response, size_t index)
 {
     const Cetcdpb__Period *period =

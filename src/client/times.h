@@ -18,6 +18,9 @@ enum { TIMES_REVISIONS_MAX = 10000 }; /* in one request */
 struct error *times_revision_at(struct blocking_client *client, const char *text, int64_t timeout,
                                 int64_t *revision) __attribute__((warn_unused_result));
 
+/* For those who make the call themselves: the revision at the moment; 0 if this member does not know it. */
+int64_t times_revision_in_response(const Cetcdpb__RevisionTimesResponse *response);
+
 /* Sets times[i] to the time of revisions[i], in nanoseconds since 1970; 0: it is not known precisely, or the
  * call has failed. Asks one member only. */
 void times_of_revisions(struct blocking_client *client, const int64_t *revisions, size_t count,

@@ -23,6 +23,7 @@ src/auth         base api backend lease
 src/cluster      base api raft backend
 src/node         base api raft bolt backend mvcc watch lease auth cluster
 src/member       base api raft fs wal bolt backend mvcc cluster node
+src/archive      base api fs bolt backend mvcc lease member
 src/sim          base api raft fs wal bolt backend mvcc watch cluster node member
 src/net          base
 src/tls          base net
@@ -36,7 +37,7 @@ server/process   base
 server/log       base net
 server/conditions base api net
 server/options   base api cluster tls
-server/engine    base fs wal backend watch node member net
+server/engine    base fs wal backend watch node member net mvcc archive
 server/login     base node grpc
 server/tracing   base net tls grpc
 server/accounting base api mvcc accounting node net grpc server/log server/engine
@@ -44,7 +45,7 @@ server/services  base api mvcc bolt backend node net grpc server/engine server/l
                  server/conditions
 server/peer      base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
                  server/conditions
-server/upkeep    base api fs bolt backend cluster node member net server/options server/engine server/peer
+server/upkeep    base api fs bolt backend cluster node member net server/options server/engine server/peer archive
 server/http      base api wal backend node net tls http grpc server/process server/options server/engine server/services
                  server/peer server/upkeep server/accounting
 server/forwarder base net server/log
@@ -54,8 +55,8 @@ server           base api fs backend cluster member net tls http grpc server/log
                  server/conditions
 shell/present    base api value
 shell/base       base api value host fs net client source shell/present
-shell/transfer   base api value fs mvcc client shell/present shell/base
-shell/offline    base fs backend mvcc member shell/base
+shell/transfer   base api value fs mvcc lease member archive net client shell/present shell/base
+shell/offline    base fs backend mvcc net client member archive shell/base
 shell/commands   base api value host accounting fs net tls http client source triage shell/present shell/base
                  shell/transfer shell/offline
 shell/script     base mvcc shell/base shell/commands

@@ -1,13 +1,13 @@
-#include "archive/replay.h"
+#include "archive/series_replay.h"
 
 #include <inttypes.h>
 
 struct reading {
-    struct replay *replay;
+    struct series_replay *replay;
     const char *flaw; /* of an entry, although the checksum of its block is right; NULL: none */
 };
 
-static void advance(struct replay *replay, struct changes_position position, int64_t time)
+static void advance(struct series_replay *replay, struct changes_position position, int64_t time)
 {
     if (changes_compare(position, replay->at.position) >= 0) {
         replay->at.position = position;
@@ -17,14 +17,14 @@ static void advance(struct replay *replay, struct changes_position position, int
         replay->whole = position;
 }
 
-static bool is_seen(const struct replay *replay, struct changes_position position)
+static bool is_seen(const struct series_replay *replay, struct changes_position position)
 {
     return changes_compare(position, changes_is_partial(position) ? replay->at.position : replay->whole) <= 0;
 }
 
 static bool take_entry(struct reading *reading, const struct changes_entry *entry)
 {
-    struct replay *replay = reading->replay;
+    struct series_replay *replay = reading->replay;
     int64_t step = entry->position.revision - replay->at.position.revision;
     if (step > 1 || (step == 1 && entry->last_row_key.size == 0)) {
         reading->flaw = "a revision is missing";
@@ -41,7 +41,7 @@ static bool take_entry(struct reading *reading, const struct changes_entry *entr
 static bool take_block(void *context, struct bytes entries, const struct changes_mark *mark)
 {
     struct reading *reading = context;
-    struct replay *replay = reading->replay;
+    struct series_replay *replay = reading->replay;
     struct changes_entry entry;
     if (changes_compare(mark->position, replay->whole) < 0) return true;
     while (changes_next_entry(&entries, &entry))
@@ -52,7 +52,7 @@ static bool take_block(void *context, struct bytes entries, const struct changes
     return reading->flaw == NULL;
 }
 
-static struct error *read_file(struct replay *replay, const struct series_file *file)
+static struct error *read_file(struct series_replay *replay, const struct series_file *file)
 {
     struct reading reading = {.replay = replay};
     struct changes_file at = {0};
@@ -61,9 +61,9 @@ static struct error *read_file(struct replay *replay, const struct series_file *
     return error_new(ERROR_CORRUPT, "%s: %s before byte %" PRIu64, file->path, reading.flaw, at.offset);
 }
 
-struct error *replay_run(struct replay *replay, const struct series_file *base)
+struct error *series_replay_run(struct series_replay *replay, const struct series_file *base)
 {
-    const struct series *series = replay->series;
+    const struct archive_series *series = replay->series;
     struct error *damage = NULL; /* it does not matter if a later file leads on */
     replay->at = (struct changes_mark){base->position, base->time, 0};
     replay->whole = base->position;

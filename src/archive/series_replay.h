@@ -1,12 +1,12 @@
-/* replay: reads the entries of a series in order, each once, across files that may overlap or be torn. */
-#ifndef ARCHIVE_REPLAY_H
-#define ARCHIVE_REPLAY_H
+/* series_replay: reads the entries of a series in order, each once, across files that may overlap or be torn. */
+#ifndef ARCHIVE_SERIES_REPLAY_H
+#define ARCHIVE_SERIES_REPLAY_H
 
 #include "archive/series.h"
 
-struct replay {
+struct series_replay {
     struct fs *fs;
-    const struct series *series;
+    const struct archive_series *series;
     /* Returns false to stop before the entry. If its revision is `at`'s or lower, its rows of keys were seen
      * before. May be NULL. */
     bool (*visit)(void *context, const struct changes_entry *entry);
@@ -20,7 +20,7 @@ struct replay {
 
 /* Begins after `base`. Returns ERROR_CORRUPT if the series goes on, but a damaged or missing file is in the way;
  * `at` then says how far it has come. */
-struct error *replay_run(struct replay *replay, const struct series_file *base)
+struct error *series_replay_run(struct series_replay *replay, const struct series_file *base)
     __attribute__((warn_unused_result));
 
 #endif

@@ -1,0 +1,317 @@
+#include "server/engine/revision_clock.h"
+
+#include "archive/rows.h"
+#include "backend/observer.h"
+#include "base/container.h"
+#include "base/memory.h"
+#include "mvcc/revision.h"
+#include "server/engine/rpc.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "rpc.pb-c.h"
+
+#define LOOK_INTERVAL (200 * MILLISECOND)
+/* If the timer has not run for this long, the process has not either. */
+#define PAUSE_MIN (1500 * MILLISECOND)
+/* If there are no new revisions, only known_until is saved. */
+#define IDLE_SAVE_INTERVAL (10 * SECOND)
+
+/* One write to the file, on libuv's pool. */
+struct saving {
+    uv_work_t work;
+    bool is_under_way, has_failed;
+    struct buf header, periods;
+    uint64_t offset;  /* of the periods; 0: the file is replaced */
+    int64_t revision; /* the newest in the file */
+    int64_t at;       /* monotonic */
+    struct error *error;
+};
+
+struct revision_clock {
+    struct revision_clock_config config;
+    char *path;
+    struct node_metrics *node;
+    struct revision_listener listener;
+    struct changes_mark start;
+    int64_t revision; /* node thread */
+
+    struct loop_timer timer;
+    struct rpc read;
+    Etcdserverpb__MemberListRequest read_request;
+    int64_t read_at; /* 0: none is under way */
+    struct saving saving;
+
+    pthread_mutex_t mutex; /* for the rest */
+    struct revision_times times;
+    enum { STARTING, CURRENT, LEADERLESS, BEHIND } state;
+    int64_t looked_at;
+    int64_t stamped; /* the revision that was applied last */
+    bool is_cut;     /* the file has revisions that the map has forgotten */
+};
+
+/* ---- being current; these require the mutex ---- */
+
+static void fall_behind(struct revision_clock *clock, bool is_leaderless)
+{
+    struct revision_times *times = &clock->times;
+    /* A follower notices only after an election timeout or two that it is cut off. */
+    int64_t noticed_late = clock->state == CURRENT && is_leaderless ? 2 * clock->config.election_timeout : 0;
+    int64_t last_change = revision_times_find(times, revision_times_newest(times)).latest;
+    if (noticed_late > 0)
+        times->known_until =
+            times->known_until - noticed_late > last_change ? times->known_until - noticed_late : last_change;
+    if (clock->state != STARTING) clock->state = is_leaderless ? LEADERLESS : BEHIND;
+}
+
+/* A member that wins the election had all changes, so it has missed none. */
+static bool update_state(struct revision_clock *clock, int64_t now)
+{
+    struct node_metrics *node = clock->node;
+    if (clock->state == STARTING && metric_gauge_read(&node->published) != 0) {
+        clock->is_cut = clock->stamped < revision_times_newest(&clock->times);
+        revision_times_cut(&clock->times, clock->stamped);
+        clock->state = CURRENT;
+        clock->looked_at = now;
+    }
+    if (now - clock->looked_at > PAUSE_MIN) fall_behind(clock, false);
+    if (clock->state == CURRENT && metric_gauge_read(&node->has_leader) == 0) fall_behind(clock, true);
+    if (clock->state == LEADERLESS && metric_gauge_read(&node->is_leader) != 0) clock->state = CURRENT;
+    if (clock->state == CURRENT) clock->times.known_until = now;
+    return clock->state == CURRENT;
+}
+
+/* The times of what is being applied. After a start, that may be in the map already. */
+static struct revision_period stamp(struct revision_clock *clock, int64_t revision)
+{
+    struct revision_times *times = &clock->times;
+    int64_t now = clock_wall();
+    update_state(clock, now);
+    clock->stamped = revision;
+    if (revision < revision_times_newest(times)) return revision_times_find(times, revision);
+    struct revision_period period = {revision, times->known_until < now ? times->known_until : now, now};
+    revision_times_add(times, period);
+    return period;
+}
+
+/* ---- observing the backend ---- */
+
+static void row_changed(void *context, enum backend_bucket bucket, struct bytes key,
+                        const struct bytes *value)
+{
+    struct revision_clock *clock = context;
+    if (bucket == BUCKET_KEY && value != NULL) clock->revision = (int64_t)be64_get(key.data);
+    if (clock->listener.row_changed == NULL || !changes_records(bucket, key, value == NULL)) return;
+    const struct changes_operation operation = {value == NULL ? CHANGES_DELETE : CHANGES_PUT, bucket, key,
+                                                value == NULL ? BYTES_EMPTY : *value};
+    clock->listener.row_changed(clock->listener.context, &operation);
+}
+
+static void entry_applied(void *context, uint64_t index)
+{
+    struct revision_clock *clock = context;
+    pthread_mutex_lock(&clock->mutex);
+    struct revision_period period = stamp(clock, clock->revision);
+    pthread_mutex_unlock(&clock->mutex);
+    const struct changes_entry entry = {{clock->revision, index}, period.earliest, .time = period.latest};
+    if (clock->listener.entry_applied != NULL) clock->listener.entry_applied(clock->listener.context, &entry);
+}
+
+static struct error *begin_anew(void *context)
+{
+    struct revision_clock *clock = context;
+    struct backend_reader reader;
+    int64_t compacted;
+    TRY(backend_read_begin(clock->config.backend, &reader));
+    struct error *error = rows_read_mark(&reader, &clock->start, &compacted);
+    backend_read_end(&reader);
+    if (error != NULL) return error;
+    clock->revision = clock->start.position.revision;
+    pthread_mutex_lock(&clock->mutex);
+    fall_behind(clock, false);
+    stamp(clock, clock->revision);
+    pthread_mutex_unlock(&clock->mutex);
+    if (clock->listener.begins_at != NULL) clock->listener.begins_at(clock->listener.context, &clock->start);
+    return NULL;
+}
+
+/* ---- the file ---- */
+
+/* Returns false if there is nothing to save. */
+static bool prepare_saving(struct revision_clock *clock, bool is_last)
+{
+    struct saving *saving = &clock->saving;
+    pthread_mutex_lock(&clock->mutex);
+    if (clock->is_cut || saving->offset > REVISION_TIMES_FILE_SIZE) saving->offset = 0;
+    if (saving->offset == 0 && !saving->has_failed) saving->revision = 0;
+    bool is_due = is_last || clock_monotonic() - saving->at >= IDLE_SAVE_INTERVAL ||
+                  (revision_times_newest(&clock->times) > saving->revision && !saving->has_failed);
+    if (is_due) {
+        buf_clear(&saving->header);
+        buf_clear(&saving->periods);
+        revision_times_write_header(&clock->times, clock->config.cluster_id, &saving->header);
+        revision_times_write(&clock->times, saving->offset == 0 ? 0 : saving->revision, &saving->periods);
+        saving->revision = revision_times_newest(&clock->times);
+        saving->at = clock_monotonic();
+        clock->is_cut = false;
+    }
+    pthread_mutex_unlock(&clock->mutex);
+    return is_due;
+}
+
+/* The header comes last, because it says that no later period exists. */
+static struct error *write_file(struct saving *saving, const char *path)
+{
+    struct fs_file *file;
+    bool is_new = saving->offset == 0;
+    uint64_t offset = is_new ? saving->header.size : saving->offset;
+    TRY(fs_open(fs_real(), path, is_new ? FS_WRITE | FS_CREATE | FS_TRUNCATE : FS_WRITE, &file));
+    struct error *error = fs_file_pwrite(file, saving->periods.data, saving->periods.size, offset);
+    if (error == NULL) error = fs_file_pwrite(file, saving->header.data, saving->header.size, 0);
+    error_free(fs_file_close(file));
+    saving->offset = offset + saving->periods.size;
+    return error;
+}
+
+static void save(uv_work_t *work)
+{
+    struct revision_clock *clock = work->data;
+    struct saving *saving = &clock->saving;
+    char *temporary = saving->offset == 0 ? mem_printf("%s.tmp", clock->path) : NULL;
+    saving->error = write_file(saving, temporary != NULL ? temporary : clock->path);
+    if (temporary != NULL && saving->error == NULL)
+        saving->error = fs_rename(fs_real(), temporary, clock->path);
+    free(temporary);
+}
+
+static void has_saved(uv_work_t *work, int status)
+{
+    struct revision_clock *clock = work->data;
+    struct saving *saving = &clock->saving;
+    (void)status;
+    if (saving->error != NULL && !saving->has_failed)
+        log_warn(clock->config.logger, "failed to save the times of revisions",
+                 LOG_STRING("error", saving->error->text));
+    saving->has_failed = saving->error != NULL;
+    if (saving->has_failed) saving->offset = 0;
+    error_free(saving->error);
+    saving->is_under_way = false;
+}
+
+/* ---- the timer ---- */
+
+static void has_read(struct rpc *rpc)
+{
+    struct revision_clock *clock = rpc->context;
+    int64_t now = clock_wall();
+    blob_unref(rpc->request.response);
+    pthread_mutex_lock(&clock->mutex);
+    if (rpc->request.error == API_OK && now - clock->read_at < PAUSE_MIN) clock->state = CURRENT;
+    update_state(clock, now);
+    pthread_mutex_unlock(&clock->mutex);
+    clock->read_at = 0;
+}
+
+static void begin_read(struct revision_clock *clock)
+{
+    clock->read = (struct rpc){
+        .request = {.operation = NODE_MEMBER_LIST, .message = &clock->read_request, .internal = true},
+        .loop = clock->config.loop,
+        .done = has_read,
+        .context = clock,
+    };
+    clock->read_at = clock_wall();
+    rpc_start(&clock->read, clock->config.engine);
+}
+
+static void look(struct loop *loop, struct loop_timer *timer)
+{
+    struct revision_clock *clock = CONTAINER(timer, struct revision_clock, timer);
+    int64_t now = clock_wall();
+    pthread_mutex_lock(&clock->mutex);
+    bool must_read = !update_state(clock, now) && clock->state != STARTING;
+    clock->looked_at = now;
+    pthread_mutex_unlock(&clock->mutex);
+    if (must_read && clock->read_at == 0 && metric_gauge_read(&clock->node->has_leader) != 0)
+        begin_read(clock);
+    if (!clock->saving.is_under_way && prepare_saving(clock, false))
+        clock->saving.is_under_way = uv_queue_work(loop_uv(loop), &clock->saving.work, save, has_saved) == 0;
+    loop_timer_set(loop, timer, clock_monotonic() + (must_read ? LOOK_INTERVAL / 10 : LOOK_INTERVAL));
+}
+
+/* ---- the interface ---- */
+
+struct error *revision_clock_new(const struct revision_clock_config *config, struct revision_clock **out)
+{
+    struct revision_clock *clock = mem_zalloc(1, sizeof(*clock));
+    clock->config = *config;
+    clock->path = mem_printf("%s/" REVISION_TIMES_FILE, config->directory);
+    clock->node = engine_node_metrics(config->engine);
+    clock->timer.run = look;
+    clock->saving.work.data = clock;
+    etcdserverpb__member_list_request__init(&clock->read_request);
+    clock->read_request.linearizable = true;
+    pthread_mutex_init(&clock->mutex, NULL);
+    *out = clock;
+    revision_times_load(&clock->times, config->cluster_id, fs_real(), clock->path);
+    TRY(begin_anew(clock));
+    backend_observe(config->backend,
+                    &(const struct backend_observer){row_changed, entry_applied, begin_anew, clock});
+    loop_timer_set(config->loop, &clock->timer, clock_monotonic() + LOOK_INTERVAL);
+    return NULL;
+}
+
+void revision_clock_listen(struct revision_clock *clock, const struct revision_listener *listener)
+{
+    clock->listener = *listener;
+    listener->begins_at(listener->context, &clock->start);
+}
+
+void revision_clock_stop(struct revision_clock *clock)
+{
+    loop_timer_clear(clock->config.loop, &clock->timer);
+    while (clock->saving.is_under_way) loop_run_once(clock->config.loop, 10 * MILLISECOND);
+}
+
+void revision_clock_free(struct revision_clock *clock)
+{
+    backend_observe(clock->config.backend, NULL);
+    prepare_saving(clock, true);
+    save(&clock->saving.work);
+    has_saved(&clock->saving.work, 0);
+    buf_deinit(&clock->saving.header);
+    buf_deinit(&clock->saving.periods);
+    revision_times_deinit(&clock->times);
+    pthread_mutex_destroy(&clock->mutex);
+    free(clock->path);
+    free(clock);
+}
+
+bool revision_clock_is_current(struct revision_clock *clock)
+{
+    pthread_mutex_lock(&clock->mutex);
+    bool is_current = update_state(clock, clock_wall());
+    pthread_mutex_unlock(&clock->mutex);
+    return is_current;
+}
+
+struct revision_period revision_clock_find(struct revision_clock *clock, int64_t revision)
+{
+    pthread_mutex_lock(&clock->mutex);
+    struct revision_period period = revision_times_find(&clock->times, revision);
+    pthread_mutex_unlock(&clock->mutex);
+    return period;
+}
+
+Cetcdpb__RevisionTimesResponse *revision_clock_answer(struct revision_clock *clock,
+                                                      const Cetcdpb__RevisionTimesRequest *request,
+                                                      struct arena *arena)
+{
+    pthread_mutex_lock(&clock->mutex);
+    int64_t now = clock_wall();
+    update_state(clock, now);
+    Cetcdpb__RevisionTimesResponse *response = revision_times_answer(&clock->times, request, now, arena);
+    pthread_mutex_unlock(&clock->mutex);
+    return response;
+}

@@ -1,0 +1,381 @@
+#include "server/upkeep/archiver.h"
+
+#include "archive/duty.h"
+#include "base/container.h"
+#include "base/memory.h"
+#include "fs/replacement.h"
+#include "net/loop.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+
+/* member/archive: the series that this member continues after a restart. etcd ignores it; it may be missing. */
+#define MEMORY_FORMAT "archive 1\nmember %" PRIx64 "\nseries "
+
+/* The directory counts as hanging if the thread has not come back for this long. */
+#define HANGS_AFTER (30 * SECOND)
+/* How long the end of the process waits for the last changes. */
+#define STOP_WAIT (2 * SECOND)
+/* Without --archive-max-bytes, and on the disk of the member's own files. */
+enum { QUOTAS_PER_ARCHIVE = 4, OWN_DISK_RESERVE = 4 * WAL_SEGMENT_SIZE };
+
+enum { CORRUPT = 1 }; /* the row of node_metrics.alarm_members */
+
+struct archiver {
+    struct archiver_config config; /* the thread uses it only between enter and leave */
+    struct arena *arena;
+    const char *directory, *data_directory, *wal_directory, *memory_path;
+    struct duty *duty; /* the thread's */
+    bool shares_disk;  /* the same */
+    struct loop_timer timer;
+    int64_t started_at;
+    metric_gauge first_time, last_time, last_revision, bytes, is_writing, has_failed;
+    metric_counter gaps;
+
+    pthread_mutex_t fresh_mutex; /* held by the node for each row, so never for long */
+    struct backlog fresh;
+
+    pthread_mutex_t mutex; /* for the rest; never held during a call to the directory */
+    pthread_cond_t has_changed;
+    struct backend_reader reader;
+    int64_t seen_at; /* when the thread last came to the member */
+    bool is_reading_canceled, is_stopping, is_abandoned, has_ended;
+};
+
+static void free_archiver(struct archiver *archiver)
+{
+    duty_free(archiver->duty);
+    backlog_deinit(&archiver->fresh);
+    arena_free(archiver->arena);
+    pthread_cond_destroy(&archiver->has_changed);
+    pthread_mutex_destroy(&archiver->mutex);
+    pthread_mutex_destroy(&archiver->fresh_mutex);
+    free(archiver);
+}
+
+/* Requires the mutex. Returns false at `until`, a monotonic time. */
+static bool wait_until(struct archiver *archiver, int64_t until)
+{
+    const struct timespec at = {.tv_sec = until / SECOND, .tv_nsec = until % SECOND};
+    return pthread_cond_clockwait(&archiver->has_changed, &archiver->mutex, CLOCK_MONOTONIC, &at) == 0;
+}
+
+/* Requires the mutex. */
+static void cancel_reading(struct archiver *archiver)
+{
+    if (archiver->reader.tx == NULL) return;
+    backend_read_end(&archiver->reader);
+    archiver->is_reading_canceled = true;
+}
+
+/* Requires the mutex. Only the beginning and the end of a trouble are logged. */
+static void report(struct archiver *archiver, const char *trouble)
+{
+    bool had_failed = metric_gauge_read(&archiver->has_failed) != 0;
+    metric_set(&archiver->has_failed, trouble != NULL);
+    if (trouble != NULL && !had_failed)
+        log_error(archiver->config.logger, "failed to write the archive",
+                  LOG_STRING("backup-dir", archiver->directory), LOG_STRING("error", trouble));
+    if (trouble == NULL && had_failed)
+        log_info(archiver->config.logger, "the archive can be written again",
+                 LOG_STRING("backup-dir", archiver->directory));
+}
+
+/* ---- the node's thread ---- */
+
+static void row_changed(void *context, const struct changes_operation *operation)
+{
+    struct archiver *archiver = context;
+    pthread_mutex_lock(&archiver->fresh_mutex);
+    backlog_add_operation(&archiver->fresh, operation);
+    pthread_mutex_unlock(&archiver->fresh_mutex);
+}
+
+static void entry_applied(void *context, const struct changes_entry *entry)
+{
+    struct archiver *archiver = context;
+    pthread_mutex_lock(&archiver->fresh_mutex);
+    backlog_end_entry(&archiver->fresh, entry);
+    pthread_mutex_unlock(&archiver->fresh_mutex);
+}
+
+static void begins_at(void *context, const struct changes_mark *mark)
+{
+    struct archiver *archiver = context;
+    pthread_mutex_lock(&archiver->fresh_mutex);
+    backlog_begin_at(&archiver->fresh, mark);
+    pthread_mutex_unlock(&archiver->fresh_mutex);
+}
+
+/* ---- the archiver's thread ---- */
+
+/* Returns false if the member has gone. Otherwise it stays until leave. */
+static bool enter(struct archiver *archiver)
+{
+    pthread_mutex_lock(&archiver->mutex);
+    archiver->seen_at = clock_monotonic();
+    if (!archiver->is_abandoned) return true;
+    pthread_mutex_unlock(&archiver->mutex);
+    return false;
+}
+
+static void leave(struct archiver *archiver)
+{
+    pthread_mutex_unlock(&archiver->mutex);
+}
+
+static void publish_status(struct archiver *archiver)
+{
+    const struct duty_status *status = duty_status(archiver->duty);
+    metric_set(&archiver->first_time, status->retention.since);
+    metric_set(&archiver->last_time, status->tail.time);
+    metric_set(&archiver->last_revision, status->tail.position.revision);
+    metric_set(&archiver->bytes, (int64_t)status->retention.bytes);
+    metric_set(&archiver->is_writing, status->is_writing);
+}
+
+static bool look(void *context, struct backlog *backlog, struct duty_view *view)
+{
+    struct archiver *archiver = context;
+    if (!enter(archiver)) return false;
+    struct node_metrics *node = engine_node_metrics(archiver->config.engine);
+    int64_t alarms = metric_gauge_read(&node->alarm_corrupt);
+    uint64_t size = (uint64_t)metric_gauge_read(&node->db_size);
+    *view = (struct duty_view){
+        .clock = clock_monotonic(),
+        .time = clock_wall(),
+        .is_leader = metric_gauge_read(&node->is_leader) != 0,
+        .is_current = revision_clock_is_current(archiver->config.clock),
+        .is_in_doubt = alarms != 0,
+        .is_stopping = archiver->is_stopping,
+        /* There must be room for the next full backup, and for the member itself. */
+        .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : size,
+    };
+    for (int64_t i = 0; i < alarms && i < NODE_ALARMS_SHOWN; i++) {
+        uint64_t id = metric_read(&node->alarm_members[CORRUPT][i]);
+        view->is_corrupt = view->is_corrupt || id == archiver->config.member_id || id == 0;
+    }
+    pthread_mutex_lock(&archiver->fresh_mutex);
+    backlog_take(backlog, &archiver->fresh);
+    pthread_mutex_unlock(&archiver->fresh_mutex);
+    publish_status(archiver);
+    leave(archiver);
+    return true;
+}
+
+static struct error *read_database(void *context,
+                                   struct error *(*read)(const struct backend_reader *, void *), void *job)
+{
+    struct archiver *archiver = context;
+    struct error *error = NULL;
+    if (!enter(archiver)) return error_new(ERROR_CANCELED, "the member has stopped");
+    if (archiver->is_reading_canceled)
+        error = error_new(ERROR_TIMEOUT, "the directory did not answer");
+    else if (archiver->reader.tx == NULL)
+        error = backend_read_begin(archiver->config.backend, &archiver->reader);
+    if (error == NULL) error = read(&archiver->reader, job);
+    leave(archiver);
+    return error;
+}
+
+static void end_reading(void *context)
+{
+    struct archiver *archiver = context;
+    if (!enter(archiver)) return;
+    cancel_reading(archiver);
+    archiver->is_reading_canceled = false;
+    leave(archiver);
+}
+
+static struct revision_period period_of(void *context, int64_t revision)
+{
+    return revision_clock_find(((struct archiver *)context)->config.clock, revision);
+}
+
+static void has_series(void *context, const struct archive_series *series, const char *why,
+                       int64_t lost_after)
+{
+    struct archiver *archiver = context;
+    if (!enter(archiver)) return;
+    const struct logger *logger = archiver->config.logger;
+    if (why == NULL)
+        log_info(logger, "joined another member's series of the archive", LOG_STRING("path", series->path));
+    else if (lost_after == 0)
+        log_info(logger, "began a new series of the archive", LOG_STRING("path", series->path),
+                 LOG_STRING("previous-series", why));
+    else
+        log_warn(logger, "the archive has a gap; began a new series", LOG_STRING("path", series->path),
+                 LOG_INT("last-revision-before-gap", lost_after),
+                 LOG_INT("first-revision-after-gap", series->changes[0].position.revision),
+                 LOG_STRING("previous-series", why));
+    metric_add(&archiver->gaps, lost_after != 0);
+    char *text = mem_printf(MEMORY_FORMAT "%" PRIx64 "\n", archiver->config.member_id, series->id);
+    /* Without it, a restart costs only a new base. */
+    error_free(replacement_write(archiver->memory_path, REPLACEMENT_PRIVATE, bytes_from_string(text)));
+    free(text);
+    leave(archiver);
+}
+
+static bool is_same_disk(const char *one, const char *other)
+{
+    struct stat first, second;
+    return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
+}
+
+static void *run(void *context)
+{
+    struct archiver *archiver = context;
+    pthread_setname_np(pthread_self(), "etcd-archive");
+    for (bool is_last = false;;) {
+        int64_t next = clock_monotonic() + DUTY_INTERVAL;
+        archiver->shares_disk = is_same_disk(archiver->directory, archiver->data_directory) ||
+                                is_same_disk(archiver->directory, archiver->wal_directory);
+        struct error *error = duty_step(archiver->duty);
+        bool is_abandoned = !enter(archiver);
+        if (!is_abandoned && !error_is(error, ERROR_CANCELED))
+            report(archiver, error == NULL ? NULL : error->text);
+        error_free(error);
+        if (is_abandoned) {
+            free_archiver(archiver);
+            return NULL;
+        }
+        publish_status(archiver);
+        archiver->has_ended = is_last;
+        pthread_cond_broadcast(&archiver->has_changed);
+        while (!archiver->is_stopping && wait_until(archiver, next)) continue;
+        bool has_ended = is_last;
+        is_last = archiver->is_stopping;
+        leave(archiver);
+        if (has_ended) return NULL;
+    }
+}
+
+/* ---- the loop's thread ---- */
+
+/* A reader would keep the database from reusing its pages. A thread that holds the mutex does not hang there. */
+static void watch_thread(struct loop *loop, struct loop_timer *timer)
+{
+    struct archiver *archiver = CONTAINER(timer, struct archiver, timer);
+    loop_timer_set(loop, timer, clock_monotonic() + HANGS_AFTER / 10);
+    if (pthread_mutex_trylock(&archiver->mutex) != 0) return;
+    if (clock_monotonic() - archiver->seen_at > HANGS_AFTER) {
+        cancel_reading(archiver);
+        report(archiver, "the directory does not answer");
+    }
+    pthread_mutex_unlock(&archiver->mutex);
+}
+
+static uint64_t remembered_series(const struct archiver *archiver)
+{
+    struct buf content = {0};
+    char *head = mem_printf(MEMORY_FORMAT, archiver->config.member_id);
+    error_free(fs_read_file(fs_real(), archiver->memory_path, 1024, &content));
+    uint64_t id = bytes_starts_with(buf_bytes(&content), bytes_from_string(head))
+                      ? strtoull(buf_string(&content) + strlen(head), NULL, 16)
+                      : 0;
+    free(head);
+    buf_deinit(&content);
+    return id;
+}
+
+static struct duty *make_duty(struct archiver *archiver)
+{
+    const struct archiver_config *config = &archiver->config;
+    uint64_t bytes_max = config->options->archive_max_bytes, quota = options_quota(config->options);
+    if (bytes_max == 0)
+        bytes_max =
+            quota == 0 || quota > UINT64_MAX / QUOTAS_PER_ARCHIVE ? UINT64_MAX : QUOTAS_PER_ARCHIVE * quota;
+    return duty_new(&(const struct duty_config){
+        .writer = {fs_real(), archiver->directory, config->cluster_id, config->member_id,
+                   .bytes_max = bytes_max},
+        .retention = {config->options->archive_retention, bytes_max},
+        .series = remembered_series(archiver),
+        .seed = (uint64_t)clock_wall() ^ config->member_id,
+        .member = {look, read_database, end_reading, period_of, has_series, archiver},
+    });
+}
+
+struct error *archiver_new(const struct archiver_config *config, struct archiver **out)
+{
+    const struct options *options = config->options;
+    pthread_t thread;
+    *out = NULL;
+    if (*options->backup_dir == '\0' || options->archive_retention == 0) return NULL;
+    struct archiver *archiver = mem_zalloc(1, sizeof(*archiver));
+    archiver->config = *config;
+    archiver->arena = arena_new();
+    archiver->directory = arena_printf(archiver->arena, "%s", options->backup_dir);
+    archiver->data_directory = arena_printf(archiver->arena, "%s", options->data_dir);
+    archiver->wal_directory = arena_printf(archiver->arena, "%s", options->wal_dir);
+    archiver->memory_path = arena_printf(archiver->arena, "%s/archive", config->member_directory);
+    archiver->duty = make_duty(archiver);
+    archiver->started_at = clock_wall();
+    archiver->seen_at = clock_monotonic();
+    archiver->timer.run = watch_thread;
+    pthread_mutex_init(&archiver->fresh_mutex, NULL);
+    pthread_mutex_init(&archiver->mutex, NULL);
+    pthread_cond_init(&archiver->has_changed, NULL);
+    revision_clock_listen(config->clock,
+                          &(const struct revision_listener){row_changed, entry_applied, begins_at, archiver});
+    *out = archiver;
+    int failure = pthread_create(&thread, NULL, run, archiver);
+    if (failure != 0) return error_system(failure, "start a thread");
+    pthread_detach(thread);
+    loop_timer_set(config->loop, &archiver->timer, clock_monotonic());
+    return NULL;
+}
+
+void archiver_free(struct archiver *archiver)
+{
+    if (archiver == NULL) return;
+    loop_timer_clear(archiver->config.loop, &archiver->timer);
+    int64_t until = clock_monotonic() + STOP_WAIT;
+    pthread_mutex_lock(&archiver->mutex);
+    archiver->is_stopping = true;
+    pthread_cond_broadcast(&archiver->has_changed);
+    while (!archiver->has_ended && wait_until(archiver, until)) continue;
+    bool has_ended = archiver->has_ended;
+    cancel_reading(archiver);
+    archiver->is_abandoned = true;
+    pthread_mutex_unlock(&archiver->mutex);
+    if (has_ended) free_archiver(archiver);
+}
+
+/* ---- metrics ---- */
+
+void archiver_write_metrics(struct archiver *archiver, struct metrics_writer *writer)
+{
+    if (archiver == NULL) return;
+    int64_t first = metric_gauge_read(&archiver->first_time), last = metric_gauge_read(&archiver->last_time);
+    int64_t lag = clock_wall() - (last != 0 ? last : archiver->started_at);
+    const struct {
+        const char *name, *help;
+        double value;
+    } gauges[] = {
+        {"etcd_server_archive_lag_seconds",
+         "Age of the newest moment in the archive of this member's --backup-dir.",
+         lag > 0 ? (double)lag / SECOND : 0},
+        {"etcd_server_archive_first_timestamp_seconds",
+         "Since this time, in seconds since 1970, every moment can be restored; 0 if there is no base yet.",
+         (double)first / SECOND},
+        {"etcd_server_archive_last_timestamp_seconds",
+         "The newest moment in the archive, in seconds since 1970.", (double)last / SECOND},
+        {"etcd_server_archive_last_revision", "The newest revision in the archive.",
+         (double)metric_gauge_read(&archiver->last_revision)},
+        {"etcd_server_archive_size_bytes",
+         "Size of the archive with its bases, measured at least every minute.",
+         (double)metric_gauge_read(&archiver->bytes)},
+        {"etcd_server_archive_writing", "1 if this member has written the newest moment.",
+         (double)metric_gauge_read(&archiver->is_writing)},
+        {"etcd_server_archive_failing", "1 while this member cannot write the archive; its log says why.",
+         (double)metric_gauge_read(&archiver->has_failed)},
+    };
+    for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++)
+        metrics_single(writer, gauges[i].name, "gauge", gauges[i].help, gauges[i].value);
+    metrics_single(writer, "etcd_server_archive_gaps_total", "counter",
+                   "Times that this member began a new series because changes were lost.",
+                   (double)metric_read(&archiver->gaps));
+}

@@ -1,0 +1,29 @@
+/* at: the flag --at TIME, which stands beside --rev REVISION. base/moment.h has the forms of a time.
+ *
+ * The functions take the names of both flags. They return SHELL_OK, or an exit code after the error was printed.
+ */
+#ifndef SHELL_BASE_AT_H
+#define SHELL_BASE_AT_H
+
+#include "shell/base/shell.h"
+
+#define AT_FLAG(name, help)                                                                                  \
+    {                                                                                                        \
+        name, 0, FLAG_STRING, "", help ": 10m, 14:32 or 2026-01-02T14:32:05Z", NULL                          \
+    }
+
+/* Reads the flags, of which at most one may be given. The other's value is 0. The time is in nanoseconds since
+ * 1970, rounded down to the millisecond if it was given as an age. */
+int at_read(struct shell *shell, const struct invocation *line, const char *time_flag,
+            const char *revision_flag, int64_t *time, int64_t *revision) __attribute__((warn_unused_result));
+
+/* The revision that either flag names in the cluster of `client`; 0 if neither is given. */
+int at_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                const char *time_flag, const char *revision_flag, int64_t *revision)
+    __attribute__((warn_unused_result));
+
+/* For watches: the revision of --rev, or the first one after --at. */
+int at_start_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                      int64_t *revision) __attribute__((warn_unused_result));
+
+#endif

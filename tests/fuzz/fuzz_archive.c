@@ -1,0 +1,106 @@
+/* Arbitrary bytes as a file of changes, as the entries in a block, as a member's times and as the text after --at.
+ * Nothing may crash, and what is accepted must be the same after it is written and read again. */
+#include "archive/changes.h"
+#include "archive/revision_times.h"
+#include "base/duration.h"
+#include "base/moment.h"
+#include "mvcc/revision.h"
+#include "tests/fuzz/fuzz.h"
+
+#define NOW (INT64_C(1767364325) * SECOND)
+
+static void check_entries(struct bytes entries)
+{
+    for (struct changes_entry entry, again; changes_next_entry(&entries, &entry);) {
+        struct buf written = {0};
+        for (struct changes_operation operation; changes_next_operation(&entry.operations, &operation);)
+            changes_add_operation(&written, &operation);
+        FUZZ_CHECK(entry.operations.size == 0);
+        changes_end_entry(&written, &entry);
+        struct bytes rest = buf_bytes(&written);
+        FUZZ_CHECK(changes_next_entry(&rest, &again) && rest.size == 0);
+        FUZZ_CHECK(changes_compare(entry.position, again.position) == 0 && entry.earliest == again.earliest);
+        FUZZ_CHECK(bytes_equal(entry.last_row_value, again.last_row_value));
+        buf_deinit(&written);
+    }
+}
+
+static void check_file(struct bytes input)
+{
+    struct bytes rest = input, entries;
+    struct changes_file file;
+    struct changes_mark mark;
+    struct error *error = changes_read_header(&rest, 7, CHANGES_EMPTY, &file);
+    while (error == NULL && (error = changes_read_block(&rest, &entries, &mark, &file)) == NULL)
+        check_entries(entries);
+    FUZZ_CHECK(file.offset + rest.size == input.size);
+    error_free(error);
+}
+
+static void check_times(struct bytes input)
+{
+    struct revision_times times = {0};
+    revision_times_read(&times, 0, input);
+    for (size_t i = 1; i < times.count; i++)
+        FUZZ_CHECK(times.periods[i].revision > times.periods[i - 1].revision &&
+                   times.periods[i].earliest >= times.periods[i - 1].latest);
+    revision_times_deinit(&times);
+}
+
+static void check_moment(struct bytes input)
+{
+    struct buf text = {0};
+    struct moment moment;
+    buf_append_bytes(&text, input);
+    struct error *error = moment_parse(buf_string(&text), NOW, &moment);
+    FUZZ_CHECK(error != NULL || (moment.time > 0 && (!moment.is_relative || moment.time <= NOW)));
+    error_free(error);
+    buf_deinit(&text);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct bytes input = bytes_of(data, size);
+    check_entries(input);
+    check_file(input);
+    check_times(input);
+    check_moment(input);
+    return 0;
+}
+
+static void seed_entries(struct buf *out)
+{
+    struct mvcc_row_key key = mvcc_row_key_of((struct mvcc_revision){2, 0}, false);
+    const struct changes_operation operations[] = {
+        {CHANGES_PUT, BUCKET_KEY, mvcc_row_key_bytes(&key), BYTES_LITERAL("\n\1k")},
+        {CHANGES_DELETE, BUCKET_LEASE, BYTES_LITERAL("12345678"), BYTES_EMPTY},
+        {CHANGES_CLEAR, BUCKET_AUTH_USERS, BYTES_EMPTY, BYTES_EMPTY},
+    };
+    for (size_t i = 0; i < 3; i++) changes_add_operation(out, &operations[i]);
+    changes_end_entry(out, &(const struct changes_entry){{2, 5}, NOW - SECOND, .time = NOW});
+}
+
+bool fuzz_seed(size_t number, struct buf *out)
+{
+    static const char *const texts[] = {"1h30.5m ago", "yesterday 14:32:05.5+01:00", "2026-01-02T14:32:05Z",
+                                        "@1767364325.5"};
+    struct revision_period periods[] = {{5, 0, NOW}, {9, NOW + MINUTE, NOW + HOUR}};
+    const struct revision_times times = {periods, 2, 2, NOW + DAY};
+    struct buf entries = {0};
+    struct changes_file file;
+    if (number == 0) {
+        seed_entries(out);
+    } else if (number == 1) {
+        seed_entries(&entries);
+        changes_write_header(out, 7, CHANGES_EMPTY, &file);
+        changes_write_block(out, buf_bytes(&entries), &(const struct changes_mark){{2, 5}, NOW, 1}, &file);
+        buf_append_bytes(out, buf_bytes(&entries));
+        buf_deinit(&entries);
+    } else if (number == 2) {
+        revision_times_write_header(&times, 7, out);
+        revision_times_write(&times, 0, out);
+    } else if (number < 7) {
+        buf_append_string(out, texts[number - 3]);
+    }
+    return number < 7;
+}

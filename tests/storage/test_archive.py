@@ -1,0 +1,333 @@
+"""The times of revisions, the continuous archive, and restores to a moment."""
+import dataclasses
+import fcntl
+import json
+import random
+import shutil
+import signal
+import time
+
+import pytest
+from harness import users
+from harness.client import Client, put_op, rpc
+from harness.options import scale, seeds
+from harness.programs import ETCD34, ETCD35, OURS, run
+from harness.waiting import wait_for
+from stored_state import lease_on
+
+FAST = "--election-timeout=500", "--heartbeat-interval=50"
+ALONE = "--election-timeout=200", "--heartbeat-interval=20"
+
+
+def now():
+    """For --at. Changes before and after it are far enough away to be told apart in the member's file, too."""
+    time.sleep(0.015)
+    moment = f"@{time.time():.6f}"
+    time.sleep(0.015)
+    return moment
+
+
+@dataclasses.dataclass
+class State:
+    revision: int
+    keys: list
+    hash: int
+    leases: list
+    roles: str
+
+
+def state_of(member):
+    with Client(member) as client:
+        everything = client.everything()
+        return State(everything.header.revision, list(everything.kvs), client.hash_kv().hash, client.leases(),
+                     client.raw("/etcdserverpb.Auth/RoleList", b"").partition(b"role")[2])
+
+
+def restore(member, directory, *target, status=0):
+    shutil.rmtree(member.data, ignore_errors=True)
+    return run(OURS.etcdutl, "snapshot", "restore", f"--from={directory}", *target, f"--data-dir={member.data}", f"--name={member}",
+               f"--initial-cluster={member}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}", status=status)
+
+
+def restored_state(spare, directory, *target):
+    restore(spare, directory, *target)
+    state = state_of(spare.start())
+    spare.kill()
+    return state
+
+
+def verify(directory, status=0):
+    return json.loads(run(OURS.etcdutl, "snapshot", "verify", directory, "-w", "json", status=status).stdout)
+
+
+def wait_until_archived(member):
+    since = time.time()
+    wait_for(f"{member} has archived everything", lambda: member.metric("etcd_server_archive_last_timestamp_seconds") > since, pause=0.1)
+
+
+def change_a_little(client, rng):
+    key = b"key/%d" % rng.randrange(30)
+    match rng.randrange(12):
+        case 0:
+            client.delete(key, range_end=key + b"9")
+        case 1:
+            client.put(key, b"leased", lease=client.grant(1000).ID)
+        case 2:
+            for lease in client.leases()[:1]:
+                client.revoke(lease)
+        case 3:
+            client.txn(success=[put_op(key, b"one"), put_op(key + b"/too", rng.randbytes(3000))])
+        case 4:
+            client.raw("/etcdserverpb.Auth/RoleAdd", rpc.AuthRoleAddRequest(name=f"role{rng.getrandbits(60)}").SerializeToString())
+        case _:
+            client.put(key, rng.randbytes(rng.randrange(200)))
+    return True
+
+
+def compact(client):
+    return client.compact(client.put(b"compacted").header.revision - 1)
+
+
+# ---- times ----
+
+@pytest.mark.quick
+def test_at_is_taken_wherever_rev_is_also_after_a_restart(sandbox):
+    member = sandbox.member(*ALONE).start()
+    member.client.put(b"/k", b"old")
+    then = now()
+    member.client.put(b"/k", b"new")
+    assert member.ctl("get", "/k", "--at=0s").stdout == "/k\nnew\n"
+    member.stop()
+    down = now()
+    offline = [run(OURS.etcdutl, "hashkv", member.db, flag).stdout for flag in (f"--at={then}", "--rev=2", "--rev=3")]
+    assert offline[0] == offline[1] != offline[2]
+    member.start().client.put(b"/k", b"newest")
+    assert member.ctl("get", "/k", "--at", down).stdout == "/k\nnew\n"
+    for words in (("get", "/k"), ("export", "/"), ("du", "/"), ("endpoint", "hashkv")):
+        assert member.ctl(*words, "--at", then).stdout == member.ctl(*words, "--rev=2").stdout
+    assert member.ctl("diff", "/", "--at", then, "--to-at", down, status=1).stdout == \
+        member.ctl("diff", "/", "--rev=2", "--to-rev=3", status=1).stdout
+    watch = sandbox.spawn(*member.ctl_command("watch", "/k", "--at", then))
+    watch.wait_for_log("newest")
+    assert watch.log().split() == ["PUT", "/k", "new", "PUT", "/k", "newest"]
+    watch.kill()
+    for at, status, text in (("1h", 1, "have kept times since"), ("2100-01-01", 128, "in the future"), ("17", 128, "--rev")):
+        assert text in member.ctl("get", "/k", "--at", at, status=status).stderr
+    assert "choose one" in member.ctl("get", "/k", "--at=1s", "--rev=2", status=128).stderr
+    assert "not --at" in member.ctl("txn", input="\nget /k --at 1s\n\n\n", status=128).stderr
+
+
+def test_a_member_that_was_down_does_not_guess(sandbox):
+    cluster = sandbox.cluster(3, *FAST).start()
+    absent, other = cluster.followers()
+    absent.stop()
+    cluster.change(lambda client: client.put(b"k", b"first"))
+    then = now()
+    time.sleep(2.5)  # shorter absences count as precise
+    cluster.change(lambda client: client.put(b"k", b"second"))
+    assert absent.start().ctl("get", "k", "--at", then).stdout == "k\nfirst\n"
+    for member in cluster.others(absent):
+        member.stop()
+    assert "no member that answers was following" in absent.ctl("get", "k", "--at", then, "--consistency=s", status=1).stderr
+    other.start()
+
+
+def test_an_original_etcd_says_that_it_has_no_times(sandbox):
+    assert "use --rev" in sandbox.member(release=ETCD35).start().ctl("get", "k", "--at=1s", status=1).stderr
+
+
+# ---- the archive of members ----
+
+@pytest.mark.quick
+def test_a_moment_is_restored_with_its_leases_and_users(sandbox):
+    directory = sandbox.path("backups")
+    member, spare = sandbox.member(*ALONE, f"--backup-dir={directory}").start(), sandbox.member(*ALONE)
+    lease = member.client.grant(1000).ID
+    users.enable(member)
+    with users.as_user(member, "root", "rootpw") as root:
+        root.add_user("alice", "secret", "root")
+    as_root = "--user=root:rootpw"
+    member.ctl(as_root, "put", "k", "v", f"--lease={lease:x}")
+    then = now()
+    member.ctl(as_root, "user", "delete", "alice")
+    member.ctl(as_root, "lease", "revoke", f"{lease:x}")
+    member.ctl(as_root, "compaction", "3")
+    member.stop()
+    for target in (f"--at={then}", "--rev=2"):
+        assert "Restored revision 2" in restore(spare, directory, target).stdout
+        assert "attached keys([k])" in spare.start().ctl("--user=alice:secret", "lease", "timetolive", f"{lease:x}", "--keys").stdout
+        spare.kill()
+    assert "Restored revision 3" in restore(spare, directory).stdout
+    assert "revisions 1 to 3" in restore(spare, directory, "--rev=4", status=1).stderr
+    assert not spare.data.exists()
+    changes, = directory.glob("archive/*/*.changes")
+    assert [(span["firstRevision"], span["lastRevision"]) for span in verify(directory)["spans"]] == [(1, 3)]
+    changes.write_bytes(changes.read_bytes().replace(b"alice", b"alicf", 1))
+    assert changes.name in verify(directory, status=1)["problems"][0]
+    assert changes.name in restore(spare, directory, status=1).stderr
+
+
+@pytest.mark.parametrize("seed", seeds([1, 2]))
+def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced_member(sandbox, seed):
+    """With an odd seed, the members share their directory."""
+    rng, moments = random.Random(seed), []
+    cluster = sandbox.cluster(3, *FAST, "--snapshot-count=40", "--snapshot-catchup-entries=10", network=sandbox.network())
+    directories = set()
+
+    def equip(member):
+        directories.add(directory := sandbox.path("backups" if seed % 2 else f"{member}.backups"))
+        member.flags.append(f"--backup-dir={directory}")
+        return member
+
+    def work(among):
+        for _ in range(scale(2, in_soak=5)):
+            for _ in range(rng.randrange(5, 40)):
+                cluster.change(lambda client: change_a_little(client, rng), on=rng.choice(among))
+            if rng.random() < 0.4:
+                cluster.change(compact, on=among[0])
+            leader = cluster.leader(among)
+            for member in among:
+                wait_for("it has applied everything", member.serves)
+            moments.append((now(), wait_for("its state", lambda leader=leader: state_of(leader))))
+
+    for member in cluster:
+        equip(member)
+    cluster.start()
+    for fault in ["kill", "cut", "replace"] + rng.choices(["kill", "cut", "replace"], k=scale(0, in_soak=7)):
+        for member in cluster:
+            wait_until_archived(member)
+        victim = cluster.leader() if rng.random() < 0.7 else rng.choice(cluster.members)
+        victim_id = victim.id()
+        work(cluster.members)
+        cluster.cut(victim) if fault == "cut" else victim.kill()
+        work(cluster.others(victim))
+        cluster.heal()
+        if fault == "replace":
+            cluster.remove(victim, member_id=victim_id)
+            victim = equip(cluster.admit())
+        victim.wait_until_ready() if fault == "cut" else victim.start()
+    wait_until_archived(cluster.leader())
+    cluster.stop()
+    spare, source = sandbox.member(*ALONE), ",".join(map(str, directories))
+    for moment, state in moments:
+        assert restored_state(spare, source, f"--at={moment}") == state
+    for directory in directories:
+        report = verify(directory)
+        assert seed % 2 == 0 or not any("gapAfterTime" in span for span in report["spans"])
+
+
+def test_a_killed_member_fills_in_what_it_had_not_written_and_a_restored_one_begins_anew(sandbox):
+    directory = sandbox.path("backups")
+    member, spare = sandbox.member(*ALONE, f"--backup-dir={directory}").start(), sandbox.member(*ALONE)
+    wait_until_archived(member)
+    member.kill()
+    member.start("--archive-retention=0").client.fill((b"unseen/%d" % number, b"v") for number in range(300))
+    then, unseen = now(), state_of(member)
+    member.client.put(b"last")
+    member.stop()
+    wait_until_archived(member.start())
+    assert restored_state(spare, directory, f"--at={then}") == unseen
+    assert len(verify(directory)["spans"]) == 1
+    member.stop()
+    restore(member, directory, "--rev=100")
+    wait_until_archived(member.start())
+    member.client.fill((b"other/%d" % number, b"v") for number in range(20))
+    wait_until_archived(member)
+    assert restored_state(spare, directory) == state_of(member)
+    assert restored_state(spare, directory, f"--at={then}") == unseen
+    assert "two histories" in restore(spare, directory, "--rev=110", status=1).stderr
+    folder = verify(directory)["spans"][0]["folder"]
+    assert restored_state(spare, folder, "--rev=110").keys[-1].key.startswith(b"unseen/")
+
+
+def test_a_full_or_hanging_directory_stops_no_member_and_loses_nothing(sandbox):
+    directory = sandbox.path("backups")
+    sandbox.small_disk(directory, 4)
+    member, spare = sandbox.member(*ALONE, f"--backup-dir={directory}").start(), sandbox.member(*ALONE)
+    wait_until_archived(member)
+    with pytest.raises(OSError, match="No space"):
+        (directory / "litter").write_bytes(bytes(5 << 20))
+    member.client.put(b"while full", bytes(20000))
+    wait_for("it says so", lambda: member.metric("etcd_server_archive_failing") == 1)
+    (directory / "litter").unlink()
+    wait_until_archived(member)
+    series, = directory.glob("archive/*")
+    with lease_on(sandbox.path("held"), fcntl.F_WRLCK):
+        (series / "1-1-1-abc.changes").symlink_to(sandbox.path("held"))
+        wait_for("the lag grows", lambda: member.metric("etcd_server_archive_lag_seconds") > 2.5, pause=0.1)
+        member.client.put(b"while hanging")
+        member.stop()
+        (series / "1-1-1-abc.changes").unlink()
+    wait_until_archived(member.start())
+    assert restored_state(spare, directory) == state_of(member)
+
+
+def test_a_directory_with_only_full_backups_is_restored_from_the_newest(sandbox):
+    directory = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={directory}", "--archive-retention=0", "--backup-interval=1s").start()
+    member.client.put(b"k", b"v")
+    member.wait_for_log('"made a backup"', times=member.log().count('"made a backup"') + 2)
+    expected = state_of(member)
+    member.stop()
+    assert not (directory / "archive").exists()
+    assert restored_state(member, directory) == expected
+    assert "The last full backup before that time is" in restore(member, directory, "--at=now", status=1).stderr
+
+
+# ---- backup follow ----
+
+def wait_until_followed(directory, revision):
+    def look():
+        spans = json.loads(run(OURS.etcdutl, "snapshot", "verify", directory, "-w", "json", status=None).stdout or "{}").get("spans")
+        return spans and spans[-1]["lastRevision"] == revision
+    wait_for(f"the archive has revision {revision}", look, pause=0.3)
+
+
+@pytest.mark.parametrize("release", [ETCD34, ETCD35, OURS], ids=str)
+def test_backup_follow_archives_any_etcd_and_names_its_gaps(sandbox, release):
+    directory, rng = sandbox.path("followed"), random.Random(1)
+    member, spare = sandbox.member(*ALONE, release=release).start(), sandbox.member(*ALONE)
+    command = member.ctl_command("backup", "follow", directory)
+
+    def work():
+        for _ in range(40):
+            change_a_little(member.client, rng)
+        return state_of(member)
+
+    def stop(follower):
+        follower.process.send_signal(signal.SIGINT)
+        assert follower.ended() == 0
+
+    def check(state, target):
+        restored = restored_state(spare, directory, target)
+        assert (restored.revision, restored.keys, restored.hash) == (state.revision, state.keys, state.hash)
+        assert {key.lease for key in state.keys} - {0} <= set(restored.leases)
+
+    work()
+    follower = sandbox.spawn(*command)
+    follower.wait_for_log("made a base")
+    assert "another process follows" in run(*command, status=1).stderr
+    first = work()
+    wait_until_followed(directory, first.revision)
+    then = now()
+    wait_until_followed(directory, member.client.put(b"later").header.revision)
+    follower.kill()
+    unseen = work()
+    follower = sandbox.spawn(*command)
+    member.stop()
+    last = member.start() and work()
+    wait_until_followed(directory, last.revision)
+    stop(follower)
+    check(first, f"--at={then}")
+    check(unseen, f"--rev={unseen.revision}")
+    assert len(verify(directory)["spans"]) == 1
+    work()
+    compact(member.client)
+    follower = sandbox.spawn(*command)
+    follower.wait_for_log(f"GAP: the archive ends at revision {last.revision}")
+    follower.wait_for_log("made a base")
+    last = work()
+    wait_until_followed(directory, last.revision)
+    stop(follower)
+    check(last, "--rev=0")
+    assert verify(directory)["spans"][1]["gapAfterRevision"] < last.revision

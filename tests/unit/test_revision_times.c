@@ -1,0 +1,148 @@
+/* The times that people type, and a member's map from revisions to times. */
+#include "archive/revision_times.h"
+#include "base/duration.h"
+#include "base/moment.h"
+#include "base/rng.h"
+#include "tests/unit/expect.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#define NOW (INT64_C(1767364325) * SECOND) /* 2026-01-02T14:32:05Z, and 15:32:05 in the zone below */
+
+static void times_are_read_as_people_type_them(void **unused)
+{
+    const struct {
+        const char *text;
+        int64_t ago;
+    } cases[] = {
+        {"10m", 10 * MINUTE},
+        {" -10m\r\n", 10 * MINUTE},
+        {"1h30m ago", 90 * MINUTE},
+        {"10 minutes ago", 10 * MINUTE},
+        {"1.5h", 90 * MINUTE},
+        {"2d", 2 * DAY},
+        {"250ms", 250 * MILLISECOND},
+        {"now", 0},
+        {"0s", 0},
+        {"15:32", 5 * SECOND},
+        {"15:32:04.75", 250 * MILLISECOND},
+        {"9:32:05", 6 * HOUR},
+        {"23:32:05", 16 * HOUR},
+        {"15:33:05", -MINUTE},
+        {"14:32:05Z", 0},
+        {"yesterday 15:32:05", DAY},
+        {"2026-01-02 15:32:05", 0},
+        {"2026-01-02", 15 * HOUR + 32 * MINUTE + 5 * SECOND},
+        {"2026-01-02T14:32:05Z", 0},
+        {"2026-01-02t14:32:05z", 0},
+        {"2026-01-02T09:02:05-05:30", 0},
+        {"2026-01-02T15:32:05.000000+0100", 0},
+        {"2026-01-02 14:32:05 UTC", 0},
+        {"2026-01-02 15:32:05 +0100 CET", 0},
+        {"2026/01/02 15:32", 5 * SECOND},
+        {"20260102T143205Z", 0},
+        {"@1767364324.5", SECOND / 2},
+        {"2025-07-02 16:32:05", 184 * DAY},
+    };
+    const char *const wrong[] = {"",
+                                 "10",
+                                 "20260102",
+                                 "m",
+                                 "10x",
+                                 "25:00",
+                                 "14:60",
+                                 "2026-02-30",
+                                 "2026-03-29 02:30",
+                                 "2026-01-02 15:32 EST",
+                                 "999999999w",
+                                 "@99999999999999999999",
+                                 "10m later"};
+    struct moment moment;
+    (void)unused;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        must(moment_parse(cases[i].text, NOW, &moment));
+        if (NOW - moment.time != cases[i].ago)
+            fail_msg("%s is %s", cases[i].text, moment_text(moment.time).text);
+        int64_t time = moment.time;
+        must(moment_parse(moment_text(time).text, NOW, &moment));
+        assert_int_equal(moment.time, time);
+    }
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+        must_fail(moment_parse(wrong[i], NOW, &moment), ERROR_INVALID, "is not a time");
+}
+
+static Cetcdpb__RevisionTimesResponse *ask(const struct revision_times *times, int64_t time, int64_t now,
+                                           struct arena *arena)
+{
+    Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
+    request.time = time;
+    return revision_times_answer(times, &request, now, arena);
+}
+
+static void the_map_stays_small_and_true_and_survives_in_its_file(void **unused)
+{
+    enum { REVISIONS = 400000 };
+    struct revision_times maps[2] = {0};
+    struct arena *arena = arena_new();
+    int64_t *made = calloc(REVISIONS + 1, sizeof(*made)), now = NOW;
+    struct buf file = {0};
+    struct rng rng;
+    (void)unused;
+    rng_init(&rng, 1);
+    for (int64_t revision = 1; revision <= REVISIONS; revision++) {
+        made[revision] = now += 1 + (int64_t)rng_below(&rng, UINT64_C(1) << (10 + rng_below(&rng, 24)));
+        revision_times_add(&maps[0], (struct revision_period){revision, now, now});
+    }
+    assert_true(maps[0].capacity <= REVISION_TIMES_MAX);
+    revision_times_write_header(&maps[0], 7, &file);
+    revision_times_write(&maps[0], 0, &file);
+    revision_times_read(&maps[1], 8, buf_bytes(&file));
+    assert_int_equal(maps[1].count, 0);
+    revision_times_read(&maps[1], 7, buf_bytes(&file));
+    for (size_t i = 0; i < 4000; i++) {
+        int64_t revision = REVISIONS / 100 + (int64_t)rng_below(&rng, REVISIONS / 100 * 99);
+        struct revision_period period = revision_times_find(&maps[i % 2], revision);
+        const Cetcdpb__RevisionTimesResponse *answer = ask(&maps[i % 2], made[revision], now, arena);
+        assert_in_range(made[revision], period.earliest, period.latest);
+        assert_true(moment_is_precise(period.earliest, period.latest, now));
+        assert_in_range(revision, answer->revision,
+                        answer->doubt == NULL ? answer->revision : answer->revision_after_doubt);
+    }
+    for (size_t i = 0; i < 2; i++) revision_times_deinit(&maps[i]);
+    buf_deinit(&file);
+    arena_free(arena);
+    free(made);
+}
+
+static void what_a_member_has_not_seen_is_in_doubt(void **unused)
+{
+    struct revision_times times = {0};
+    struct arena *arena = arena_new();
+    (void)unused;
+    revision_times_add(&times, (struct revision_period){5, 0, NOW});
+    revision_times_add(&times, (struct revision_period){9, NOW + MINUTE, NOW + HOUR});
+    times.known_until = NOW + 2 * HOUR;
+    assert_int_equal(ask(&times, NOW - 1, NOW + DAY, arena)->revision, 0);
+    assert_null(ask(&times, NOW + SECOND, NOW + DAY, arena)->doubt);
+    assert_int_equal(ask(&times, NOW + 2 * MINUTE, NOW + DAY, arena)->revision_after_doubt, 9);
+    assert_null(ask(&times, NOW + 2 * HOUR, NOW + DAY, arena)->doubt);
+    assert_non_null(ask(&times, NOW + 3 * HOUR, NOW + DAY, arena)->doubt);
+    revision_times_add(&times, (struct revision_period){10, NOW + 3 * MINUTE,
+                                                        NOW + 3 * MINUTE}); /* the clock is set back */
+    assert_int_equal(ask(&times, NOW + 4 * MINUTE, NOW + DAY, arena)->revision, 10);
+    revision_times_deinit(&times);
+    arena_free(arena);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(times_are_read_as_people_type_them),
+        cmocka_unit_test(the_map_stays_small_and_true_and_survives_in_its_file),
+        cmocka_unit_test(what_a_member_has_not_seen_is_in_doubt),
+    };
+    setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
+    tzset();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
