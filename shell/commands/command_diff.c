@@ -253,7 +253,8 @@ const struct command command_diff = {
     .usage = "[options] <prefix> [prefix]",
     .summary = "Shows what two sets of keys do not have in common",
     .description =
-        "Compares two prefixes, or one prefix at two revisions or times (--rev, --to-rev, --at, --to-at), in two clusters "
+        "Compares two prefixes, or one prefix at two revisions or times (--rev, --to-rev, --at, --to-at), in "
+        "two clusters "
         "(--to-endpoints), or\n"
         "with a snapshot, a directory or an export (--from-file, --to-file). Lines begin with - "
         "for keys that "

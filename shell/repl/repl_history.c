@@ -5,7 +5,10 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/moment.h"
 #include "base/text.h"
+#include "client/times.h"
+#include "net/loop.h"
 #include "shell/base/survey.h"
 #include "shell/base/values.h"
 #include "shell/present/difference.h"
@@ -212,11 +215,12 @@ static void print_with_author(struct repl *repl, const char *text, const struct 
 }
 
 static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvccpb__Event *before,
-                       const struct survey *authors)
+                       int64_t time, const struct survey *authors)
 {
     struct buf line = {0};
     const Mvccpb__KeyValue *kv = event->kv;
     bool follows = before != NULL && before->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
+    if (time != 0) buf_printf(&line, "%s  ", moment_brief(time, clock_wall()).text);
     buf_append_string(&line, "rev ");
     repl_format_number(&line, kv->mod_revision);
     if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
@@ -229,14 +233,25 @@ static void show_event(struct repl *repl, const Mvccpb__Event *event, const Mvcc
     buf_deinit(&line);
 }
 
+/* One for each event; 0: it is not known. */
+static const int64_t *ask_for_times(struct repl *repl, const struct history *history)
+{
+    int64_t *revisions = arena_alloc(history->arena, (history->count + 1) * sizeof(*revisions));
+    int64_t *times = arena_alloc(history->arena, (history->count + 1) * sizeof(*times));
+    for (size_t i = 0; i < history->count; i++) revisions[i] = history->events[i]->kv->mod_revision;
+    times_of_revisions(repl->shell->session, revisions, history->count, SECOND, times);
+    return times;
+}
+
 int repl_show_history(struct repl *repl, const struct words *words)
 {
     if (words->count != 2) return repl_fail(repl, "\\history needs a key");
     struct history history = {.arena = arena_new()};
     struct client_error *error = collect(repl, words->items[1], &history);
     const struct survey authors = ask_for_authors(repl, &history);
+    const int64_t *times = ask_for_times(repl, &history);
     for (size_t i = history.count; i-- > 0;)
-        show_event(repl, history.events[i], i > 0 ? history.events[i - 1] : NULL, &authors);
+        show_event(repl, history.events[i], i > 0 ? history.events[i - 1] : NULL, times[i], &authors);
     if (error != NULL)
         repl_fail_call(repl, error);
     else if (history.count == 0)

@@ -9,7 +9,10 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/moment.h"
 #include "base/text.h"
+#include "client/times.h"
+#include "net/loop.h"
 #include "shell/base/values.h"
 #include "shell/present/present_value.h"
 
@@ -25,7 +28,9 @@
 enum { VALUE_WIDTH = 60 };
 
 struct repl_watch {
-    unsigned number; /* 0: unused */
+    int64_t asked_at; /* for the times of events */
+    bool is_fresh;    /* those had only just happened */
+    unsigned number;  /* 0: unused */
     struct arena *arena;
     struct watch_request request;
     const char *text;
@@ -304,7 +309,8 @@ size_t repl_watch_descriptors(struct repl *repl, int *descriptors, size_t room)
     return count;
 }
 
-static void show_event(struct repl *repl, const struct repl_watch *watch, const Mvccpb__Event *event)
+static void show_event(struct repl *repl, const struct repl_watch *watch, const Mvccpb__Event *event,
+                       int64_t time)
 {
     if (event->kv == NULL) return;
     struct buf line = {0};
@@ -323,8 +329,29 @@ static void show_event(struct repl *repl, const struct repl_watch *watch, const 
     }
     buf_append_string(&line, "   rev ");
     repl_format_number(&line, event->kv->mod_revision);
+    if (time != 0) buf_printf(&line, "  %s", moment_brief(time, clock_wall()).text);
     repl_print(repl, "%s\n", buf_string(&line));
     buf_deinit(&line);
+}
+
+/* Events may have waited for a command to end, or come from the past, so a member is asked for their times.
+ * For a second after that, it is not asked again if they were fresh, or if it did not know. */
+static void show_response(struct repl *repl, struct repl_watch *watch,
+                          const Etcdserverpb__WatchResponse *response, struct arena *arena)
+{
+    int64_t *revisions = arena_alloc(arena, (response->n_events + 1) * sizeof(*revisions));
+    int64_t *times = arena_zalloc(arena, (response->n_events + 1) * sizeof(*times));
+    for (size_t i = 0; i < response->n_events; i++)
+        revisions[i] = response->events[i]->kv == NULL ? 0 : response->events[i]->kv->mod_revision;
+    int64_t now = clock_wall();
+    if (now - watch->asked_at > SECOND) {
+        times_of_revisions(repl->shell->session, revisions, response->n_events, SECOND, times);
+        int64_t last = times[response->n_events - 1];
+        watch->is_fresh = now - last < SECOND;
+        watch->asked_at = last == 0 || watch->is_fresh ? clock_wall() : 0;
+    }
+    for (size_t i = 0; i < response->n_events; i++)
+        show_event(repl, watch, response->events[i], times[i] == 0 && watch->is_fresh ? now : times[i]);
 }
 
 static void show_end(struct repl *repl, struct repl_watch *watch, const struct client_error *error)
@@ -349,7 +376,7 @@ static bool show_events(struct repl *repl, void (*prepare)(void))
             show_end(repl, watch, event.error);
         } else {
             const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)event.response;
-            for (size_t i = 0; i < response->n_events; i++) show_event(repl, watch, response->events[i]);
+            if (response->n_events > 0) show_response(repl, watch, response, event.arena);
         }
         blocking_event_deinit(&event);
     }

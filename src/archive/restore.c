@@ -1,6 +1,6 @@
 #include "archive/restore.h"
 
-#include "archive/plan.h"
+#include "archive/restore_plan.h"
 #include "archive/rows.h"
 #include "base/duration.h"
 #include "base/moment.h"
@@ -21,7 +21,7 @@ struct restoring {
     const struct archive_restore *restore;
     struct arena *arena;
     struct archive_restored *restored;
-    struct plan plan;
+    struct restore_plan plan;
     struct backend *backend;
     struct series_replay replay;
     uint64_t made_leases;
@@ -108,7 +108,7 @@ static bool take_entry(void *context, const struct changes_entry *entry)
 
 static struct error *replay_changes(struct restoring *restoring)
 {
-    const struct plan *plan = &restoring->plan;
+    const struct restore_plan *plan = &restoring->plan;
     if (plan->entries == 0) return NULL;
     TRY(report(restoring, ARCHIVE_REPLAYING, 0, plan->bytes));
     restoring->replay =
@@ -210,10 +210,10 @@ static struct error *close_backend(struct restoring *restoring, struct error *er
     return error;
 }
 
-static struct error *open_best_base(struct restoring *restoring, struct plan_stock *stock)
+static struct error *open_best_base(struct restoring *restoring, struct restore_stock *stock)
 {
-    for (const char *damage = NULL;; plan_drop_base(stock, &restoring->plan)) {
-        struct error *error = plan_choose(stock, restoring->restore->target, &restoring->plan);
+    for (const char *damage = NULL;; restore_plan_drop_base(stock, &restoring->plan)) {
+        struct error *error = restore_plan_choose(stock, restoring->restore->target, &restoring->plan);
         if (error != NULL && damage != NULL) {
             error->kind = ERROR_CORRUPT;
             return error_wrap(error, "%s; without it", damage);
@@ -228,12 +228,12 @@ static struct error *open_best_base(struct restoring *restoring, struct plan_sto
     }
 }
 
-static void note_later_data(const struct plan_stock *stock, const struct plan *plan,
+static void note_later_data(const struct restore_stock *stock, const struct restore_plan *plan,
                             struct archive_restored *restored)
 {
     const struct series_file *backup =
         stock->backup_count == 0 ? NULL : &stock->backups[stock->backup_count - 1];
-    if (backup != NULL && backup->time > plan->at.time + PLAN_LAG_TOLERANCE)
+    if (backup != NULL && backup->time > plan->at.time + RESTORE_PLAN_LAG_TOLERANCE)
         add_note(restored, arena_printf(stock->arena, "the full backup %s is newer", backup->path));
     for (size_t i = stock->count; i-- > 0;) {
         if (stock->ends[i].position.revision <= restored->revision || &stock->series[i] == plan->series)
@@ -245,8 +245,8 @@ static void note_later_data(const struct plan_stock *stock, const struct plan *p
     }
 }
 
-static void describe(const struct plan_stock *stock, struct archive_target target, const struct plan *plan,
-                     struct archive_restored *restored)
+static void describe(const struct restore_stock *stock, struct archive_target target,
+                     const struct restore_plan *plan, struct archive_restored *restored)
 {
     restored->revision = plan->at.position.revision;
     restored->time = target.time != 0 && !plan->is_beyond_end ? target.time : plan->at.time;
@@ -274,8 +274,8 @@ static void describe(const struct plan_stock *stock, struct archive_target targe
 static struct error *run(struct restoring *restoring)
 {
     const struct archive_restore *restore = restoring->restore;
-    struct plan_stock stock;
-    TRY(plan_take_stock(&restore->place, restoring->arena, &stock));
+    struct restore_stock stock;
+    TRY(restore_plan_take_stock(&restore->place, restoring->arena, &stock));
     TRY(open_best_base(restoring, &stock));
     TRY(replay_changes(restoring));
     describe(&stock, restore->target, &restoring->plan, restoring->restored);
@@ -302,11 +302,11 @@ struct error *archive_restore(const struct archive_restore *restore, struct aren
 struct error *archive_locate(const struct archive_place *place, struct archive_target target,
                              struct arena *arena, struct archive_restored *restored)
 {
-    struct plan_stock stock;
-    struct plan plan;
+    struct restore_stock stock;
+    struct restore_plan plan;
     *restored = (struct archive_restored){0};
-    TRY(plan_take_stock(place, arena, &stock));
-    TRY(plan_choose(&stock, target, &plan));
+    TRY(restore_plan_take_stock(place, arena, &stock));
+    TRY(restore_plan_choose(&stock, target, &plan));
     describe(&stock, target, &plan, restored);
     return NULL;
 }
@@ -314,8 +314,8 @@ struct error *archive_locate(const struct archive_place *place, struct archive_t
 bool archive_is_directory(struct fs *fs, const char *path)
 {
     struct arena *arena = arena_new();
-    struct plan_stock stock;
-    struct error *error = plan_take_stock(&(const struct archive_place){fs, &path, 1}, arena, &stock);
+    struct restore_stock stock;
+    struct error *error = restore_plan_take_stock(&(const struct archive_place){fs, &path, 1}, arena, &stock);
     bool is_archive = error == NULL || stock.count > 0 || error_is(error, ERROR_INVALID);
     error_free(error);
     arena_free(arena);

@@ -1,6 +1,6 @@
 #include "archive/verify.h"
 
-#include "archive/plan.h"
+#include "archive/restore_plan.h"
 #include "archive/rows.h"
 #include "bolt/bolt.h"
 #include "member/restore.h"
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 struct verification {
-    struct plan_stock stock;
+    struct restore_stock stock;
     const struct archive_progress *progress;
     struct archive_report *report;
     uint64_t done, total; /* bytes */
@@ -186,10 +186,10 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
                              struct arena *arena, struct archive_report *report)
 {
     struct verification verification = {.progress = progress, .report = report};
-    const struct plan_stock *stock = &verification.stock;
+    const struct restore_stock *stock = &verification.stock;
     struct changes_mark mark;
     *report = (struct archive_report){0};
-    TRY(plan_take_stock(place, arena, &verification.stock));
+    TRY(restore_plan_take_stock(place, arena, &verification.stock));
     size_t files = stock->backup_count;
     verification.total = series_size_of(stock->fs, stock->backups, stock->backup_count);
     for (const struct archive_series *series = stock->series; series < stock->series + stock->count;

@@ -35,6 +35,7 @@ static size_t table_size(const struct flag *table)
 static void add_table(struct flag_set *set, const struct flag *table, bool inherited)
 {
     for (size_t i = 0; i < table_size(table); i++) {
+        if (inherited && flag_find(set, table[i].name) != NULL) continue; /* the command's own hides it */
         struct flag_value *value = &set->values[set->count++];
         *value = (struct flag_value){.flag = &table[i], .inherited = inherited, .string = ""};
         bool valid = flag_set_assign(set, value, table[i].initial, NULL);
@@ -56,7 +57,7 @@ void flag_set_init(struct flag_set *set, struct arena *arena, const struct flag 
     add_table(set, own, false);
     add_table(set, help, false);
     for (size_t i = 0; inherited != NULL && inherited[i] != NULL; i++) add_table(set, inherited[i], true);
-    assert(set->count == count);
+    assert(set->count <= count);
 }
 
 void flag_set_take_defaults(struct flag_set *set, const struct flag_set *from)

@@ -102,6 +102,7 @@ VALUES = {
     "quota-backend-bytes": ([0, -1, 1 << 20, 100000000, 2 << 30, 8 << 30], ["8Gi", "8GB", "2G"]),
     "max-request-bytes": ([1000, 1572864, 10 << 20, 32 << 20], ["10Mi", "1.5M"]),
     "max-concurrent-streams": ([1, 100, 1000000, 4294967295], [4294967296, -1]),
+    "archive-retention": ([0, 90, 5400], [0.25, "1d"]),
     "backup-interval": ([5, 90, 5400], [0, 0.25, "1d"]),
     "compact-hash-check-time": ([0.25, 5, 90, 5400], [0, "1d"]),
     "io-threads": ([0, 1, 2, 8], [9, 1000]),

@@ -79,8 +79,8 @@ def test_long_output_is_paged(start_shell, server):
 def test_a_keys_history_goes_back_to_its_creation(shell):
     shell.run("put h one; put h two; put h three")
     newest, _, oldest = shell.run("\\history h").splitlines()
-    assert re.fullmatch("rev [0-9,]+  version 3   two → three   by 127.*", newest)
-    assert re.fullmatch("rev [0-9,]+  version 1   one   by 127.*", oldest)
+    assert re.fullmatch(r"\d\d:\d\d:\d\d  rev [0-9,]+  version 3   two → three   by 127.*", newest)
+    assert re.fullmatch(r"\d\d:\d\d:\d\d  rev [0-9,]+  version 1   one   by 127.*", oldest)
 
 
 def test_history_knows_deletions_and_shows_what_changed(shell, server):
@@ -89,7 +89,7 @@ def test_history_knows_deletions_and_shows_what_changed(shell, server):
         server.client.put(b"story", b'{"a":1,"b":%d,"c":"%s"}' % (b, b"x" * 50))
     shown = shell.run("\\history story")
     assert re.search(r'rev [0-9,]+  version 2   by .*\n  \{\n    "a": 1,\n-   "b": 2,\n\+   "b": 3,\n', shown)
-    assert re.search(r"rev [0-9,]+  deleted   by .*\nrev [0-9,]+  version 1   1   by .*\n$", shown)
+    assert re.search(r"rev [0-9,]+  deleted   by .*\n[0-9:]+  rev [0-9,]+  version 1   1   by .*\n$", shown)
 
 
 def test_history_is_whole_although_it_comes_in_parts(shell, server):

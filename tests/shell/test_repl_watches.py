@@ -24,7 +24,7 @@ def test_a_background_watch_prints_above_the_prompt(shell, server):
     shell.send("get unfin").expect("get unfin")
     wait_for_watcher(server)
     server.client.put(b"/config/x", b"new")
-    shell.expect(r"(?s)\[watch 1\] PUT /config/x new   rev [0-9,]+.*get unfin")  # the unfinished line is shown again
+    shell.expect(r"(?s)\[watch 1\] PUT /config/x new   rev [0-9,]+  \d\d:\d\d:\d\d.*get unfin")  # the unfinished line is shown again
     shell.run("ished")
     assert "watch --prefix /config &" in shell.run("\\watches")
     shell.enter("\\unwatch 1").expect(r"\[watch 1\] ended")

@@ -60,7 +60,7 @@ shell/offline    base fs backend mvcc net client member archive shell/base
 shell/commands   base api value host accounting fs net tls http client source triage shell/present shell/base
                  shell/transfer shell/offline
 shell/script     base mvcc shell/base shell/commands
-shell/repl       base api value accounting fs mvcc client shell/present shell/base shell/transfer shell/commands shell/script
+shell/repl       base api value accounting fs mvcc net client shell/present shell/base shell/transfer shell/commands shell/script
 shell            base shell/base shell/repl
 tui/screen       base net triage
 tui/data         base api value host fs net client triage shell/present shell/commands tui/screen

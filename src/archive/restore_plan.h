@@ -1,16 +1,16 @@
-/* plan: chooses the series and the base from which a moment is restored, by trial replays that write nothing. */
-#ifndef ARCHIVE_PLAN_H
-#define ARCHIVE_PLAN_H
+/* restore_plan: chooses the series and the base from which a moment is restored, by trial replays that write nothing. */
+#ifndef ARCHIVE_RESTORE_PLAN_H
+#define ARCHIVE_RESTORE_PLAN_H
 
 #include "archive/restore.h"
 #include "archive/series_replay.h"
 #include "base/duration.h"
 
 /* A series that is being written lags by about a second, and "now" should be found in it. */
-#define PLAN_LAG_TOLERANCE (2 * SECOND)
+#define RESTORE_PLAN_LAG_TOLERANCE (2 * SECOND)
 
 /* What lies in the directories. */
-struct plan_stock {
+struct restore_stock {
     struct fs *fs;
     struct arena *arena;
     struct archive_series *series; /* with their files; of each directory the oldest first */
@@ -20,7 +20,7 @@ struct plan_stock {
     size_t backup_count;
 };
 
-struct plan {
+struct restore_plan {
     const struct archive_series *series; /* NULL: the base is a full backup, and there is nothing to replay */
     struct series_file *base;
     struct changes_mark at; /* where the replay ends */
@@ -31,15 +31,12 @@ struct plan {
     bool is_beyond_end; /* the time lies just after the end of the series */
 };
 
-struct error *plan_take_stock(const struct archive_place *place, struct arena *arena,
-                              struct plan_stock *stock) __attribute__((warn_unused_result));
+struct error *restore_plan_take_stock(const struct archive_place *place, struct arena *arena,
+                                      struct restore_stock *stock) __attribute__((warn_unused_result));
 /* Errors as for archive_restore. */
-struct error *plan_choose(const struct plan_stock *stock, struct archive_target target, struct plan *plan)
-    __attribute__((warn_unused_result));
-/* Whether the entry belongs to the target's past, given the position before it. */
-bool plan_includes(struct archive_target target, struct changes_position before,
-                   const struct changes_entry *entry);
+struct error *restore_plan_choose(const struct restore_stock *stock, struct archive_target target,
+                                  struct restore_plan *plan) __attribute__((warn_unused_result));
 /* Later plans do without this plan's base. */
-void plan_drop_base(struct plan_stock *stock, const struct plan *plan);
+void restore_plan_drop_base(struct restore_stock *stock, const struct restore_plan *plan);
 
 #endif

@@ -1,4 +1,4 @@
-#include "archive/plan.h"
+#include "archive/restore_plan.h"
 
 #include "base/duration.h"
 #include "base/moment.h"
@@ -24,7 +24,7 @@ static void *grown(struct arena *arena, const void *items, size_t count, size_t 
     return larger;
 }
 
-static struct error *add_series(struct plan_stock *stock, const char *directory)
+static struct error *add_series(struct restore_stock *stock, const char *directory)
 {
     struct archive_series *all;
     size_t count;
@@ -43,7 +43,7 @@ static struct error *add_series(struct plan_stock *stock, const char *directory)
     return NULL;
 }
 
-static struct error *add_backups(struct plan_stock *stock, const char *directory)
+static struct error *add_backups(struct restore_stock *stock, const char *directory)
 {
     char **names;
     size_t count;
@@ -67,10 +67,10 @@ static int compare_times(const void *first, const void *second)
     return (a->time > b->time) - (a->time < b->time);
 }
 
-struct error *plan_take_stock(const struct archive_place *place, struct arena *arena,
-                              struct plan_stock *stock)
+struct error *restore_plan_take_stock(const struct archive_place *place, struct arena *arena,
+                                      struct restore_stock *stock)
 {
-    *stock = (struct plan_stock){.fs = place->fs, .arena = arena};
+    *stock = (struct restore_stock){.fs = place->fs, .arena = arena};
     for (size_t i = 0; i < place->count; i++) {
         TRY(add_backups(stock, place->directories[i]));
         TRY(add_series(stock, place->directories[i]));
@@ -85,7 +85,7 @@ struct error *plan_take_stock(const struct archive_place *place, struct arena *a
     return NULL;
 }
 
-void plan_drop_base(struct plan_stock *stock, const struct plan *plan)
+void restore_plan_drop_base(struct restore_stock *stock, const struct restore_plan *plan)
 {
     struct archive_series *series =
         plan->series == NULL ? NULL : &stock->series[plan->series - stock->series];
@@ -97,8 +97,9 @@ void plan_drop_base(struct plan_stock *stock, const struct plan *plan)
 
 /* ---- one series ---- */
 
-bool plan_includes(struct archive_target target, struct changes_position before,
-                   const struct changes_entry *entry)
+/* Whether the entry belongs to the target's past, given the position before it. */
+static bool is_included(struct archive_target target, struct changes_position before,
+                        const struct changes_entry *entry)
 {
     if (target.time != 0) return entry->time <= target.time;
     if (target.revision == 0 || before.revision < target.revision) return true;
@@ -115,7 +116,7 @@ struct trial {
 static bool try_entry(void *context, const struct changes_entry *entry)
 {
     struct trial *trial = context;
-    if (!plan_includes(trial->target, trial->replay.at.position, entry)) {
+    if (!is_included(trial->target, trial->replay.at.position, entry)) {
         trial->next = *entry;
         return false;
     }
@@ -142,16 +143,16 @@ static struct error *refuse_doubt(const struct trial *trial)
 }
 
 /* Only the end of the whole archive can be lag. Any other is the beginning of a gap. */
-static bool is_within_lag(const struct plan_stock *stock, int64_t end, int64_t time)
+static bool is_within_lag(const struct restore_stock *stock, int64_t end, int64_t time)
 {
     for (size_t i = 0; i < stock->count; i++)
         if (stock->ends[i].time >= time) return false;
-    return time <= end + PLAN_LAG_TOLERANCE;
+    return time <= end + RESTORE_PLAN_LAG_TOLERANCE;
 }
 
 /* Leaves plan->series NULL if the series ends too early. */
-static struct error *try_base(const struct plan_stock *stock, size_t index, struct series_file *base,
-                              struct archive_target target, struct plan *plan)
+static struct error *try_base(const struct restore_stock *stock, size_t index, struct series_file *base,
+                              struct archive_target target, struct restore_plan *plan)
 {
     const struct archive_series *series = &stock->series[index];
     struct trial trial = {{stock->fs, series, try_entry, .context = &trial}, .target = target};
@@ -168,7 +169,7 @@ static struct error *try_base(const struct plan_stock *stock, size_t index, stru
         return NULL;
     bool is_doubted = is_in_doubt(&trial, stock->ends[index].time);
     if (is_doubted && trial.next.time - trial.next.earliest > DOUBT_MAX) return refuse_doubt(&trial);
-    *plan = (struct plan){
+    *plan = (struct restore_plan){
         .series = series,
         .base = base,
         .at = *at,
@@ -183,13 +184,13 @@ static struct error *try_base(const struct plan_stock *stock, size_t index, stru
 
 /* A base that has the target's revision may have later changes of leases and users, so the one before it is
  * tried first. */
-static struct error *try_series(const struct plan_stock *stock, size_t index, struct archive_target target,
-                                struct plan *plan)
+static struct error *try_series(const struct restore_stock *stock, size_t index, struct archive_target target,
+                                struct restore_plan *plan)
 {
     const struct archive_series *series = &stock->series[index];
     struct series_file *base = series->bases, *end = base + series->base_count;
     struct error *error = NULL;
-    *plan = (struct plan){0};
+    *plan = (struct restore_plan){0};
     while (base < end && (target.time == 0 || base->time <= target.time) &&
            (target.revision == 0 || base->position.revision < target.revision))
         base++;
@@ -201,7 +202,7 @@ static struct error *try_series(const struct plan_stock *stock, size_t index, st
 
 /* ---- all series ---- */
 
-static int64_t end_time(const struct plan_stock *stock, const struct archive_series *series)
+static int64_t end_time(const struct restore_stock *stock, const struct archive_series *series)
 {
     return stock->ends[series - stock->series].time;
 }
@@ -211,14 +212,14 @@ static int64_t start_time(const struct archive_series *series)
     return series->change_count > 0 ? series->changes[0].time : series->created;
 }
 
-static bool overlap(const struct plan_stock *stock, const struct archive_series *a,
+static bool overlap(const struct restore_stock *stock, const struct archive_series *a,
                     const struct archive_series *b)
 {
     return start_time(a) < end_time(stock, b) && start_time(b) < end_time(stock, a);
 }
 
-static bool are_rivals(const struct plan_stock *stock, struct archive_target target, const struct plan *a,
-                       const struct plan *b)
+static bool are_rivals(const struct restore_stock *stock, struct archive_target target,
+                       const struct restore_plan *a, const struct restore_plan *b)
 {
     bool are_contemporary = overlap(stock, a->series, b->series);
     if (a->series->cluster != b->series->cluster && are_contemporary) return true;
@@ -229,8 +230,8 @@ static bool are_rivals(const struct plan_stock *stock, struct archive_target tar
 }
 
 /* A time in a series is never earlier than the change. So of two that have a time, the further one is right. */
-static bool is_better(const struct plan_stock *stock, struct archive_target target, const struct plan *a,
-                      const struct plan *b)
+static bool is_better(const struct restore_stock *stock, struct archive_target target,
+                      const struct restore_plan *a, const struct restore_plan *b)
 {
     if (a->is_beyond_end != b->is_beyond_end) return b->is_beyond_end;
     if (target.revision == 0 && !overlap(stock, a->series, b->series))
@@ -244,7 +245,7 @@ static bool is_better(const struct plan_stock *stock, struct archive_target targ
     return target.revision != 0 ? order < 0 : order > 0;
 }
 
-static struct error *refuse_rivals(const struct plan *a, const struct plan *b)
+static struct error *refuse_rivals(const struct restore_plan *a, const struct restore_plan *b)
 {
     return error_new(ERROR_INVALID,
                      "two histories have this moment; name the folder of one instead of the directory:\n"
@@ -255,7 +256,7 @@ static struct error *refuse_rivals(const struct plan *a, const struct plan *b)
                      b->at.position.revision, moment_text(b->at.time).text);
 }
 
-static void describe_stock(struct buf *text, const struct plan_stock *stock, struct archive_target target)
+static void describe_stock(struct buf *text, const struct restore_stock *stock, struct archive_target target)
 {
     size_t shown = 0;
     for (size_t i = stock->count; i-- > 0 && shown < SERIES_SHOWN;) {
@@ -274,7 +275,7 @@ static void describe_stock(struct buf *text, const struct plan_stock *stock, str
     }
 }
 
-static struct error *refuse_target(const struct plan_stock *stock, struct archive_target target)
+static struct error *refuse_target(const struct restore_stock *stock, struct archive_target target)
 {
     struct buf text = {0};
     if (target.time != 0)
@@ -290,7 +291,7 @@ static struct error *refuse_target(const struct plan_stock *stock, struct archiv
 }
 
 /* An older series must not pass for the last state because the newest is damaged. */
-static bool hides_failure(const struct plan_stock *stock, const struct plan *plan,
+static bool hides_failure(const struct restore_stock *stock, const struct restore_plan *plan,
                           const struct archive_series *failed)
 {
     return end_time(stock, failed) > plan->at.time &&
@@ -298,10 +299,11 @@ static bool hides_failure(const struct plan_stock *stock, const struct plan *pla
             stock->ends[failed - stock->series].position.revision > plan->at.position.revision);
 }
 
-struct error *plan_choose(const struct plan_stock *stock, struct archive_target target, struct plan *plan)
+struct error *restore_plan_choose(const struct restore_stock *stock, struct archive_target target,
+                                  struct restore_plan *plan)
 {
     bool is_last = target.revision == 0 && target.time == 0;
-    struct plan *plans = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*plans)), *best = NULL;
+    struct restore_plan *plans = arena_alloc(stock->arena, (stock->count + 1) * sizeof(*plans)), *best = NULL;
     const struct archive_series *failed = NULL;
     struct error *failure = NULL;
     for (size_t i = 0; i < stock->count; i++) {
@@ -323,6 +325,6 @@ struct error *plan_choose(const struct plan_stock *stock, struct archive_target 
             return refuse_rivals(best, &plans[i]);
     if (best == NULL && (!is_last || stock->backup_count == 0)) return refuse_target(stock, target);
     struct series_file *backup = best != NULL ? NULL : &stock->backups[stock->backup_count - 1];
-    *plan = best != NULL ? *best : (struct plan){.base = backup, .at.time = backup->time};
+    *plan = best != NULL ? *best : (struct restore_plan){.base = backup, .at.time = backup->time};
     return NULL;
 }
