@@ -196,3 +196,15 @@ def test_narrow_terminals_show_one_pane(browse):
     assert "│" not in top.text()
     select(top, "plain").send(ENTER).wait("text 4B", absent="▸ /app/")
     top.send(TAB).wait("▸ /app/")
+
+
+def test_deleted_keys_are_listed_and_one_comes_back(browse, server):
+    top = browse(more=[b"/app/again"])
+    for key in b"/app/again", b"/app/name", b"/bin":
+        server.client.delete(key)
+    server.client.put(b"/app/again", b"x")
+    top.send("X").wait("deleted", like(r"^▸.* /bin"), "/app/name", absent="/app/again")
+    top.send("b").wait("+ /bin", "Put these keys back")
+    top.send("y").wait("1 created")
+    assert (stored(server)[b"/bin"], b"/app/name" in stored(server)) == (KEYS[b"/bin"], False)
+    top.send(ESCAPE).wait("/app/name", absent="/bin")

@@ -34,6 +34,7 @@ void stream_free(struct stream *stream)
     while (stream->first < stream->next) drop_first(stream);
     buf_deinit(&stream->key);
     buf_deinit(&stream->range_end);
+    deleted_keys_deinit(&stream->deleted);
     free(stream->why);
     free(stream->file);
     free(stream);
@@ -77,6 +78,7 @@ static void take_event(struct stream *stream, const Mvccpb__Event *from, int64_t
 {
     const Mvccpb__KeyValue *kv = from->kv, *before = from->prev_kv;
     if (kv == NULL) return;
+    if (stream->lists_deleted) deleted_keys_take(&stream->deleted, from);
     bool is_put = from->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
     struct stream_event *event = add_event(stream);
     event->kind = !is_put ? STREAM_DELETED : kv->version == 1 ? STREAM_CREATED : STREAM_CHANGED;
@@ -125,6 +127,7 @@ void stream_end(struct stream *stream, const char *why)
 void stream_gap(struct stream *stream, int64_t revision)
 {
     struct stream_event *event = add_event(stream);
+    stream->deleted.compacted = revision;
     event->kind = STREAM_GAP;
     event->revision = revision;
 }

@@ -8,6 +8,7 @@
 
 #include "base/buf.h"
 #include "triage/ring.h"
+#include "tui/data/deleted_keys.h"
 #include "value/value.h"
 
 #include "rpc.pb-c.h"
@@ -68,6 +69,8 @@ struct stream {
     uint64_t counted;     /* number of events at the last stream_tick */
     struct ring rates;    /* events per second */
     struct stream_window window;
+    bool lists_deleted; /* set by the creator: `deleted` is filled */
+    struct deleted_keys deleted;
     char *file;     /* path of the file that it is saved to, or NULL */
     int file_error; /* the errno with which saving has stopped, or 0 */
     bool file_error_is_told;

@@ -5,6 +5,7 @@
 #include "tui/data/key_detail.h"
 #include "tui/data/keyspace.h"
 #include "tui/data/value_lines.h"
+#include "tui/views/deleted.h"
 #include "tui/views/sizes.h"
 
 #include <inttypes.h>
@@ -759,6 +760,11 @@ static void run_watch(struct view *view, struct app *app)
     buf_deinit(&end);
 }
 
+static void run_deleted(struct view *view, struct app *app)
+{
+    view_deleted_open(app, key_node_path(keyspace_root(keys_of(view)->keyspace)));
+}
+
 /* Only a key has a value and a history, not a prefix. */
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
@@ -824,6 +830,7 @@ static const struct binding bindings[] = {
      "look at the keys of one prefix alone (empty: all)",
      BINDING_BOTTOM,
      run_open_prefix},
+    {{'X'}, "X", "deleted", "list the deleted keys, to bring one back", BINDING_BOTTOM, run_deleted},
     {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "list and count again", 0, run_reload},
     {{'F'}, "F", "fold", "show or fold the managed fields of Kubernetes objects", 0, run_fold},
     {{'Y'}, "Y", "copy key", "copy the key itself", 0, run_copy_key},
