@@ -14,6 +14,7 @@ const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind)
         [ANSWER_READ] = &etcdserverpb__range_response__descriptor,
         [ANSWER_CONDITIONS] = &cetcdpb__conditions_response__descriptor,
         [ANSWER_USAGE] = &cetcdpb__usage_response__descriptor,
+        [ANSWER_CLIENTS] = &cetcdpb__client_list_response__descriptor,
     };
     assert(kind < ANSWER_KINDS);
     return descriptors[kind];
@@ -40,9 +41,12 @@ static void apply_failure(const struct answer *answer, struct model *model)
     case ANSWER_ADVERTISED:
         model_fail_advertised(model, answer->serial, answer->failure);
         break;
-    case ANSWER_CONDITIONS: {
+    case ANSWER_CONDITIONS:
+    case ANSWER_CLIENTS: {
         struct model_member *member = model_member_by_serial(model, answer->serial);
-        if (member != NULL) model_fail(&member->conditions, answer->failure);
+        if (member != NULL)
+            model_fail(answer->kind == ANSWER_CLIENTS ? &member->clients : &member->conditions,
+                       answer->failure);
         break;
     }
     default:
@@ -93,6 +97,9 @@ void answer_apply(const struct answer *answer, struct model *model)
         break;
     case ANSWER_USAGE:
         model_apply_usage(model, message);
+        break;
+    case ANSWER_CLIENTS:
+        clients_apply(model, answer->serial, message, answer->now);
         break;
     case ANSWER_HASH:
         model_apply_hash(model, answer->serial, message);

@@ -17,6 +17,7 @@ enum answer_kind {
     ANSWER_READ,       /* RangeResponse of a linearizable read at one member */
     ANSWER_CONDITIONS,
     ANSWER_USAGE, /* UsageResponse for all keys */
+    ANSWER_CLIENTS,
     ANSWER_KINDS
 };
 

@@ -293,10 +293,29 @@ static void ask_conditions(struct collector *collector, const struct model_membe
                 question_new(collector, ANSWER_CONDITIONS, member->serial));
 }
 
+/* A member that refuses, because only root may ask, would log that every time. */
+static void ask_clients(struct collector *collector, const struct model_member *member)
+{
+    enum { ROUNDS_AFTER_REFUSAL = 60 };
+    const struct model *model = collector->model;
+    enum model_trouble trouble = member->clients.good ? MODEL_ANSWERS : member->clients.trouble;
+    bool has_refused = trouble == MODEL_FORBIDDEN || trouble == MODEL_LOGIN;
+    if (!model_member_is_ours(model, member) || model_member_is_original(member) ||
+        is_asked(collector, ANSWER_CLIENTS, member->serial) ||
+        (has_refused && model->generation % ROUNDS_AFTER_REFUSAL != 0))
+        return;
+    Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
+    struct client_call_options options = bounded(member->endpoint);
+    request.limit = CLIENTS_ASKED;
+    client_call(collector->client, CLIENT_CLIENT_LIST, &request.base, &options, on_reply,
+                question_new(collector, ANSWER_CLIENTS, member->serial));
+}
+
 static void ask_details(struct collector *collector, const struct model_member *member)
 {
     ask_read(collector, member);
     ask_conditions(collector, member);
+    ask_clients(collector, member);
 }
 
 static void on_login(void *context, struct client_reply *reply)

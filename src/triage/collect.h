@@ -1,7 +1,7 @@
 /* collect: asks the cluster and fills the model.
  *
  * Everything is asynchronous on one loop, so a slow or dead member delays nobody. Each round asks every
- * member for its status, its metrics and its conditions, and makes a linearizable read there. One member is
+ * member for its status, its metrics, its conditions and its heaviest clients, and makes a linearizable read there. One member is
  * asked for the member list and (less often) the leases. A question still open from the previous round is not
  * asked again. Nothing is written.
  */

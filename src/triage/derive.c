@@ -334,6 +334,7 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     derive_lag(model);
     derive_alarms(model);
     derive_sums(model);
+    clients_derive(model);
     verdict_derive(model);
     findings_evaluate(model);
     verdict_weigh(model);

@@ -46,6 +46,7 @@ struct model *model_new(int64_t interval)
 
 static void member_free(struct model_member *member)
 {
+    arena_free(member->clients_arena);
     arena_free(member->report_arena);
     free(member);
 }
@@ -54,6 +55,8 @@ void model_free(struct model *model)
 {
     if (model == NULL) return;
     for (size_t i = 0; i < model->member_count; i++) member_free(model->members[i]);
+    arena_free(model->clients.now_arena);
+    arena_free(model->clients.before_arena);
     free(model);
 }
 

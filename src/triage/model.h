@@ -16,6 +16,7 @@
 
 #include "api/usage.h"
 #include "base/buf.h"
+#include "triage/clients.h"
 #include "triage/experience.h"
 #include "triage/ring.h"
 #include "triage/scrape.h"
@@ -125,6 +126,10 @@ struct model_member {
     const Cetcdpb__Report *last_report; /* in report_arena; NULL: there has been none */
     struct arena *report_arena;
     int64_t reported; /* monotonic; when it was made */
+
+    struct model_fetch clients;
+    const Cetcdpb__ClientListResponse *last_clients; /* in clients_arena; NULL: there has been no answer */
+    struct arena *clients_arena;
 
     struct experience experience;
 
@@ -268,6 +273,7 @@ struct model {
 
     struct traffic traffic;
     struct model_usage usage;
+    struct model_clients clients;
     struct model_finding findings[MODEL_FINDINGS_MAX]; /* most severe first */
     size_t finding_count;
     struct model_episode episodes[MODEL_EPISODES_MAX]; /* unused ones have no times */

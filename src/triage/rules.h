@@ -2,6 +2,7 @@
 #ifndef TRIAGE_RULES_H
 #define TRIAGE_RULES_H
 
+#include "accounting/measure.h"
 #include "triage/findings.h"
 
 #define LABEL(member)  model_member_label(member).text
@@ -73,6 +74,15 @@ struct triage_tally {
 /* Counts the occurrences that took at least `least` seconds. */
 struct triage_tally triage_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window,
                                  double least);
+
+/* rules_clients.c. If one client has much of this measure, names it in the finding and makes its details the next
+ * command. Returns whether it did. */
+bool triage_blame(struct triage *triage, struct model_finding *finding, enum measure_id id);
+/* These add a finding if the accounts show one client that does so, and leave cause, advice and check to the
+ * caller. Otherwise they return NULL. */
+struct model_finding *triage_find_reader(struct triage *triage);
+struct model_finding *triage_find_slow_watcher(struct triage *triage);
+struct model_finding *triage_find_lease_storm(struct triage *triage);
 
 /* rules_reach.c: which members answer us. */
 rule_fn rule_two_clusters, rule_login_needed, rule_login_slow, rule_certificate_expired,

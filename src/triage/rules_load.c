@@ -308,9 +308,11 @@ void rule_hot_key(struct triage *triage)
     if (key->key_size < TRAFFIC_KEY_MAX && triage_is_word(traffic_row_key(key)))
         triage_command(triage, finding, "get --keys-only -w fields %s", traffic_row_text(key, text));
     SAY(finding, check, "the key's write rate goes down");
+    if (triage_blame(triage, finding, MEASURE_IN))
+        SAY(finding, advice, "split the value, or write it less often");
 }
 
-void rule_reads_everything(struct triage *triage)
+static struct model_finding *find_reads_in_metrics(struct triage *triage)
 {
     const struct model *model = triage->model;
     const struct model_member *most = NULL;
@@ -322,7 +324,7 @@ void rule_reads_everything(struct triage *triage)
         if (member->range_rate > 0) answers += member->range_rate;
         if (most == NULL || member->sent_rate > most->sent_rate) most = member;
     }
-    if (!(sent > SENT_HIGH) || !(answers > 0) || sent / answers < ANSWER_LARGE) return;
+    if (!(sent > SENT_HIGH) || !(answers > 0) || sent / answers < ANSWER_LARGE) return NULL;
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "clients read everything: %s/s in answers of %s each",
                    units_bytes(sent).text, units_bytes(sent / answers).text);
@@ -332,12 +334,25 @@ void rule_reads_everything(struct triage *triage)
             triage_show(finding, "%s sends %s/s, %s range requests/s", LABEL(model->members[i]),
                         units_bytes(model->members[i]->sent_rate).text,
                         units_count(model->members[i]->range_rate).text);
-    SAY(finding, cause, "a client lists a large prefix again and again instead of watching it");
     SAY(finding, advice,
         "the log of %s names slow requests and their ranges (\"apply request took too long\"); let the "
         "client watch the keys, or read them in pages (--limit)",
         LABEL(most));
     triage_command(triage, finding, "get --prefix --count-only -w fields /");
+    return finding;
+}
+
+void rule_reads_everything(struct triage *triage)
+{
+    struct model_finding *finding = triage_find_reader(triage);
+    if (finding != NULL)
+        SAY(finding, advice,
+            "let the client watch the keys, or read them in pages (--limit); --max-client-bytes-per-second "
+            "slows it down");
+    else
+        finding = find_reads_in_metrics(triage);
+    if (finding == NULL) return;
+    SAY(finding, cause, "a client lists a large prefix again and again instead of watching it");
     SAY(finding, check, "the bytes sent to clients go down");
 }
 
@@ -369,10 +384,12 @@ void rule_slow_requests(struct triage *triage)
     SAY(finding, advice,
         "its log names them (\"apply request took too long\"); let the client work in pages");
     triage_command_to(finding, busiest, "endpoint status -w table");
+    if (triage_blame(triage, finding, MEASURE_TIME))
+        SAY(finding, advice, "`slowlog` lists its slowest requests; let the client work in pages");
     SAY(finding, check, "this finding disappears");
 }
 
-void rule_slow_watchers(struct triage *triage)
+static struct model_finding *find_slow_watchers_in_metrics(struct triage *triage)
 {
     const struct model *model = triage->model;
     double slow = 0, pending = 0, all = 0;
@@ -387,23 +404,35 @@ void rule_slow_watchers(struct triage *triage)
         pending += scrape->pending_events > 0 ? scrape->pending_events : 0;
         if (most == NULL || scrape->slow_watchers > model_scrape(most, 0)->slow_watchers) most = member;
     }
-    if (slow < SLOW_WATCHERS_MANY) return;
+    if (slow < SLOW_WATCHERS_MANY) return NULL;
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "%s watchers do not keep up, most of them at %s",
                    units_count(slow).text, LABEL(most));
     finding->member = most->serial;
     triage_show(finding, "%s of %s watchers are behind; %s events are pending", units_count(slow).text,
                 units_count(all).text, units_count(pending).text);
-    SAY(finding, cause, "clients do not read their watch events, or have too many watches on one connection");
     SAY(finding, advice,
         "on the host of %s, ss -tn state established shows their connections: those with a full Send-Q; "
         "restart or fix these clients",
         LABEL(most));
     triage_command_to(finding, most, "endpoint status -w table");
+    return finding;
+}
+
+void rule_slow_watchers(struct triage *triage)
+{
+    struct model_finding *finding = triage_find_slow_watcher(triage);
+    if (finding != NULL)
+        SAY(finding, advice,
+            "restart or fix the client; `client kill` closes its connections, so that it watches anew");
+    else
+        finding = find_slow_watchers_in_metrics(triage);
+    if (finding == NULL) return;
+    SAY(finding, cause, "clients do not read their watch events, or have too many watches on one connection");
     SAY(finding, check, "etcd_debugging_mvcc_slow_watcher_total drops to 0");
 }
 
-void rule_lease_storm(struct triage *triage)
+static struct model_finding *find_lease_storm_in_metrics(struct triage *triage)
 {
     const struct model *model = triage->model;
     double rate = NAN, ended = NAN;
@@ -416,17 +445,28 @@ void rule_lease_storm(struct triage *triage)
             ended = scrape->leases_revoked / scrape->leases_granted;
         }
     }
-    if (!(rate > GRANTS_MANY)) return;
+    if (!(rate > GRANTS_MANY)) return NULL;
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "too many new leases: %s per second", units_count(rate).text);
     triage_show(finding, "%s leases exist; %s of those granted have ended", units_count(model->leases).text,
                 units_percent(ended).text);
-    SAY(finding, cause,
-        "a client requests a new lease for every key or every attempt instead of keeping one alive");
     SAY(finding, advice,
         "find the client by the keys of some leases (lease timetolive --keys); let it use one lease and keep "
         "it alive");
     if (model->lease_id_count > 0)
         triage_command(triage, finding, "lease timetolive --keys %" PRIx64, (uint64_t)model->lease_ids[0]);
+    return finding;
+}
+
+void rule_lease_storm(struct triage *triage)
+{
+    struct model_finding *finding = triage_find_lease_storm(triage);
+    if (finding != NULL)
+        SAY(finding, advice, "let the client use one lease and keep it alive");
+    else
+        finding = find_lease_storm_in_metrics(triage);
+    if (finding == NULL) return;
+    SAY(finding, cause,
+        "a client requests a new lease for every key or every attempt instead of keeping one alive");
     SAY(finding, check, "the number of leases stays the same");
 }

@@ -137,6 +137,9 @@ void rule_calls_refused(struct triage *triage)
         SAY(finding, advice, "find the client by the error %s in its own log",
             grpc_code_name(experience->failed_code));
         triage_command_to(finding, member, "endpoint status -w table");
+        if (triage_blame(triage, finding, MEASURE_ERRORS))
+            SAY(finding, advice, "the client's own log should have the error %s",
+                grpc_code_name(experience->failed_code));
         SAY(finding, check, "this finding disappears");
     }
 }

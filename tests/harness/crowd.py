@@ -1,8 +1,7 @@
 """Many clients of one host, most of them light, among which three misbehave. They tell each other apart by their user
 agents, if at all."""
-import contextlib
+import select
 import threading
-import time
 
 from .client import rpc
 from .raw_http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW_UPDATE, Raw, frame, grpc_message, literal, request_headers
@@ -15,6 +14,17 @@ class Caller(Raw):
         super().__init__(member)
         self.agent, self.stream = agent.encode() if isinstance(agent, str) else agent, -1
         self.address = "{}:{}".format(*self.socket.getsockname())
+        self.awaited, self.poll = 0, select.poll()
+        self.poll.register(self.socket, select.POLLIN)
+
+    def has_read(self, next_size):
+        """Whether as many bytes have arrived as it waits for. Then it waits for next_size more."""
+        while self.awaited > 0 and self.poll.poll(0) and (data := self.socket.recv(1 << 20)):
+            self.awaited -= len(data)
+        if self.awaited > 0:
+            return False
+        self.awaited = next_size
+        return True
 
     def call(self, path, request, flags=END_STREAM):
         self.stream += 2
@@ -52,28 +62,23 @@ class Crowd:
             caller.call(b"KV/Range", rpc.RangeRequest(key=b"/config/flag"))
 
     def _misbehave(self, turn):
-        for _ in range(10):
-            self.leaser.call(b"Lease/LeaseGrant", rpc.LeaseGrantRequest(TTL=600))
-        self.leaser.send(frame(WINDOW_UPDATE, 0, 0, (10000).to_bytes(4, "big")))
-        for caller in self.light[turn % 40::40]:
-            caller.call(b"KV/Put", rpc.PutRequest(key=b"/events/e", value=b"v" * (16000 if turn < 30 else 10)))
-        if turn % 2 == 0:
+        """The leaser and the reader wait for about all of their last answers, so that a slow member is not buried."""
+        if self.leaser.has_read(10 * 40):
+            self.leaser.send(frame(WINDOW_UPDATE, 0, 0, (10000).to_bytes(4, "big")))
+            for _ in range(10):
+                self.leaser.call(b"Lease/LeaseGrant", rpc.LeaseGrantRequest(TTL=600))
+        if self.reader.has_read(2000000):
             self.reader.call(b"KV/Range", rpc.RangeRequest(key=b"\0", range_end=b"\0"))
             for stream in 0, self.reader.stream:
                 self.reader.send(frame(WINDOW_UPDATE, 0, stream, (2200000).to_bytes(4, "big")))
-        for caller in self.reader, self.leaser:
-            caller.socket.setblocking(False)
-            with contextlib.suppress(OSError):
-                while caller.socket.recv(1 << 20):
-                    pass
-            caller.socket.setblocking(True)
+        size, step = (16000, 40) if turn < 30 else (10, len(self.light))
+        for caller in self.light[turn % step::step]:
+            caller.call(b"KV/Put", rpc.PutRequest(key=b"/events/e", value=b"v" * size))
 
     def misbehave(self):
-        """Returns when it began."""
         self.watcher.watch(b"/events/")
         self.threads.append(threading.Thread(target=self._repeat, args=(self._misbehave, 0.03)))
         self.threads[-1].start()
-        return time.monotonic()
 
     def close(self):
         self.ended.set()

@@ -17,7 +17,7 @@ def first_rows(top, count):
 def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster):
     crowd = Crowd(cluster.members)
     top = etcdtop(on=cluster[0].address, width=120, height=40)
-    top.wait("HEALTHY")
+    top.wait("★ leader")
     top.send("W")
     top.wait("(app-")
     crowd.misbehave()
@@ -40,7 +40,7 @@ def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster)
 def test_connections_of_one_name_that_stand_out_get_rows_of_their_own(etcdtop, member):
     crowd = Crowd([member], same_agent=True)
     top = etcdtop(on=member.address)
-    top.wait("HEALTHY")
+    top.wait("★ leader")
     top.send("W")
     crowd.misbehave()
     top.until("they are on top", lambda: all(caller.address in first_rows(top, 5) for caller in (crowd.reader, crowd.watcher, crowd.leaser)))
@@ -53,7 +53,7 @@ def test_sorting_and_read_only(etcdtop, member):
         for _ in range(watches):
             caller.watch(b"/w/")
     top = etcdtop("--read-only", on=member.address, width=160)
-    top.wait("HEALTHY")
+    top.wait("★ leader")
     top.send("W")
     top.wait("(few)")
     top.send("s" * 7)
@@ -77,7 +77,7 @@ def test_the_view_says_what_it_cannot_show(etcdtop, sandbox, kind):
 
 def test_a_stream_says_who_has_made_a_change(etcdtop, member):
     top = etcdtop(on=member.address, width=140, height=30)
-    top.wait("HEALTHY")
+    top.wait("★ leader")
     top.send(":watch k\r")
     top.wait("nothing has happened yet", absent=["opening"])
     member.http("/v3/kv/put", {"key": "aw=="}, {"User-Agent": "curl/8"})

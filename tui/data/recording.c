@@ -134,6 +134,17 @@ static void write_page(struct recorder *recorder, uint64_t serial, struct bytes 
     buf_append_bytes(last, page);
 }
 
+/* A recording has no keys, and the kinds of requests have their prefixes. */
+static void pack_without_keys(struct buf *out, const ProtobufCMessage *message)
+{
+    struct arena *arena = arena_new();
+    Cetcdpb__ClientListResponse *list = (void *)message_copy(message, arena);
+    list->n_requests = 0;
+    for (size_t i = 0; i < list->n_clients; i++) list->clients[i]->n_requests = 0;
+    message_pack(out, &list->base);
+    arena_free(arena);
+}
+
 void recorder_answer(struct recorder *recorder, const struct answer *answer)
 {
     struct buf *record = &recorder->record;
@@ -147,7 +158,10 @@ void recorder_answer(struct recorder *recorder, const struct answer *answer)
         wire_uint_field(record, FIELD_TROUBLE, answer->failure.trouble);
     } else if (answer->message != NULL) {
         struct buf packed = {0};
-        message_pack(&packed, answer->message);
+        if (answer->kind == ANSWER_CLIENTS)
+            pack_without_keys(&packed, answer->message);
+        else
+            message_pack(&packed, answer->message);
         wire_bytes_field(record, FIELD_MESSAGE, buf_bytes(&packed));
         buf_deinit(&packed);
     } else {

@@ -126,7 +126,7 @@ static bool is_text(const struct table_column *column)
     return column->align == TABLE_LEFT && column->width >= 20;
 }
 
-/* Writes the header. Of the room beyond 80 columns, half goes to the texts and half to further columns. */
+/* Writes the header. Of the room beyond 80 columns, a quarter goes to the texts and the rest to further columns. */
 static void begin_table(struct page *page, const struct sheet *sheet, const struct table_column *columns,
                         size_t count, struct table *table)
 {
@@ -136,7 +136,7 @@ static void begin_table(struct page *page, const struct sheet *sheet, const stru
     struct table_layout *layout = &table->layout;
     table->columns = columns;
     table_layout_without(layout, columns, count, is_own ? sheet->hidden : 0, 2,
-                         width > NARROW ? (width + NARROW) / 2 : width);
+                         width > NARROW ? (3 * width + NARROW) / 4 : width);
     for (size_t i = 0; i < layout->count; i++) texts += is_text(&columns[layout->shown[i].column]);
     int left = 2 + width - layout->shown[layout->count - 1].x - layout->shown[layout->count - 1].width;
     for (size_t i = 0; i < layout->count; i++) {
@@ -388,6 +388,9 @@ static void layout(struct view *view, const struct model *model, int width, int 
         make_slow_rows(own, responses, count);
     else
         own->sum = summary_of_clients((void *)responses, count, own->arena);
+    /* The model has the heaviest few: until the first answer, and in a recording. */
+    if (view->type == &view_clients && count == 0 && model->clients.now != NULL)
+        own->sum = model->clients.now;
     if (view->type == &view_clients) make_client_rows(own);
     if (view->type == &view_requests) make_kind_rows(own);
     arrange(own, model);
@@ -434,7 +437,7 @@ static void write_gaps(const struct clients *own, struct page *page, const struc
         if (model->members[i]->listed && !model->members[i]->status.good)
             page_note(page, STYLE_WARNING, "without %s: it does not answer",
                       model_member_label(model->members[i]).text);
-    if (answered == 0) page_note(page, STYLE_DIM, "no member has answered this yet");
+    if (answered == 0 && own->row_count == 0) page_note(page, STYLE_DIM, "no member has answered this yet");
 }
 
 static void write_approximations(const struct clients *own, struct page *page)

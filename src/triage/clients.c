@@ -1,0 +1,33 @@
+#include "triage/clients.h"
+
+#include "accounting/summary.h"
+#include "api/message.h"
+#include "triage/model.h"
+
+void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,
+                   int64_t now)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL || model_member_is_foreign(model, member)) return;
+    member->clients = (struct model_fetch){.asked = true, .good = true, .answered = now};
+    arena_free(member->clients_arena);
+    member->clients_arena = arena_new();
+    member->last_clients = (const void *)message_copy(&response->base, member->clients_arena);
+}
+
+void clients_derive(struct model *model)
+{
+    struct model_clients *clients = &model->clients;
+    Cetcdpb__ClientListResponse *answers[MODEL_MEMBERS_MAX];
+    size_t count = 0;
+    arena_free(clients->before_arena);
+    *clients = (struct model_clients){.before = clients->now,
+                                      .before_arena = clients->now_arena,
+                                      .now_arena = arena_new()};
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->last_clients != NULL && member->is_up && model_is_fresh(model, &member->clients))
+            answers[count++] = (void *)message_copy(&member->last_clients->base, clients->now_arena);
+    }
+    if (count > 0) clients->now = summary_of_clients(answers, count, clients->now_arena);
+}

@@ -1,0 +1,24 @@
+/* clients: the heaviest clients of the cluster, from the accounts that our members keep. */
+#ifndef TRIAGE_CLIENTS_H
+#define TRIAGE_CLIENTS_H
+
+#include "base/arena.h"
+
+#include "clients.pb-c.h"
+
+enum { CLIENTS_ASKED = 16 }; /* of each member, in each round */
+
+struct model;
+
+/* The sums over the members that have answered (accounting/summary.h); NULL: none has. */
+struct model_clients {
+    const Cetcdpb__ClientListResponse *now, *before; /* at the last two refreshes */
+    struct arena *now_arena, *before_arena;
+};
+
+void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,
+                   int64_t now);
+/* For model_refresh. */
+void clients_derive(struct model *model);
+
+#endif

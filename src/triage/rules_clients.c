@@ -1,0 +1,167 @@
+/* Names the client behind a finding about load, from the accounts that our members keep (proto/clients.proto). The
+ * accounts also show one client that the sums in the metrics hide among many others. */
+#include "accounting/summary.h"
+#include "triage/load_text.h"
+#include "triage/rules.h"
+
+#define BLAMED_SHARE 0.4   /* of a measure */
+#define READ_HIGH    5e6   /* bytes per second to one client */
+#define READ_BUSY    0.2   /* of a node's time */
+#define READ_LARGE   200e3 /* bytes of an answer */
+#define GRANTS_HIGH  30    /* leases per second for one client */
+
+/* NULL: no client has any of it. */
+static const Cetcdpb__Client *heaviest(const Cetcdpb__ClientListResponse *sum, enum measure_id id)
+{
+    const Cetcdpb__Client *most = NULL;
+    for (size_t i = 0; sum != NULL && i < sum->n_clients; i++)
+        if (measure_of(sum->clients[i]->load, id) > (most == NULL ? 0 : measure_of(most->load, id)))
+            most = sum->clients[i];
+    return most;
+}
+
+/* NULL: no connection has most of it. */
+static const Cetcdpb__Connection *heaviest_connection(const Cetcdpb__Client *client, enum measure_id id)
+{
+    for (size_t i = 0; i < client->n_connections; i++)
+        if (measure_of(client->connections[i]->load, id) > measure_of(client->load, id) / 2)
+            return client->connections[i];
+    return NULL;
+}
+
+static void show_kinds(struct model_finding *finding, const Cetcdpb__Client *client, enum measure_id id)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < client->n_requests; i++) {
+        if (measure_of(client->requests[i]->load, id) < measure_of(client->load, id) / 4) continue;
+        buf_append_string(&text, text.size == 0 ? "" : ", ");
+        summary_write_kind(&text, client->requests[i], "*");
+    }
+    if (text.size > 0) triage_show(finding, "its requests: %s", buf_string(&text));
+    buf_deinit(&text);
+}
+
+static void blame(struct triage *triage, struct model_finding *finding, const Cetcdpb__Client *client,
+                  enum measure_id id)
+{
+    const Cetcdpb__Connection *connection = heaviest_connection(client, id);
+    const struct model_member *member =
+        connection == NULL ? NULL : model_member_by_id(triage->model, connection->member_id);
+    Cetcdpb__Caller caller = *client->caller;
+    struct buf name = {0};
+    char text[sizeof(finding->text)];
+    if (connection != NULL) caller.address = connection->address;
+    summary_write_caller(&name, &caller);
+    memcpy(text, finding->text, sizeof(text));
+    SAY(finding, text, "%s; the client is %s", text, buf_string(&name));
+    triage_show(finding, "client %s: %s", client->id, buf_string(&name));
+    show_kinds(finding, client, id);
+    if (member != NULL && finding->member == 0) finding->member = member->serial;
+    if (triage_is_word(bytes_from_string(client->id)))
+        triage_command(triage, finding, "client get %s", client->id);
+    buf_deinit(&name);
+}
+
+bool triage_blame(struct triage *triage, struct model_finding *finding, enum measure_id id)
+{
+    const Cetcdpb__ClientListResponse *sum = triage->model->clients.now;
+    const Cetcdpb__Client *client = heaviest(sum, id);
+    if (client == NULL || measure_of(client->load, id) < BLAMED_SHARE * measure_of(sum->load, id))
+        return false;
+    blame(triage, finding, client, id);
+    return true;
+}
+
+/* ---- clients that are a finding by themselves ---- */
+
+struct reads {
+    double bytes, calls, time; /* per second */
+};
+
+static struct reads large_reads(const Cetcdpb__Client *client)
+{
+    struct reads reads = {0};
+    for (size_t i = 0; i < client->n_requests; i++) {
+        const Cetcdpb__RequestKind *kind = client->requests[i];
+        double bytes = measure_of(kind->load, MEASURE_OUT), calls = measure_of(kind->load, MEASURE_CALLS);
+        bool is_read =
+            strncmp(kind->method, "Range", strlen("Range")) == 0 || strcmp(kind->method, "Txn") == 0;
+        if (!is_read || bytes < calls * READ_LARGE) continue;
+        reads.bytes += bytes;
+        reads.calls += calls;
+        reads.time += measure_of(kind->load, MEASURE_TIME);
+    }
+    return reads;
+}
+
+struct model_finding *triage_find_reader(struct triage *triage)
+{
+    const Cetcdpb__ClientListResponse *sum = triage->model->clients.now;
+    const Cetcdpb__Client *reader = NULL;
+    struct reads most = {0};
+    for (size_t i = 0; sum != NULL && i < sum->n_clients; i++) {
+        struct reads reads = large_reads(sum->clients[i]);
+        if (reads.bytes < READ_HIGH && reads.time < READ_BUSY) continue;
+        /* One list, as before a watch, is no fault; and a client that has left is none any more. */
+        if (reads.bytes < most.bytes || reads.calls < 0.6 || sum->clients[i]->idle_seconds > 2) continue;
+        most = reads;
+        reader = sum->clients[i];
+    }
+    if (reader == NULL) return NULL;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, 0, "a client reads everything: %s/s", units_bytes(most.bytes).text);
+    triage_show(finding, "%s range requests/s, with answers of %s each", units_count(most.calls).text,
+                units_bytes(most.bytes / most.calls).text);
+    blame(triage, finding, reader, MEASURE_OUT);
+    return finding;
+}
+
+/* A watcher that has asked for old revisions is behind, too, but it gains. */
+static bool is_losing(const struct model_clients *clients, const Cetcdpb__Client *client)
+{
+    for (size_t i = 0; clients->before != NULL && i < clients->before->n_clients; i++) {
+        const Cetcdpb__Client *before = clients->before->clients[i];
+        if (strcmp(before->id, client->id) == 0)
+            return before->load->slow_watchers > 0 && client->load->slow_watchers > 0 &&
+                   client->load->backlog_revisions >= before->load->backlog_revisions;
+    }
+    return false;
+}
+
+struct model_finding *triage_find_slow_watcher(struct triage *triage)
+{
+    const struct model_clients *clients = &triage->model->clients;
+    const Cetcdpb__Client *slowest = NULL;
+    size_t count = 0;
+    for (size_t i = 0; clients->now != NULL && i < clients->now->n_clients; i++) {
+        const Cetcdpb__Client *client = clients->now->clients[i];
+        if (!is_losing(clients, client)) continue;
+        if (slowest == NULL || client->load->slow_watchers > slowest->load->slow_watchers) slowest = client;
+        count++;
+    }
+    if (slowest == NULL) return NULL;
+    struct model_finding *finding = triage_add(triage, MODEL_WARNING, 0, "watchers do not keep up");
+    triage_show(finding, "%s of its %s watchers are behind, by up to %s revisions; %s of events wait for it",
+                units_count((double)slowest->load->slow_watchers).text,
+                load_text(slowest->load, MEASURE_WATCHERS).text,
+                load_text(slowest->load, MEASURE_BEHIND).text,
+                load_text(slowest->load, MEASURE_BACKLOG).text);
+    blame(triage, finding, slowest, MEASURE_BACKLOG);
+    if (count > 1)
+        triage_show(finding, "so are the watchers of %zu more client%s", count - 1, count > 2 ? "s" : "");
+    return finding;
+}
+
+struct model_finding *triage_find_lease_storm(struct triage *triage)
+{
+    const Cetcdpb__Client *client = heaviest(triage->model->clients.now, MEASURE_GRANTS);
+    if (client == NULL || measure_of(client->load, MEASURE_GRANTS) < GRANTS_HIGH || client->idle_seconds > 1)
+        return NULL;
+    struct model_finding *finding = triage_add(triage, MODEL_WARNING, 0, "too many new leases: %s per second",
+                                               load_text(client->load, MEASURE_GRANTS).text);
+    triage_show(finding, "%s of its leases exist, of %s that it was granted",
+                load_text(client->load, MEASURE_LEASES).text,
+                units_count((double)client->load->total->lease_grants).text);
+    blame(triage, finding, client, MEASURE_GRANTS);
+    return finding;
+}

@@ -1,0 +1,47 @@
+"""Findings about load name the client, also if many others share its host."""
+import shlex
+
+import pytest
+from diagnosis import look
+from harness.crowd import Crowd
+from harness.programs import OURS
+from harness.waiting import wait_for
+
+RULES = "reads-everything", "slow-watchers", "lease-storm"
+
+
+@pytest.fixture
+def release():
+    return OURS
+
+
+def about_load(report):
+    return {finding["id"]: finding for finding in report["findings"] if finding["id"] in RULES}
+
+
+@pytest.mark.parametrize("same_agent", [pytest.param(False, marks=pytest.mark.soak), True], ids=["own names", "one name"])
+def test_among_200_clients_the_three_that_misbehave_are_named(member, same_agent):
+    crowd = Crowd([member], same_agent=same_agent)
+    assert about_load(look([member])) == {}
+    crowd.misbehave()
+    found = wait_for("all three are found", lambda: len(found := about_load(look([member]))) == len(RULES) and found)
+    for rule, caller in zip(RULES, (crowd.reader, crowd.watcher, crowd.leaser)):
+        assert f"the client is {caller.address} ({caller.agent.decode()})" in found[rule]["text"]
+        words = shlex.split(found[rule]["next"])
+        assert caller.address in member.ctl(*words[words.index("client"):]).stdout
+    crowd.close()
+    wait_for("the findings are gone", lambda: not about_load(look([member])))
+
+
+def test_a_recording_has_the_clients_but_not_their_prefixes(member, terminal):
+    member.http("/v3/kv/range", {"key": "L1NFQ1JFVC9h"}, {"User-Agent": "curl/8"})
+    assert "/SECRET/" in member.ctl("client", "requests").stdout
+    path = member.sandbox.path("recording")
+    top = terminal(OURS.etcdtop, f"--endpoints={member.endpoint}", f"--record={path}", "-d", "200ms")
+    top.wait("quit")
+    top.until("it is recorded", lambda: path.read_bytes().count(b"curl/8") > 2)
+    top.close()
+    assert b"SECRET" not in path.read_bytes()
+    top = terminal(OURS.etcdtop, f"--replay={path}")
+    top.wait("quit")
+    top.send("W").wait("(curl/8)")
