@@ -4,8 +4,7 @@
 
 const struct flag command_global_flags[] = {
     {"endpoints", 0, FLAG_STRINGS, "127.0.0.1:2379", "addresses of the members, comma separated", NULL},
-    {"from", 0, FLAG_STRING, "", "read this snapshot or stopped member's directory instead of a cluster",
-     NULL},
+    {"from", 0, FLAG_STRING, "", "read this snapshot, data directory or archive instead of a cluster", NULL},
     {"write-out", 'w', FLAG_STRING, "simple", "how to print results: simple, table, fields, json or protobuf",
      "simple fields json protobuf table"},
     {"hex", 0, FLAG_BOOL, "false", "show keys and values in hexadecimal", NULL},

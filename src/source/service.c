@@ -10,10 +10,16 @@
 #include <stdlib.h>
 
 #include "rpc.pb-c.h"
+#include "usage.pb-c.h"
 
 static struct source_service *service_of(const struct grpc_call *call)
 {
     return grpc_call_server_context(call);
+}
+
+static struct node *latest_node(const struct grpc_call *call)
+{
+    return service_of(call)->moments.states[0].stored.node;
 }
 
 static void run_soon(struct grpc_call *call)
@@ -24,13 +30,22 @@ static void run_soon(struct grpc_call *call)
 static void refuse_damaged(struct grpc_call *call)
 {
     const struct source_service *service = service_of(call);
-    grpc_call_fail(call, GRPC_DATA_LOSS, "%s cannot be read: %s", service->path, service->failure->text);
+    grpc_call_fail(call, GRPC_DATA_LOSS, "%s cannot be read: %s", service->moments.path,
+                   service->failure->text);
 }
 
 static void refuse_change(struct grpc_call *call)
 {
     grpc_call_fail(call, GRPC_FAILED_PRECONDITION,
-                   "%s is open for reading only, and this needs a running cluster", service_of(call)->path);
+                   "%s is open for reading only, and this needs a running cluster",
+                   service_of(call)->moments.path);
+}
+
+/* Takes the error, which concerns only this call. */
+static void refuse(struct grpc_call *call, struct error *error)
+{
+    grpc_call_fail(call, GRPC_FAILED_PRECONDITION, "%s", error->text);
+    error_free(error);
 }
 
 /* Returns NULL after it has ended the call. */
@@ -53,6 +68,7 @@ static const void *decode(struct grpc_call *call, struct bytes *message, struct 
 struct question {
     struct node_request request;
     struct grpc_call *call;
+    struct moment_state *state;
     bool is_answered;
 };
 
@@ -61,6 +77,7 @@ static void answer(struct question *question)
     struct node_request *request = &question->request;
     struct blob_list *rest = &request->response_rest;
     question->is_answered = true;
+    question->state->requests--;
     if (request->error == API_ERROR_PERMISSION_DENIED) {
         refuse_change(question->call);
     } else if (request->error_text != NULL) {
@@ -80,6 +97,20 @@ static void answer(struct question *question)
     grpc_call_unref(question->call);
 }
 
+static int64_t revision_of(const struct node_request *request)
+{
+    switch (request->operation) {
+    case NODE_RANGE:
+        return ((const Etcdserverpb__RangeRequest *)request->message)->revision;
+    case NODE_HASH_KV:
+        return ((const Etcdserverpb__HashKVRequest *)request->message)->revision;
+    case NODE_USAGE:
+        return ((const Cetcdpb__UsageRequest *)request->message)->revision;
+    default:
+        return 0;
+    }
+}
+
 static void on_question(struct grpc_call *call, struct bytes message)
 {
     struct source_service *service = service_of(call);
@@ -90,11 +121,17 @@ static void on_question(struct grpc_call *call, struct bytes message)
     request->raw = arena_copy(arena, message);
     request->message = decode(call, &request->raw, arena);
     if (request->message == NULL) return;
-    service->failure = node_submit_offline(service->stored.node, request);
+    struct error *error = moments_find(&service->moments, revision_of(request), &question->state);
+    if (error != NULL) {
+        refuse(call, error);
+        return;
+    }
+    service->failure = node_submit_offline(question->state->stored.node, request);
     if (service->failure != NULL) {
         refuse_damaged(call);
         return;
     }
+    question->state->requests++;
     question->call = grpc_call_ref(call);
     grpc_call_set_context(call, question);
     run_soon(call);
@@ -104,8 +141,25 @@ static void on_question_canceled(struct grpc_call *call)
 {
     struct question *question = grpc_call_context(call);
     if (question == NULL || question->is_answered) return;
-    node_cancel(service_of(call)->stored.node, &question->request);
+    node_cancel(question->state->stored.node, &question->request);
     run_soon(call);
+}
+
+static void on_times(struct grpc_call *call, struct bytes message)
+{
+    struct arena *arena = grpc_call_arena(call);
+    Cetcdpb__RevisionTimesResponse *response = NULL;
+    const Cetcdpb__RevisionTimesRequest *request = decode(call, &message, arena);
+    if (request == NULL) return;
+    struct error *error = moments_times(&service_of(call)->moments, request, arena, &response);
+    if (error != NULL) {
+        refuse(call, error);
+        return;
+    }
+    struct buf encoded = {0};
+    message_pack(&encoded, &response->base);
+    grpc_call_reply(call, blob_from(buf_bytes(&encoded)));
+    buf_deinit(&encoded);
 }
 
 /* ---- watches, which show the history ---- */
@@ -118,7 +172,7 @@ struct watching {
 static void on_watch_writable(struct grpc_call *call)
 {
     struct watching *watching = grpc_call_context(call);
-    node_watch_delivered(service_of(call)->stored.node, watching->stream, watching->unreported);
+    node_watch_delivered(latest_node(call), watching->stream, watching->unreported);
     watching->unreported = 0;
     run_soon(call);
 }
@@ -140,7 +194,7 @@ static void send_events(struct watch_message *message)
 static void on_watch_open(struct grpc_call *call)
 {
     struct watching *watching = arena_zalloc(grpc_call_arena(call), sizeof(*watching));
-    watching->stream = node_watch_open(service_of(call)->stored.node, call);
+    watching->stream = node_watch_open(latest_node(call), call);
     grpc_call_set_context(call, watching);
 }
 
@@ -152,7 +206,7 @@ static void on_watch_request(struct grpc_call *call, struct bytes message)
     struct arena *arena = arena_new();
     const void *request = decode(call, &message, arena);
     if (request != NULL) {
-        node_watch_request(service_of(call)->stored.node, watching->stream, &root, request);
+        node_watch_request(latest_node(call), watching->stream, &root, request);
         run_soon(call);
     }
     arena_free(arena);
@@ -161,19 +215,19 @@ static void on_watch_request(struct grpc_call *call, struct bytes message)
 static void on_watch_close(struct grpc_call *call)
 {
     const struct watching *watching = grpc_call_context(call);
-    node_watch_close(service_of(call)->stored.node, watching->stream);
+    node_watch_close(latest_node(call), watching->stream);
 }
 
 /* ---- running the node ---- */
 
-static void on_run(struct loop *loop, struct loop_deferred *deferred)
+/* Returns whether work is left. */
+static bool run_node(struct source_service *service, struct stored *stored)
 {
-    struct source_service *service = CONTAINER(deferred, struct source_service, run);
     struct node_ready ready = {0};
-    if (service->failure == NULL) service->failure = stored_run(&service->stored, &ready);
+    if (service->failure == NULL) service->failure = stored_run(stored, &ready);
     if (service->failure != NULL && ready.replies == NULL) {
-        node_stop(service->stored.node);
-        node_collect(service->stored.node, &ready);
+        node_stop(stored->node);
+        node_collect(stored->node, &ready);
         ready.more = false;
     }
     for (struct mail *mail = ready.watch_messages, *next; mail != NULL; mail = next) {
@@ -186,7 +240,20 @@ static void on_run(struct loop *loop, struct loop_deferred *deferred)
         if (question->request.error == API_ERROR_STOPPED) refuse_damaged(question->call);
         answer(question);
     }
-    if (ready.more) loop_defer_to_next_turn(loop, deferred);
+    return ready.more;
+}
+
+static void on_run(struct loop *loop, struct loop_deferred *deferred)
+{
+    struct source_service *service = CONTAINER(deferred, struct source_service, run);
+    for (size_t i = 0; i < MOMENTS_MAX; i++) {
+        struct stored *stored = &service->moments.states[i].stored;
+        bool had_failed = service->failure != NULL;
+        if (stored->node == NULL) continue;
+        /* After a failure, the nodes that have run already give their requests back. */
+        if (run_node(service, stored) || had_failed != (service->failure != NULL))
+            loop_defer_to_next_turn(loop, deferred);
+    }
 }
 
 /* ---- the methods ---- */
@@ -213,7 +280,7 @@ static const struct grpc_method *methods[API_METHOD_COUNT];
 static void refuse_optional(struct grpc_call *call)
 {
     grpc_call_fail(call, GRPC_UNIMPLEMENTED, "%s does not answer %s: this needs a running cluster",
-                   service_of(call)->path, grpc_call_method(call)->name);
+                   service_of(call)->moments.path, grpc_call_method(call)->name);
 }
 
 static void make_methods(void)
@@ -234,6 +301,8 @@ static void make_methods(void)
         row->on_cancel = on_question_canceled;
         row->extra = &questions[i].operation;
     }
+    rows[API_METHOD_REVISION_TIMES].on_open = NULL;
+    rows[API_METHOD_REVISION_TIMES].on_message = on_times;
     struct grpc_method *watch = &rows[API_METHOD_WATCH];
     watch->on_open = on_watch_open;
     watch->on_message = on_watch_request;

@@ -3,13 +3,12 @@
 #define SOURCE_SERVICE_H
 
 #include "grpc/grpc_server.h"
-#include "source/stored.h"
+#include "source/moments.h"
 
 /* The context of the gRPC server. It belongs to that server's loop. */
 struct source_service {
-    const char *path;
-    struct stored stored;
-    struct error *failure; /* after it, the node must not run again */
+    struct moments moments;
+    struct error *failure; /* after it, no node may run again */
     struct loop_deferred run;
 };
 

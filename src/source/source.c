@@ -17,7 +17,6 @@ struct source {
     unsigned users;
     bool has_remarked;
     char *path;
-    int64_t oldest, newest;
     struct loop *loop;
     struct grpc_server *server;
     struct source_service service;
@@ -46,7 +45,7 @@ static void release(struct source *source)
     grpc_server_free(source->server);
     loop_defer_cancel(source->loop, &source->service.run);
     loop_free(source->loop);
-    stored_close(&source->service.stored);
+    moments_close(&source->service.moments);
     error_free(source->service.failure);
     free(source->path);
     free(source);
@@ -54,20 +53,14 @@ static void release(struct source *source)
 
 static struct error *start(const char *path, struct source **result)
 {
-    struct stored stored;
-    TRY(stored_open(path, &stored));
     struct source *source = mem_zalloc(1, sizeof(*source));
     struct grpc_server_config config = {.receive_limit = GRPC_DEFAULT_SEND_LIMIT};
-    struct node_status status;
-    node_status(stored.node, &status);
-    source->oldest = status.compact_revision > 0 ? status.compact_revision : 1;
-    source->newest = status.revision;
     source->path = mem_strdup(path);
-    source->service = (struct source_service){.path = source->path, .stored = stored};
     source_service_configure(&source->service, &config);
     source->loop = loop_new();
     source->server = grpc_server_new(source->loop, &config);
-    struct error *error = loop_start(source->loop, "source");
+    struct error *error = moments_open(&source->service.moments, source->path);
+    if (error == NULL) error = loop_start(source->loop, "source");
     if (error != NULL) {
         release(source);
         return error;
@@ -128,13 +121,14 @@ void source_close(struct source *source)
 
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest)
 {
-    *oldest = source->oldest;
-    *newest = source->newest;
+    const struct moments *moments = &source->service.moments;
+    *oldest = moments->is_archive ? 0 : moments->states[0].oldest;
+    *newest = moments->states[0].newest;
 }
 
 const char *source_take_remark(struct source *source)
 {
-    struct buf *remark = &source->service.stored.remark;
+    struct buf *remark = &source->service.moments.states[0].stored.remark;
     pthread_mutex_lock(&lock);
     const char *text = source->has_remarked || remark->size == 0 ? NULL : buf_string(remark);
     source->has_remarked = true;

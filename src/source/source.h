@@ -1,4 +1,4 @@
-/* source: lets the client library read a snapshot file or a stopped member's directory as if it were a cluster.
+/* source: lets the client library read a snapshot, a stopped member's directory or an archive like a cluster.
  *
  *     client ── endpoint "file://PATH" ── socket pair ── gRPC server on a thread of this process ── offline node
  *
@@ -25,7 +25,7 @@ struct error *source_open(const char *path, struct source **source) __attribute_
 /* The last one to close it breaks the connections. Accepts NULL. */
 void source_close(struct source *source);
 
-/* The first and the last revision that can be read. */
+/* The first and the last revision that can be read. *oldest is 0 for an archive, which has earlier ones on request. */
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest);
 /* What the reader should know about these data, as one line. Only the first call returns it; NULL: nothing. */
 const char *source_take_remark(struct source *source);

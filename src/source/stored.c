@@ -66,14 +66,25 @@ static void find_directory(const char *path, struct datadir *directory)
     datadir_init(directory, root, NULL);
 }
 
+bool stored_is_directory(const char *path)
+{
+    struct datadir directory = {0};
+    find_directory(path, &directory);
+    bool is_one = directory.root != NULL;
+    datadir_deinit(&directory);
+    return is_one;
+}
+
 static struct error *find_files(const char *path, struct found *found)
 {
     struct stat status;
     if (stat(path, &status) != 0 || access(path, R_OK) != 0) return error_system(errno, "open %s", path);
     find_directory(path, &found->directory);
     if (found->directory.root == NULL && S_ISDIR(status.st_mode))
-        return error_new(ERROR_NOT_FOUND, "%s is a folder, but no data directory: it has no member/snap/db",
-                         path);
+        return error_new(
+            ERROR_NOT_FOUND,
+            "%s is a folder, but no data directory or archive: it has neither member/snap/db nor backups",
+            path);
     if (found->directory.root == NULL && !S_ISREG(status.st_mode))
         return error_new(ERROR_INVALID, "%s is no regular file: save the snapshot to one first", path);
     found->database = mem_strdup(found->directory.root != NULL ? found->directory.database : path);
@@ -145,6 +156,7 @@ static struct error *read_log(struct found *found, const struct wal_options *opt
 static struct error *open_directory(struct found *found, struct stored *stored)
 {
     const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
+    stored->member_folder = mem_strdup(found->directory.member);
     struct error *error = read_log(found, &options, backend_consistent_index(stored->backend));
     if (error != NULL) {
         buf_printf(
@@ -324,6 +336,7 @@ void stored_close(struct stored *stored)
 {
     if (stored->node != NULL) node_free(stored->node);
     if (stored->backend != NULL) error_free(backend_close(stored->backend));
+    free(stored->member_folder);
     buf_deinit(&stored->remark);
     *stored = (struct stored){0};
 }

@@ -11,10 +11,13 @@
 
 struct stored {
     struct backend *backend;
-    struct node *node; /* offline (node.h) */
-    struct buf remark; /* what the reader should know, such as a missing log; empty: nothing */
+    struct node *node;   /* offline (node.h) */
+    char *member_folder; /* of a data directory; NULL: it is a snapshot */
+    struct buf remark;   /* what the reader should know, such as a missing log; empty: nothing */
 };
 
+/* Whether the path is a data directory or a part of one. */
+bool stored_is_directory(const char *path);
 /* `path` may also be a folder or the database inside a data directory. While it is open, the member cannot start. */
 struct error *stored_open(const char *path, struct stored *stored) __attribute__((warn_unused_result));
 /* Runs the node once, and fetches what it needs from the disk. ready->more: call it again. */

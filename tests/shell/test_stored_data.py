@@ -1,13 +1,16 @@
 """etcdctl --from: a snapshot or the directory of a stopped member answers as its cluster did, and is never changed."""
+import functools
 import hashlib
 import json
 import random
 import shutil
+import time
 
 import pytest
 from harness.options import seeds
 from harness.programs import ETCD34, ETCD35, OURS, run
 from harness.users import enable
+from harness.waiting import wait_for
 
 
 def stored(path, *words, **options):
@@ -129,3 +132,32 @@ def test_the_shell_shows_the_history_of_a_key_in_a_snapshot(member, terminal):
     shell.wait("a, b.db")
     shell.send("\\history key\r")
     shell.wait("first", "second", "deleted")
+
+
+def test_an_archive_shows_any_moment_also_before_its_newest_base(sandbox):
+    archive = sandbox.path("backups")
+    archive.mkdir()
+    member = sandbox.member(f"--backup-dir={archive}", "--archive-max-bytes=4000000", "--election-timeout=200",
+                            "--heartbeat-interval=20").start()
+
+    def is_archived(since):
+        return member.metric("etcd_server_archive_last_timestamp_seconds") > since
+
+    def has_two_bases():
+        member.client.compact(member.client.put(b"filler", bytes(100000)).header.revision)
+        return len(list(archive.glob("archive/*/*.db"))) > 1
+
+    wait_for("the archive has begun", lambda: is_archived(0))
+    old = member.client.put(b"key", b"old").header.revision
+    time.sleep(0.02)  # times that are closer are joined
+    then = f"@{time.time():.6f}"
+    time.sleep(0.02)
+    member.client.put(b"key", b"new")
+    wait_for("the archive has a second base", has_two_bases, pause=0.1)
+    wait_for("all is archived", functools.partial(is_archived, time.time()))
+    member.stop()
+    for words, value in ((), "new"), ((f"--rev={old}",), "old"), (("--at", then), "old"):
+        assert stored(archive, "get", "key", *words, env={"TMPDIR": str(archive)}).stdout == f"key\n{value}\n"
+    assert not list(archive.glob("etcd-archive-*"))
+    assert "future revision" in stored(archive, "get", "key", "--rev=100000", status=1).stderr
+    assert "has been compacted" in stored(member.data, "get", "key", "--at", then, status=1).stderr

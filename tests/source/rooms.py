@@ -30,7 +30,7 @@ src/tls          base net
 src/http         base net
 src/grpc         base net http
 src/client       base api net tls grpc
-src/source       base api raft fs wal backend watch cluster node member net grpc
+src/source       base api raft fs wal backend watch cluster node member archive net grpc
 src/triage       base api net http client accounting
 src/host         base net triage
 server/process   base

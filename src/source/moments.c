@@ -1,0 +1,132 @@
+#include "source/moments.h"
+
+#include "api/message.h"
+#include "archive/restore.h"
+#include "base/memory.h"
+#include "net/loop.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+enum { TIMES_FILE_MAX = 64 << 20, LOCATED_MAX = 32 /* each takes a trial replay */ };
+
+static struct archive_place place_of(const struct moments *moments)
+{
+    return (struct archive_place){.fs = fs_real(), .directories = &moments->path, .count = 1};
+}
+
+/* ---- states ---- */
+
+/* The file loses its name once it is open, so nothing stays behind however the process ends. */
+static struct error *restore_state(const struct moments *moments, int64_t revision, struct stored *stored)
+{
+    struct arena *arena = arena_new();
+    const char *temporary = getenv("TMPDIR");
+    char *folder =
+        arena_printf(arena, "%s/etcd-archive-XXXXXX", temporary != NULL && *temporary ? temporary : "/tmp");
+    struct error *error = mkdtemp(folder) == NULL ? error_system(errno, "create %s", folder) : NULL;
+    const struct archive_restore restore = {.place = place_of(moments),
+                                            .target.revision = revision,
+                                            .output = arena_printf(arena, "%s/db", folder),
+                                            .keeps_history = true};
+    struct archive_restored restored = {0};
+    if (error == NULL) {
+        error = archive_restore(&restore, arena, &restored);
+        if (error == NULL) error = stored_open(restore.output, stored);
+        error_free(fs_remove_tree(fs_real(), folder));
+    }
+    for (size_t i = 0; error == NULL && i < restored.note_count; i++)
+        buf_printf(&stored->remark, "%s%s", i == 0 ? "" : "; ", restored.notes[i]);
+    arena_free(arena);
+    return error_is(error, ERROR_NO_SPACE)
+               ? error_wrap(error, "set TMPDIR to a folder with room for the database")
+               : error;
+}
+
+static struct error *open_state(const struct moments *moments, int64_t revision, struct moment_state *state)
+{
+    struct node_status status;
+    TRY(moments->is_archive ? restore_state(moments, revision, &state->stored)
+                            : stored_open(moments->path, &state->stored));
+    node_status(state->stored.node, &status);
+    state->oldest = status.compact_revision > 0 ? status.compact_revision : 1;
+    state->newest = status.revision;
+    return NULL;
+}
+
+struct error *moments_open(struct moments *moments, const char *path)
+{
+    *moments = (struct moments){.path = path};
+    moments->is_archive = !stored_is_directory(path) && archive_is_directory(fs_real(), path);
+    return open_state(moments, 0, &moments->states[0]);
+}
+
+void moments_close(struct moments *moments)
+{
+    for (size_t i = 0; i < MOMENTS_MAX; i++) stored_close(&moments->states[i].stored);
+}
+
+struct error *moments_find(struct moments *moments, int64_t revision, struct moment_state **state)
+{
+    struct moment_state *spare = NULL;
+    *state = &moments->states[0];
+    if (!moments->is_archive || revision <= 0 || revision >= (*state)->oldest) return NULL;
+    for (size_t i = 1; i < MOMENTS_MAX; i++) {
+        *state = &moments->states[i];
+        if ((*state)->stored.node != NULL && (*state)->oldest <= revision && revision <= (*state)->newest) {
+            (*state)->used_at = ++moments->uses;
+            return NULL;
+        }
+        if ((*state)->requests == 0 && (spare == NULL || (*state)->used_at < spare->used_at)) spare = *state;
+    }
+    if (spare == NULL) return error_new(ERROR_LIMIT, "too many old revisions are being read at once");
+    stored_close(&spare->stored);
+    spare->used_at = ++moments->uses;
+    *state = spare;
+    return open_state(moments, revision, spare);
+}
+
+/* ---- times ---- */
+
+static struct error *times_of_archive(const struct moments *moments,
+                                      const Cetcdpb__RevisionTimesRequest *request, struct arena *arena,
+                                      Cetcdpb__RevisionTimesResponse *response)
+{
+    const struct archive_place place = place_of(moments);
+    struct archive_restored found;
+    for (size_t i = 0; i < request->n_revisions && i < LOCATED_MAX; i++) {
+        struct error *error =
+            archive_locate(&place, (struct archive_target){.revision = request->revisions[i]}, arena, &found);
+        if (error == NULL) response->times[i]->earliest = response->times[i]->latest = found.time;
+        error_free(error);
+    }
+    if (request->n_revisions > 0) return NULL;
+    int64_t time = request->time != 0 ? request->time : response->now - request->ago;
+    TRY(archive_locate(&place, (struct archive_target){.time = time}, arena, &found));
+    response->revision = found.revision;
+    return NULL;
+}
+
+static struct error *read_times(const struct moments *moments, struct revision_times *times)
+{
+    const char *member = moments->states[0].stored.member_folder;
+    if (member == NULL)
+        return error_new(ERROR_NOT_FOUND, "a snapshot does not know the times of its revisions: use --rev");
+    struct buf file = {0};
+    char *path = mem_printf("%s/" REVISION_TIMES_FILE, member);
+    struct error *error = fs_read_file(fs_real(), path, TIMES_FILE_MAX, &file);
+    if (error == NULL) revision_times_read(times, 0, buf_bytes(&file));
+    free(path);
+    buf_deinit(&file);
+    return error == NULL ? NULL : error_wrap(error, "the times of revisions are not known, so use --rev");
+}
+
+struct error *moments_times(const struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
+                            struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
+{
+    struct revision_times times = {0};
+    if (!moments->is_archive) TRY(read_times(moments, &times));
+    *response = revision_times_answer(&times, request, clock_wall(), arena);
+    revision_times_deinit(&times);
+    return moments->is_archive ? times_of_archive(moments, request, arena, *response) : NULL;
+}
