@@ -52,6 +52,8 @@ include src/auth/module.am
 include src/cluster/module.am
 include src/node/module.am
 include src/member/module.am
+include src/rescue/module.am
+include src/password/module.am
 include src/archive/module.am
 include src/sim/module.am
 include src/client/module.am

@@ -141,12 +141,12 @@ static struct error *look_at_data(const char *path, const struct logger *logger,
 static int run(struct options_parsed *parsed, const struct logger *logger, int *signal_number)
 {
     bool has_member = false;
+    const char *failure = "the data directory cannot be read";
     struct error *error = look_at_data(parsed->options.data_dir, logger, &has_member);
-    if (error == NULL) error = server_run(&parsed->options, logger, has_member, signal_number);
+    if (error == NULL) error = server_run(&parsed->options, logger, has_member, signal_number, &failure);
     if (error == NULL) return 0;
     log_warn(logger, "failed to start", LOG_STRING("error", error->text));
-    /* etcd ends with this line, whatever the cause. */
-    LOG_AT(logger, LOG_FATAL, "discovery failed", LOG_STRING("error", error->text));
+    LOG_AT(logger, LOG_FATAL, failure, LOG_STRING("error", error->text));
     /* After a failed start, leave threads and sockets to the operating system. */
     _exit(EXIT_CONFIGURATION);
 }

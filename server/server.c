@@ -4,8 +4,9 @@
 #include "base/duration.h"
 #include "base/parallel.h"
 #include "config.h"
+#include "password/password.h"
+#include "rescue/repair.h"
 #include "server/conditions/conditions.h"
-#include "server/login/password.h"
 #include "server/peer/discovery.h"
 #include "server/startup.h"
 
@@ -118,7 +119,7 @@ static void configure_node(struct server *server)
         .logger = server->logger,
         .now = now_nanoseconds,
         .slow_apply = options->warning_apply_duration,
-        .observer = accounting_observer(server->accounting),
+        .observer = server->accounting == NULL ? NULL : accounting_observer(server->accounting),
     };
 }
 
@@ -322,10 +323,65 @@ static struct error *wait_for_member(struct server *server, const struct member_
     }
 }
 
+static struct error *make_engine(struct server *server)
+{
+    if (server->accounting == NULL)
+        server->accounting = accounting_new(server->member.id, server->metrics.audit);
+    configure_node(server);
+    struct engine_config config = {
+        .node = &server->node_config,
+        .recovery = server->member.recovery,
+        .fs = fs_real(),
+        .wal = server->member.wal,
+        .snap_metrics = &server->snap_metrics,
+        .snap_directory = server->member.directory.snap,
+        .logger = server->logger,
+        .crew = server->crew,
+    };
+    events_of_engine(server, &config);
+    startup_log_quota(server->options, server->logger);
+    log_info(server->logger, "starting etcd server", LOG_HEX("local-member-id", server->member.id),
+             LOG_STRING("local-server-version", server->version),
+             LOG_STRING("cluster-version", "to_be_decided"));
+    struct error *error = engine_new(&config, &server->engine);
+    server->member.recovery.log = NULL;
+    server->member.recovery.keys = NULL;
+    return error;
+}
+
+static struct error *load_member(struct server *server, const struct member_options *member)
+{
+    TRY(wait_for_member(server, member));
+    server->is_bootstrapping = false;
+    TRY(startup_check_locked_memory());
+    TRY(startup_choose_version(server->options, server->member.backend, server->bootstrap.cluster_version,
+                               &server->version));
+    return make_engine(server);
+}
+
+static struct error *load_or_repair(struct server *server, const struct member_options *member)
+{
+    struct error *error = load_member(server, member);
+    if (!server->was_initialized || !rescue_may_help(error)) return error;
+    bool is_repaired = false;
+    error_free(member_close(&server->member)); /* nothing was written */
+    configure_node(server);
+    struct error *failure = rescue_repair(member, &server->node_config, 0, &is_repaired);
+    if (failure != NULL)
+        log_warn(server->logger, "failed to rebuild the database", LOG_STRING("error", failure->text));
+    if (is_repaired && failure == NULL) {
+        error_free(error);
+        error = load_member(server, member);
+    }
+    error_free(failure);
+    return rescue_may_help(error) ? rescue_advise(member, error) : error;
+}
+
 static struct error *open_member(struct server *server)
 {
     const struct options *options = server->options;
     struct discovery_found found;
+    server->is_bootstrapping = !startup_has_log(options);
     TRY(discovery_find(options, sha1, server->logger, server->memory, &found));
     const struct member_bootstrap bootstrap = {
         .check_new = bootstrap_check_new,
@@ -363,10 +419,7 @@ static struct error *open_member(struct server *server)
         .on_purgeable = upkeep_purge_soon,
         .purge_context = server,
     };
-    TRY(wait_for_member(server, &member));
-    TRY(startup_check_locked_memory());
-    return startup_choose_version(options, server->member.backend, server->bootstrap.cluster_version,
-                                  &server->version);
+    return load_or_repair(server, &member);
 }
 
 static struct error *open_audit_log(struct server *server)
@@ -382,36 +435,10 @@ static struct error *open_audit_log(struct server *server)
     return audit_open(&audit, server->logger, &server->metrics.audit);
 }
 
-static struct error *make_engine(struct server *server)
-{
-    server->accounting = accounting_new(server->member.id, server->metrics.audit);
-    configure_node(server);
-    struct engine_config config = {
-        .node = &server->node_config,
-        .recovery = server->member.recovery,
-        .fs = fs_real(),
-        .wal = server->member.wal,
-        .snap_metrics = &server->snap_metrics,
-        .snap_directory = server->member.directory.snap,
-        .logger = server->logger,
-        .crew = server->crew,
-    };
-    events_of_engine(server, &config);
-    startup_log_quota(server->options, server->logger);
-    log_info(server->logger, "starting etcd server", LOG_HEX("local-member-id", server->member.id),
-             LOG_STRING("local-server-version", server->version),
-             LOG_STRING("cluster-version", "to_be_decided"));
-    TRY(make_peers(server));
-    struct error *error = engine_new(&config, &server->engine);
-    server->member.recovery.log = NULL;
-    server->member.recovery.keys = NULL;
-    return error;
-}
-
 static struct error *open_data(struct server *server)
 {
     struct error *error = open_member(server);
-    if (error == NULL) error = make_engine(server);
+    if (error == NULL) error = make_peers(server);
     if (error != NULL) vitals_fail_to_start(server, error);
     return error;
 }
@@ -569,7 +596,7 @@ static struct error *start(struct server *server)
 }
 
 struct error *server_run(const struct options *options, const struct logger *logger, bool member_initialized,
-                         int *signal_number)
+                         int *signal_number, const char **failure)
 {
     struct server *server = mem_zalloc(1, sizeof(*server));
     server->options = options;
@@ -580,6 +607,8 @@ struct error *server_run(const struct options *options, const struct logger *log
     server->snap_metrics = (struct snap_metrics)SNAP_METRICS_INIT;
     events_init(server);
     struct error *error = start(server);
+    *failure =
+        error == NULL ? "the member has failed" : startup_name_failure(error, server->is_bootstrapping);
     if (error != NULL) return error; /* the process ends, and the operating system cleans up */
     events_catch_signals(server);
     upkeep_start(server);

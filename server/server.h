@@ -15,8 +15,8 @@
 
 /* Runs the member until SIGTERM, SIGINT or its removal from the cluster. Stores the signal in *signal_number,
  * or 0 after a removal. member_initialized: the data directory already contains a member; for the log. Waits
- * if another process has locked the database. Tells systemd when clients are served (NOTIFY_SOCKET). */
+ * if another process has locked the database. Tells systemd when clients are served (NOTIFY_SOCKET). With an error, *failure is a static title for it. */
 struct error *server_run(const struct options *options, const struct logger *logger, bool member_initialized,
-                         int *signal_number) __attribute__((warn_unused_result));
+                         int *signal_number, const char **failure) __attribute__((warn_unused_result));
 
 #endif

@@ -93,7 +93,8 @@ struct server {
     size_t connection_limit; /* for each of them */
     struct vitals vitals;
     struct security security;
-    bool was_initialized; /* the data directory contained a member at startup */
+    bool is_bootstrapping; /* it has no log yet, and looks for its cluster */
+    bool was_initialized;  /* the data directory contained a member at startup */
     struct http_router metrics_router;
     struct gateway_limit *gateway_limit; /* NULL: no limit */
     struct http_endpoints endpoints;

@@ -5,7 +5,9 @@
 #include "cluster/url.h"
 #include "config.h"
 #include "fs/fs.h"
+#include "member/datadir.h"
 #include "server/process/allocator.h"
+#include "wal/wal.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -70,6 +72,28 @@ struct error *startup_choose_version(const struct options *options, struct backe
                     version_compare_minor(highest, usual) > 0;
     *version = is_later ? ETCD_LATER_VERSION : ETCD_VERSION;
     return NULL;
+}
+
+bool startup_has_log(const struct options *options)
+{
+    struct datadir directory;
+    bool exists = false;
+    datadir_init(&directory, options->data_dir, options->wal_dir);
+    error_free(wal_exists(fs_real(), directory.wal, &exists)); /* the start reports it */
+    datadir_deinit(&directory);
+    return exists;
+}
+
+const char *startup_name_failure(const struct error *error, bool is_bootstrapping)
+{
+    if (error->kind == ERROR_CORRUPT) return "the member's data is damaged or incomplete";
+    if (error->kind == ERROR_NO_SPACE) return "the disk is full";
+    if (error->system == EADDRINUSE || error->system == EADDRNOTAVAIL)
+        return "an address cannot be listened on";
+    if (error->system == EACCES || error->system == EPERM || error->system == EROFS)
+        return "permission denied";
+    if (is_bootstrapping) return "discovery failed";
+    return error->kind == ERROR_FENCED ? "the member is fenced" : "the member cannot start";
 }
 
 void startup_log_urls(const struct logger *logger, const char *message, const char *key, const char *list)

@@ -29,6 +29,12 @@ struct error *startup_choose_version(const struct options *options, struct backe
                                      struct version joined, const char **version)
     __attribute__((warn_unused_result));
 
+/* Whether this is a restart. */
+bool startup_has_log(const struct options *options);
+/* The message of the last line in the log. etcd has "discovery failed" whatever the cause; here it is kept for a
+ * member that does not find or cannot join its cluster. */
+const char *startup_name_failure(const struct error *error, bool is_bootstrapping);
+
 /* Log information from the options. */
 void startup_log_urls(const struct logger *logger, const char *message, const char *key, const char *list);
 void startup_log_quota(const struct options *options, const struct logger *logger);

@@ -20,10 +20,10 @@
 #include "base/container.h"
 #include "base/text.h"
 #include "base/wire.h"
+#include "password/password.h"
 #include "server/engine/helper_pool.h"
 #include "server/engine/rpc.h"
 #include "server/login/identity.h"
-#include "server/login/password.h"
 #include "server/login/token_provider.h"
 
 #include <assert.h>

@@ -4,11 +4,10 @@
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/member.h"
 #include "shell/present/present_cluster.h"
 
 #include <strings.h>
-
-enum { PEER_URLS_MAX = 64 };
 
 /* ---- URLs ---- */
 
@@ -45,32 +44,33 @@ static const char *url_mistake(const char *url)
     return "URL scheme must be http, https, unix, or unixs";
 }
 
-struct peer_urls {
-    char *items[PEER_URLS_MAX];
-    size_t count;
-};
-
 /* Splits --peer-urls; SHELL_OK, or an exit code after the error was printed. */
-static int split_peer_urls(struct shell *shell, const char *text, struct peer_urls *urls)
+static int split_peer_urls(struct shell *shell, const char *text, struct member_peer_urls *urls)
 {
     urls->count = 0;
     for (const char *at = text;; at++) {
         size_t size = strcspn(at, ",");
-        if (urls->count == PEER_URLS_MAX)
-            return shell_fail(shell, SHELL_BAD_ARGUMENTS, "more than %d peer urls", PEER_URLS_MAX);
+        if (urls->count == MEMBER_PEER_URLS_MAX)
+            return shell_fail(shell, SHELL_BAD_ARGUMENTS, "more than %d peer urls", MEMBER_PEER_URLS_MAX);
         urls->items[urls->count++] = arena_string(shell->arena, bytes_of(at, size));
         at += size;
         if (*at == 0) return SHELL_OK;
     }
 }
 
-static int check_peer_urls(struct shell *shell, const struct peer_urls *urls)
+static int check_peer_urls(struct shell *shell, const struct member_peer_urls *urls)
 {
     for (size_t i = 0; i < urls->count; i++) {
         const char *mistake = url_mistake(urls->items[i]);
         if (mistake != NULL) return shell_fail(shell, SHELL_FAILED, "%s: %s", mistake, urls->items[i]);
     }
     return SHELL_OK;
+}
+
+int member_read_peer_urls(struct shell *shell, const char *text, struct member_peer_urls *urls)
+{
+    int status = split_peer_urls(shell, text, urls);
+    return status == SHELL_OK ? check_peer_urls(shell, urls) : status;
 }
 
 /* ---- list ---- */
@@ -118,7 +118,7 @@ static int run_add(struct shell *shell, const struct invocation *line)
     if (line->words.count > 1) return refuse_extra_words(shell, &line->words);
     const char *typed = flag_string(&line->flags, "peer-urls");
     if (typed[0] == 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member peer urls not provided");
-    struct peer_urls urls;
+    struct member_peer_urls urls;
     int status = split_peer_urls(shell, typed, &urls);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) status = check_peer_urls(shell, &urls);
@@ -232,7 +232,7 @@ static int run_update(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     const char *typed = flag_string(&line->flags, "peer-urls");
     if (typed[0] == 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member peer urls not provided");
-    struct peer_urls urls;
+    struct member_peer_urls urls;
     status = split_peer_urls(shell, typed, &urls);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) status = check_peer_urls(shell, &urls);
@@ -286,7 +286,7 @@ static const struct command member_promote = {.name = "promote",
                                               .takes = {WORD_MEMBER}};
 
 static const struct command *const member_children[] = {
-    &member_add, &member_remove, &member_update, &member_list, &member_promote, NULL,
+    &member_add, &member_remove, &member_update, &member_list, &member_promote, &command_member_replace, NULL,
 };
 
 const struct command command_member = {

@@ -3,6 +3,8 @@
 
 #include "base/standard_streams.h"
 #include "base/text.h"
+#include "password/password.h"
+#include "rescue/rescue.h"
 #include "shell/base/help.h"
 
 #include <errno.h>
@@ -24,8 +26,19 @@ static const struct flag global_flags[] = {
 };
 
 static const struct command *const root_children[] = {
-    &completion_command, &etcdutl_defrag,   &etcdutl_hashkv,  &help_command,
-    &etcdutl_migrate,    &etcdutl_snapshot, &version_command, NULL,
+    &etcdutl_auth,
+    &completion_command,
+    &etcdutl_defrag,
+    &etcdutl_doctor,
+    &etcdutl_hashkv,
+    &help_command,
+    &etcdutl_log,
+    &etcdutl_member,
+    &etcdutl_migrate,
+    &etcdutl_rescue,
+    &etcdutl_snapshot,
+    &version_command,
+    NULL,
 };
 
 static const struct flag root_flags[] = {HELP_VERSION_FLAG, {0}};
@@ -87,6 +100,13 @@ int etcdutl_require(struct shell *shell, const struct invocation *line, const ch
         status = etcdutl_misuse(shell, line, "required flag(s) %s not set", buf_string(&missing));
     buf_deinit(&missing);
     return status;
+}
+
+struct node_config etcdutl_node_config(void)
+{
+    struct node_config config = rescue_node_config();
+    config.hash_password = password_hash_salted;
+    return config;
 }
 
 /* ---- version, completion, help ---- */
@@ -161,11 +181,15 @@ static const struct command help_command = {
 static const struct help_section sections[] = {
     {"EXIT STATUS",
      ".TP\n.B 0\nsuccess\n.TP\n.B 1\nthe work failed, or the command line could not be read\n.TP\n.B "
+     "2\ndoctor has found something that cannot be used as it is\n.TP\n.B "
      "4\nunknown output format\n.TP\n.B 128\nbad arguments\n"},
     {"EXAMPLES", "Look at a snapshot, make a member of it, start that:\n.PP\n.nf\n"
                  "etcdutl snapshot status backup.db \\-w table\n"
                  "etcdutl snapshot restore backup.db \\-\\-data\\-dir=new.etcd\n"
-                 "etcd \\-\\-data\\-dir=new.etcd\n.fi\n"},
+                 "etcd \\-\\-data\\-dir=new.etcd\n.fi\n.PP\n"
+                 "For a member that does not start (doc/recovery.md has more):\n.PP\n.nf\n"
+                 "etcdutl doctor /var/lib/etcd\n"
+                 "etcdutl rescue /var/lib/etcd \\-\\-output=/var/lib/etcd.rescued\n.fi\n"},
     {"SEE ALSO", ".BR etcd (1),\n.BR etcdctl (1),\n.BR etcdtop (1)\n"},
     {0},
 };

@@ -10,6 +10,8 @@ extern const struct command etcdutl_snapshot, etcdutl_snapshot_restore, etcdutl_
 extern const struct flag etcdutl_restore_flags[];
 /* etcdutl_backend.c */
 extern const struct command etcdutl_defrag, etcdutl_hashkv, etcdutl_migrate;
+/* etcdutl_rescue.c, etcdutl_edit.c, etcdutl_log.c */
+extern const struct command etcdutl_doctor, etcdutl_rescue, etcdutl_auth, etcdutl_member, etcdutl_log;
 
 /* A logger that writes to the shell's error stream in console format: time, level, caller, message and
  * fields, separated by tabs. The memory is in the shell's arena. */
@@ -24,12 +26,31 @@ int etcdutl_misuse(struct shell *shell, const struct invocation *line, const cha
 int etcdutl_require(struct shell *shell, const struct invocation *line, const char *const *flags);
 /* Applies --write-out. SHELL_OK, or the exit code after the error was printed. */
 int etcdutl_take_format(struct shell *shell, const struct invocation *line);
+/* The same for commands that have only the formats simple and json. */
+int etcdutl_take_text_format(struct shell *shell, const struct invocation *line);
 /* NULL, or ERROR_NOT_FOUND with the text of stat(2) in Go's form. */
 struct error *etcdutl_stat(const char *path) __attribute__((warn_unused_result));
 
+/* Waits up to --timeout while a server has the files open, and says so. */
+struct etcdutl_patience {
+    struct shell *shell;
+    const char *path;
+    const char *advice;     /* appended to the message about waiting */
+    int64_t began, timeout; /* 0: no limit */
+    bool told;
+};
+
+struct etcdutl_patience etcdutl_patience_of(struct shell *shell, const struct invocation *line,
+                                            const char *path);
+/* Returns whether to try again after *error. Frees the error if so. */
+bool etcdutl_wait_for_lock(struct etcdutl_patience *patience, struct error **error);
+
+/* For applying the entries of a log (rescue/rescue.h). */
+struct node_config etcdutl_node_config(void);
+
 /* $TMPDIR, or /tmp. */
 const char *etcdutl_temporary_folder(void);
-/* What root creates is of no use to a server that runs as another user. So this gives `path` and all below it to
+/* What root creates is of no use to a server that runs as another user. So this gives what root owns from `path` down to
  * the owner of `like`. Does nothing for other users, who cannot give files away. */
 struct error *etcdutl_give_to_owner(const char *path, const char *like) __attribute__((warn_unused_result));
 

@@ -1,7 +1,6 @@
 /* defrag, hashkv and migrate: commands for a backend that no server has open. */
 #include "archive/revision_times.h"
 #include "backend/backend.h"
-#include "base/duration.h"
 #include "base/text.h"
 #include "client/times.h"
 #include "member/datadir.h"
@@ -15,65 +14,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOCK_RETRY      (50 * MILLISECOND)
-#define LOCK_TOLD_AFTER SECOND
-
 static uint64_t now_nanoseconds(void *context)
 {
     (void)context;
     return (uint64_t)client_now();
 }
 
-/* ---- waiting while a server has the file open ---- */
-
-struct patience {
-    struct shell *shell;
-    const char *path;
-    const char *advice;     /* appended to the message about waiting */
-    int64_t began, timeout; /* 0: no limit */
-    bool told;
-};
-
-static struct patience patience_of(struct shell *shell, const struct invocation *line, const char *path)
-{
-    return (struct patience){
-        .shell = shell,
-        .path = path,
-        .advice = "",
-        .began = client_now(),
-        .timeout = flag_find(&line->flags, "timeout")->integer,
-    };
-}
-
-/* Returns whether to try again after *error. Frees the error if so. */
-static bool wait_for_lock(struct patience *patience, struct error **error)
-{
-    int64_t waited = client_now() - patience->began;
-    if (!error_is(*error, ERROR_LOCKED)) return false;
-    if (patience->timeout != 0 && waited >= patience->timeout) {
-        error_free(*error);
-        *error = error_new(ERROR_LOCKED, "timeout while waiting for the lock on %s", patience->path);
-        return false;
-    }
-    if (!patience->told && waited >= LOCK_TOLD_AFTER) {
-        struct buf quoted = {0};
-        text_go_quote(&quoted, bytes_from_string(patience->path));
-        shell_print_error(patience->shell, "waiting for etcd to close and release its lock on %s.%s\n",
-                          buf_string(&quoted), patience->advice);
-        buf_deinit(&quoted);
-        patience->told = true;
-    }
-    if (!shell_sleep(patience->shell, LOCK_RETRY)) return false;
-    error_free(*error);
-    return true;
-}
-
-static struct error *open_patiently(struct patience *patience, const struct backend_options *options,
+static struct error *open_patiently(struct etcdutl_patience *patience, const struct backend_options *options,
                                     struct backend **backend)
 {
     struct error *error;
     do error = backend_open(fs_real(), patience->path, options, backend);
-    while (wait_for_lock(patience, &error));
+    while (etcdutl_wait_for_lock(patience, &error));
     return error;
 }
 
@@ -87,7 +39,7 @@ static const struct flag defrag_flags[] = {
 static struct error *defragment(struct shell *shell, const struct invocation *line, const char *path)
 {
     const struct backend_options options = {.logger = etcdutl_logger(shell), .now = now_nanoseconds};
-    struct patience patience = patience_of(shell, line, path);
+    struct etcdutl_patience patience = etcdutl_patience_of(shell, line, path);
     struct backend *backend;
     bool is_fatal;
     patience.advice = " To defrag a running etcd instance, use `etcdctl defrag` instead.";
@@ -111,6 +63,11 @@ static int run_defrag(struct shell *shell, const struct invocation *line)
     if (error != NULL)
         status =
             shell_fail(shell, SHELL_FAILED, "Failed to defragment etcd data[%s] (%s)", data, error->text);
+    if (error_is(error, ERROR_LOCKED))
+        shell_print_error(shell,
+                          "Stop the etcd that has it open, or let it do the work with `etcdctl defrag`.\n");
+    if (error_is(error, ERROR_CORRUPT))
+        shell_print_error(shell, "Nothing was changed. `etcdutl doctor` tells what can be saved.\n");
     error_free(error);
     datadir_deinit(&directory);
     return status;
@@ -229,7 +186,7 @@ static struct error *hash_file(struct shell *shell, const struct invocation *lin
                                struct mvcc_hash *hash)
 {
     const char *path = word_string(&line->words, 0);
-    struct patience patience = patience_of(shell, line, path);
+    struct etcdutl_patience patience = etcdutl_patience_of(shell, line, path);
     const struct backend_options options = {.read_only = true, .logger = etcdutl_logger(shell)};
     struct backend *backend;
     struct mvcc_store *store = NULL;
@@ -321,12 +278,12 @@ static int run_migrate(struct shell *shell, const struct invocation *line)
         status = parse_target(shell, flag_string(&line->flags, "target-version"), &target);
     if (status != SHELL_OK) return status;
     const char *data = flag_string(&line->flags, "data-dir");
-    struct patience patience = patience_of(shell, line, data);
+    struct etcdutl_patience patience = etcdutl_patience_of(shell, line, data);
     struct error *error;
     do
         error =
             member_migrate(fs_real(), data, target, flag_bool(&line->flags, "force"), etcdutl_logger(shell));
-    while (wait_for_lock(&patience, &error));
+    while (etcdutl_wait_for_lock(&patience, &error));
     return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 

@@ -1,4 +1,5 @@
 /* Functions that the file commands of etcdutl and etcdctl share. */
+#include "base/duration.h"
 #include "base/text.h"
 #include "shell/offline/etcdutl.h"
 
@@ -9,6 +10,9 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+#define LOCK_RETRY      (50 * MILLISECOND)
+#define LOCK_TOLD_AFTER SECOND
 
 static void append_time(struct buf *line)
 {
@@ -66,12 +70,56 @@ int etcdutl_take_format(struct shell *shell, const struct invocation *line)
     return shell_fail(shell, SHELL_BAD_FEATURE, "unsupported output format");
 }
 
+int etcdutl_take_text_format(struct shell *shell, const struct invocation *line)
+{
+    int status = etcdutl_take_format(shell, line);
+    if (status != SHELL_OK || shell->style.format == OUTPUT_SIMPLE || shell->style.format == OUTPUT_JSON)
+        return status;
+    return shell_fail(shell, SHELL_BAD_FEATURE,
+                      "%s not supported as output format; there are simple and json",
+                      output_format_name(shell->style.format));
+}
+
 struct error *etcdutl_stat(const char *path)
 {
     struct stat status;
     if (stat(path, &status) == 0) return NULL;
     if (errno == ENOENT) return error_new(ERROR_NOT_FOUND, "stat %s: no such file or directory", path);
     return error_system(errno, "stat %s", path);
+}
+
+struct etcdutl_patience etcdutl_patience_of(struct shell *shell, const struct invocation *line,
+                                            const char *path)
+{
+    return (struct etcdutl_patience){
+        .shell = shell,
+        .path = path,
+        .advice = "",
+        .began = client_now(),
+        .timeout = flag_find(&line->flags, "timeout")->integer,
+    };
+}
+
+bool etcdutl_wait_for_lock(struct etcdutl_patience *patience, struct error **error)
+{
+    int64_t waited = client_now() - patience->began;
+    if (!error_is(*error, ERROR_LOCKED)) return false;
+    if (patience->timeout != 0 && waited >= patience->timeout) {
+        error_free(*error);
+        *error = error_new(ERROR_LOCKED, "timeout while waiting for the lock on %s", patience->path);
+        return false;
+    }
+    if (!patience->told && waited >= LOCK_TOLD_AFTER) {
+        struct buf quoted = {0};
+        text_go_quote(&quoted, bytes_from_string(patience->path));
+        shell_print_error(patience->shell, "waiting for etcd to close and release its lock on %s.%s\n",
+                          buf_string(&quoted), patience->advice);
+        buf_deinit(&quoted);
+        patience->told = true;
+    }
+    if (!shell_sleep(patience->shell, LOCK_RETRY)) return false;
+    error_free(*error);
+    return true;
 }
 
 const char *etcdutl_temporary_folder(void)
@@ -89,7 +137,8 @@ struct error *etcdutl_give_to_owner(const char *path, const char *like)
     if (tree == NULL) return error_system(errno, "open %s", path);
     struct error *error = NULL;
     for (const FTSENT *entry; error == NULL && (entry = fts_read(tree)) != NULL;) {
-        bool is_ours = entry->fts_info == FTS_F || entry->fts_info == FTS_DP;
+        bool is_ours =
+            (entry->fts_info == FTS_F || entry->fts_info == FTS_DP) && entry->fts_statp->st_uid == 0;
         if (!is_ours || strcmp(entry->fts_name, "lost+found") == 0) continue;
         if (lchown(entry->fts_path, owner.st_uid, owner.st_gid) != 0)
             error = error_system(errno, "give %s to the owner of %s", entry->fts_path, like);

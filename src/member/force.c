@@ -117,3 +117,11 @@ struct error *member_force_alone(uint64_t id, uint64_t applied, const struct raf
     others_deinit(&others);
     return error;
 }
+
+void member_force_address(uint64_t id, const struct cluster_urls *peer_urls, struct wal_content *content)
+{
+    struct cluster_change change = {.kind = CLUSTER_UPDATE, .member = {.id = id, .name = mem_strdup("")}};
+    cluster_urls_copy(&change.member.peer_urls, peer_urls);
+    append(content, &change);
+    cluster_change_deinit(&change);
+}

@@ -9,6 +9,7 @@
 #define MEMBER_FORCE_H
 
 #include "base/log.h"
+#include "cluster/url.h"
 #include "raft/raft.h"
 #include "wal/wal.h"
 
@@ -18,5 +19,7 @@
 struct error *member_force_alone(uint64_t id, uint64_t applied, const struct raft_snapshot *snapshot,
                                  struct wal_content *content, uint64_t *first, const struct logger *logger)
     __attribute__((warn_unused_result));
+/* Then adds an entry that gives the member new peer addresses. */
+void member_force_address(uint64_t id, const struct cluster_urls *peer_urls, struct wal_content *content);
 
 #endif

@@ -15,31 +15,8 @@
 #include "etcdserver.pb-c.h"
 
 #define FIND_THE_LOG "check --wal-dir, and if the log's volume is not mounted, mount it"
-#define LAST_RESORT  "If nothing else helps"
-
-/* Appends to `fault` what to do if the member's data cannot be brought back. `has_database`: there is one from
- * which a sole member can go on. */
-static struct error *with_advice(const struct member *member, struct error *fault, bool has_database)
-{
-    if (strstr(fault->text, LAST_RESORT) != NULL) return fault; /* one fault has led to another */
-    char *alone =
-        has_database
-            ? mem_printf("keep the database: `etcdutl snapshot restore %s --skip-hash-check` makes a "
-                         "new data directory from what can be read of it, without the writes of the "
-                         "last moments before a crash",
-                         member->directory.database)
-            : mem_strdup("keep its data directory, and restore a backup into a new one with "
-                         "`etcdutl snapshot restore`");
-    struct error *error =
-        error_new(fault->kind,
-                  "%s. " LAST_RESORT " and there are other members, remove this member from the cluster, "
-                  "move its data directory away and add it again. If it is the only member, %s",
-                  fault->text, alone);
-    error->system = fault->system;
-    free(alone);
-    error_free(fault);
-    return error;
-}
+/* What --initial-advertise-peer-urls is if nobody has set it. */
+#define DEFAULT_PEER_URL "http://localhost:2380"
 
 /* Creates the database and its folders if they are missing. Begins to read the keys, unless `preload` is
  * NULL. It must then be ended after an error, too. */
@@ -59,8 +36,7 @@ static struct error *open_backend(const struct member_options *options, struct m
     struct error *error = backend_open(options->fs, member->directory.database, &backend, &member->backend);
     if (error == NULL && preload != NULL) preload_begin(preload, member->backend);
     if (error == NULL) error = backend_verify(member->backend);
-    if (error_is(error, ERROR_CORRUPT))
-        return with_advice(member, error_wrap(error, "the database cannot be used"), true);
+    if (error_is(error, ERROR_CORRUPT)) return error_wrap(error, "the database cannot be used");
     if (error != NULL) return error;
     log_info(options->logger, "opened backend db", LOG_STRING("path", member->directory.database));
     member->recovery.backend = member->backend;
@@ -105,7 +81,7 @@ static struct error *explain_no_database(struct fs *fs, const char *path)
 /* The index of the last entry whose effects the database contains. */
 static uint64_t applied_index(const struct member *member)
 {
-    return member->backend == NULL ? 0 : backend_consistent_index(member->backend);
+    return backend_consistent_index(member->backend);
 }
 
 /* ---- first start ---- */
@@ -181,11 +157,10 @@ static struct error *check_is_fresh(const struct member *member)
 {
     uint64_t index = backend_consistent_index(member->backend);
     if (index == 0) return NULL;
-    struct error *fault = error_new(
+    return error_new(
         ERROR_CORRUPT,
         "the database in %s holds entries up to index %llu, but there is no log in %s: " FIND_THE_LOG,
         member->directory.snap, (unsigned long long)index, member->directory.wal);
-    return with_advice(member, fault, true);
 }
 
 /* The others know it as started. If only its log is missing, a volume may not be mounted, and it may come back. */
@@ -253,15 +228,20 @@ static struct error *find_snapshot(const struct member *member, const struct sna
 }
 
 /* The newest file is nearly always valid, so at first only the last segments of the log are read. */
+struct error *member_find_snapshot(const struct member *member, struct raft_snapshot *snapshot, bool *found)
+{
+    struct snap_options snap = {.fs = member->wal_options.fs, .logger = member->wal_options.logger};
+    uint64_t newest = 0;
+    TRY(snap_newest_index(&snap, member->directory.snap, &newest));
+    TRY(find_snapshot(member, &snap, newest, snapshot, found));
+    return !*found && newest > 0 ? find_snapshot(member, &snap, 0, snapshot, found) : NULL;
+}
+
 static struct error *load_snapshot(const struct member_options *options, struct member *member,
                                    struct raft_snapshot *snapshot)
 {
-    struct snap_options snap = {.fs = options->fs, .logger = options->logger};
-    uint64_t newest = 0;
     bool found = false;
-    TRY(snap_newest_index(&snap, member->directory.snap, &newest));
-    struct error *error = find_snapshot(member, &snap, newest, snapshot, &found);
-    if (error == NULL && !found && newest > 0) error = find_snapshot(member, &snap, 0, snapshot, &found);
+    struct error *error = member_find_snapshot(member, snapshot, &found);
     if (error == NULL && found) {
         log_info(options->logger, "recovered v2 store from snapshot",
                  LOG_UINT("snapshot-index", snapshot->index));
@@ -274,30 +254,80 @@ static struct error *load_snapshot(const struct member_options *options, struct 
     return error;
 }
 
+/* The member as its database lists it, and as its flags describe it. */
+struct standing {
+    struct cluster *cluster;
+    struct cluster_urls advertised;
+    const struct cluster_member *own; /* NULL: it is not listed */
+    bool is_at_its_address;
+    bool has_chosen_address; /* the flag is not the default */
+};
+
+/* Call standing_deinit after an error, too. */
+static struct error *standing_init(struct standing *standing, const struct member_options *options,
+                                   const struct member *member)
+{
+    *standing = (struct standing){.cluster = cluster_new(&(const struct cluster_options){.logger = NULL})};
+    TRY(cluster_load(standing->cluster, member->backend));
+    TRY(cluster_urls_parse(options->initial_advertise_peer_urls, &standing->advertised));
+    standing->own = cluster_member(standing->cluster, member->id);
+    standing->is_at_its_address =
+        standing->own != NULL && cluster_urls_equal(&standing->own->peer_urls, &standing->advertised);
+    standing->has_chosen_address = strcmp(options->initial_advertise_peer_urls, DEFAULT_PEER_URL) != 0;
+    return NULL;
+}
+
+static void standing_deinit(struct standing *standing)
+{
+    cluster_urls_deinit(&standing->advertised);
+    cluster_free(standing->cluster);
+}
+
 /* A copy that is forced at another address is a clone, which the others never meet. */
-static struct error *check_may_force(const struct member_options *options, const struct member *member)
+static struct error *check_may_force(const struct member_options *options, const struct member *member,
+                                     const struct standing *standing)
 {
     const struct member_bootstrap *bootstrap = options->bootstrap;
     if (bootstrap == NULL || bootstrap->check_force == NULL) return NULL;
-    struct cluster *cluster = cluster_new(&(const struct cluster_options){.logger = NULL});
-    struct cluster_urls advertised = {0};
-    struct error *error = cluster_load(cluster, member->backend);
-    if (error == NULL) error = cluster_urls_parse(options->initial_advertise_peer_urls, &advertised);
-    const struct cluster_member *own = cluster_member(cluster, member->id);
-    if (error == NULL && own != NULL && cluster_urls_equal(&own->peer_urls, &advertised))
-        error = bootstrap->check_force(bootstrap->context, cluster, member->cluster_id, member->id);
-    cluster_urls_deinit(&advertised);
-    cluster_free(cluster);
-    return error;
+    if (cluster_is_removed(standing->cluster, member->id))
+        return error_new(ERROR_INVALID,
+                         "--force-new-cluster: this member was removed, and its id can never be used again. "
+                         "`etcdutl rescue %s --output NEW` makes a new cluster from its data",
+                         member->directory.root);
+    if (!standing->is_at_its_address) return NULL;
+    return bootstrap->check_force(bootstrap->context, standing->cluster, member->cluster_id, member->id);
+}
+
+/* The next member that is added would look for this one at the listed address. */
+static void warn_of_address(const struct member_options *options, const struct standing *standing)
+{
+    struct buf listed = {0};
+    cluster_urls_join(&listed, &standing->own->peer_urls);
+    log_warn(options->logger,
+             "the cluster lists this member at other peer URLs than it advertises; if it has moved, run "
+             "`etcdctl member update`",
+             LOG_STRING("listed-peer-urls", buf_string(&listed)),
+             LOG_STRING("advertised-peer-urls", options->initial_advertise_peer_urls));
+    buf_deinit(&listed);
 }
 
 /* Makes this member the only one (--force-new-cluster). member_begin saves the entries that do it. */
 static struct error *force_alone(const struct member_options *options, struct member *member,
                                  const struct raft_snapshot *snapshot, struct wal_content *content)
 {
-    uint64_t first;
-    TRY(check_may_force(options, member));
-    TRY(member_force_alone(member->id, applied_index(member), snapshot, content, &first, options->logger));
+    struct standing standing;
+    uint64_t first = 0;
+    struct error *error = standing_init(&standing, options, member);
+    if (error == NULL) error = check_may_force(options, member, &standing);
+    if (error == NULL)
+        error =
+            member_force_alone(member->id, applied_index(member), snapshot, content, &first, options->logger);
+    if (error == NULL && !standing.is_at_its_address && standing.has_chosen_address)
+        member_force_address(member->id, &standing.advertised, content);
+    else if (error == NULL && !standing.is_at_its_address && standing.own != NULL)
+        warn_of_address(options, &standing);
+    standing_deinit(&standing);
+    if (error != NULL) return error;
     member->unsaved.hard_state = content->hard_state;
     for (size_t i = 0; i < content->entries.count; i++) {
         struct raft_entry entry = content->entries.items[i];
@@ -315,15 +345,12 @@ static struct error *check_log_is_whole(const struct member *member, const struc
                                         const struct wal_content *content)
 {
     uint64_t last = snapshot->index + content->entries.count, applied = applied_index(member);
-    if (applied > last) {
-        struct error *fault =
-            error_new(ERROR_CORRUPT,
-                      "the log in %s ends at index %llu, but the backend holds entries up to index %llu: "
-                      "more was lost than a torn write, or this is an old copy of the log, so nothing was "
-                      "repaired; " FIND_THE_LOG,
-                      member->directory.wal, (unsigned long long)last, (unsigned long long)applied);
-        return with_advice(member, fault, true);
-    }
+    if (applied > last)
+        return error_new(ERROR_CORRUPT,
+                         "the log in %s ends at index %llu, but the backend holds entries up to index %llu: "
+                         "more was lost than a torn write, or this is an old copy of the log, so nothing was "
+                         "repaired; " FIND_THE_LOG,
+                         member->directory.wal, (unsigned long long)last, (unsigned long long)applied);
     if (content->hard_state.commit <= last) return NULL;
     return error_new(
         ERROR_CORRUPT,
@@ -374,7 +401,7 @@ static void give_to_raft(struct raft_memory_storage *log, const struct wal_conte
     assert(result == RAFT_OK);
 }
 
-/* A database is created or replaced only when the log has passed all checks. */
+/* A database is replaced only when the log has passed all checks. */
 static struct error *load_log(const struct member_options *options, struct member *member,
                               struct preload *preload, const struct raft_snapshot *snapshot,
                               struct wal_content *content)
@@ -397,7 +424,6 @@ static struct error *load_log(const struct member_options *options, struct membe
     if (!options->force_new_cluster) TRY(past_check_fence(member));
     TRY(check_log_is_whole(member, snapshot, content));
     TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
-    if (member->backend == NULL) TRY(open_backend(options, member, NULL));
     if (applied_index(member) < snapshot->index) {
         mvcc_stored_keys_free(preload_end(preload)); /* they are from the database that is replaced */
         TRY(install_received(options, member, snapshot));
@@ -427,7 +453,7 @@ static struct error *blame_broken_snapshot(const struct member_options *options,
                        "place (with a name that ends in .snap)",
                        path);
     free(path);
-    return with_advice(member, error, member->backend != NULL);
+    return error;
 }
 
 static struct error *load_snapshot_and_log(const struct member_options *options, struct member *member,
@@ -436,8 +462,6 @@ static struct error *load_snapshot_and_log(const struct member_options *options,
     struct raft_snapshot snapshot = {0};
     struct wal_content content = {0};
     struct error *error = load_snapshot(options, member, &snapshot);
-    if (error == NULL && snapshot.index > 0 && member->backend == NULL)
-        error = with_advice(member, explain_no_database(options->fs, member->directory.database), false);
     if (error == NULL) error = load_log(options, member, preload, &snapshot, &content);
     if (error != NULL) error = blame_broken_snapshot(options, member, snapshot.index, error);
     wal_content_deinit(&content);
@@ -450,8 +474,10 @@ static struct error *restart(const struct member_options *options, struct member
     struct preload preload = {0};
     bool has_database = false;
     TRY(find_database(options->fs, member->directory.database, &has_database));
+    /* It is created before the log. An empty one in its place could not show what the log has lost. */
+    if (!has_database) return explain_no_database(options->fs, member->directory.database);
     /* The database's lock protects the whole directory, so do not read anything else before it is held. */
-    struct error *error = has_database ? open_backend(options, member, &preload) : NULL;
+    struct error *error = open_backend(options, member, &preload);
     if (error == NULL) error = load_snapshot_and_log(options, member, &preload);
     mvcc_stored_keys_free(preload_end(&preload)); /* it runs only after an error */
     return error;

@@ -12,7 +12,7 @@
  *     member_open ─▶ node_new, and whatever else can refuse the start ─▶ member_begin ─▶ the node runs
  *
  * A refused start leaves the directory as it was: repairs wait for member_begin. member_open writes only if
- * there is no log or no database yet, or if a received database still has to replace the old one, and only
+ * there is no log yet, or if a received database still has to replace the old one, and only
  * after its own checks.
  */
 #ifndef MEMBER_MEMBER_H
@@ -102,6 +102,10 @@ struct error *member_open(const struct member_options *options, struct member *m
  * snapshot files aside, and stores corrected members and a forced new cluster. Call it once, before the node
  * runs and before another owner takes the log. */
 struct error *member_begin(struct member *member) __attribute__((warn_unused_result));
+/* Loads the snapshot that a restart would begin with. Needs only the member's directory and wal_options, and
+ * changes nothing. */
+struct error *member_find_snapshot(const struct member *member, struct raft_snapshot *snapshot, bool *found)
+    __attribute__((warn_unused_result));
 /* Removes the oldest unused log segments and snapshot files until these numbers are left; 0 keeps all. Also
  * removes received databases below `applied`, the node's applied index: one that is yet to be installed is
  * above it. The snapshot that a restart would use stays: that with the index `saved_snapshot`, or the one

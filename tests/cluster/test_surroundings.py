@@ -78,6 +78,9 @@ def test_start_says_what_is_wrong_with_the_database(sandbox, told):
     fill(member, 20)
     member.wait_for_log("saved snapshot")
     member.stop()
+    if told != "is a link to":  # from a whole log, it would rebuild the database
+        original, member.data = member.db, sandbox.path("restored")
+        run(OURS.etcdutl, "snapshot", "restore", original, "--skip-hash-check", f"--data-dir={member.data}")
     member.db.unlink()
     if told == "is empty":
         member.db.touch()

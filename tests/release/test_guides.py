@@ -8,10 +8,11 @@ from harness.programs import OURS, SOURCE, built, installed, run
 pytestmark = pytest.mark.quick
 
 COMMANDS = ("etcd", "etcd grpc-proxy start", "etcdctl", "etcdctl diff", "etcdctl endpoint status", "etcdctl get", "etcdctl import",
-            "etcdctl member add", "etcdutl", "etcdutl snapshot restore", "etcdtop")
+            "etcdctl member add", "etcdutl", "etcdutl snapshot restore", "etcdutl rescue", "etcdutl log", "etcdctl member replace",
+            "etcdtop")
 
 
-@pytest.mark.parametrize("guide", ["operator.md", "triage.md"])
+@pytest.mark.parametrize("guide", ["operator.md", "recovery.md", "triage.md"])
 def test_options_in_a_guide_exist(guide):
     helps = [run(built(program), *words, "--help") for program, *words in map(str.split, COMMANDS)]
     known = "".join(shown.stdout + shown.stderr for shown in helps)

@@ -24,6 +24,8 @@ src/cluster      base api raft backend
 src/node         base api raft bolt backend mvcc watch lease auth cluster
 src/member       base api raft fs wal bolt backend mvcc cluster node
 src/archive      base api fs bolt backend mvcc lease member
+src/rescue       base api raft fs wal bolt backend mvcc lease auth cluster node member
+src/password     base
 src/sim          base api raft fs wal bolt backend mvcc watch cluster node member
 src/net          base
 src/tls          base net
@@ -41,7 +43,7 @@ server/engine    base fs wal backend watch node member net mvcc archive
 server/login     base node grpc
 server/tracing   base net tls grpc
 server/accounting base api mvcc accounting node net grpc server/log server/engine
-server/services  base api mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
+server/services  base api password mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
                  server/conditions
 server/peer      base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
                  server/conditions
@@ -50,13 +52,14 @@ server/http      base api wal backend node net tls http grpc server/process serv
                  server/peer server/upkeep server/accounting
 server/forwarder base net server/log
 server/proxy     base api net tls http grpc client server/process server/log server/http
-server           base api fs backend cluster member net tls http grpc server/log server/options server/engine server/login server/services
+server           base api fs wal backend cluster member rescue password net tls http grpc
+                 server/log server/options server/engine server/login server/services
                  server/peer server/upkeep server/http server/forwarder server/proxy server/tracing server/process server/accounting
                  server/conditions
 shell/present    base api value
 shell/base       base api value host fs net client source shell/present
 shell/transfer   base api value fs mvcc lease member archive net client shell/present shell/base
-shell/offline    base fs backend mvcc net client member archive shell/base
+shell/offline    base api raft fs backend mvcc cluster net client member archive rescue password shell/base
 shell/commands   base api value host accounting fs net tls http client source triage shell/present shell/base
                  shell/transfer shell/offline
 shell/script     base mvcc shell/base shell/commands

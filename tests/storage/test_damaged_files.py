@@ -1,5 +1,5 @@
 """On damaged files the server names the file and the position, refuses to start, and changes nothing.
-Only damage that a power failure can cause may be repaired. etcdutl refuses damaged files in the same way."""
+It repairs only a torn end of the log, and a database that it can rebuild exactly. etcdutl refuses damaged files."""
 import hashlib
 import itertools
 import os
@@ -100,12 +100,11 @@ LOG_DAMAGE = {
     "a size that reaches over zeros": (lambda path, at, size: flip(path, at + 2), *WRONG_SIZE),
     "a size of zero": (lambda path, at, size: wipe(path, at, 8), *WRONG_SIZE),
     "gone": (lambda path, at, size: path.unlink(),
-             "the database in", "but there is no log in", "mount it", "member/snap/db --skip-hash-check"),
+             "the database in", "but there is no log in", "mount it", "etcdutl doctor"),
     "shorter than the database": (lambda path, at, size: os.truncate(path, at + size // 2 // 8 * 8),
                                   "ends at index", "but the backend holds entries up to index"),
     "zeros to the end of a sector": (lambda path, at, size: wipe(path, at, 512 - at % 512), "more was lost than a torn write",
-                                     "check --wal-dir", "move its data directory away",
-                                     "If it is the only member, keep the database"),
+                                     "check --wal-dir", "etcdutl doctor"),
 }
 
 
@@ -134,20 +133,30 @@ DATABASE_DAMAGE = {
     "cut short": (lambda path: os.truncate(path, 3 * PAGE),),
     "text": (lambda path: path.write_bytes(b"text" * PAGE),),
     "wiped": (lambda path: wipe(path, 2 * PAGE, path.stat().st_size - 2 * PAGE),),
-    "a bit of a value": (flip_a_value, "member/snap/db: the checksum of its rows is wrong",
-                         "remove this member from the cluster"),
+    "a bit of a value": (flip_a_value, "member/snap/db: the checksum of its rows is wrong"),
     "empty": (lambda path: os.truncate(path, 0),),
-    "gone": (os.remove, "put it back", "If it is the only member, keep its data directory"),
+    "gone": (os.remove, "put it back"),
 }
 
 
 @pytest.mark.quick
 @pytest.mark.parametrize("kind", DATABASE_DAMAGE)
-def test_a_damaged_database_is_refused(copy, kind):
+def test_a_damaged_database_is_rebuilt_from_a_whole_log(copy, kind):
+    DATABASE_DAMAGE[kind][0](copy.db)
+    damaged = copy.db.read_bytes() if copy.db.exists() else None
+    assert [kv.value for kv in copy.start().client.everything().kvs] == [b"v" * 700] * KEYS
+    assert copy.records("rebuilt the database")
+    assert damaged is None or copy.db.with_suffix(".damaged").read_bytes() == damaged
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("kind", DATABASE_DAMAGE)
+def test_a_damaged_database_is_refused_if_the_log_is_damaged_too(copy, kind):
     damage, *texts = DATABASE_DAMAGE[kind]
     damage(copy.db)
+    wipe(segments(copy)[0], 512, 512)
     said = refused_start(copy)
-    for text in "member/snap/db", *texts:
+    for text in "member/snap/db", "etcdutl doctor", *texts:
         assert text in said
 
 

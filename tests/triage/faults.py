@@ -282,10 +282,11 @@ def directory_of_another_cluster(scene, victim):
 @fault("data", "wrong")
 def file_damaged(scene, victim):
     victim.kill()
-    path = scene.rng.choice([victim.db, next((victim.data / "member/wal").glob("*.wal"))])
-    with open(path, "r+b") as file:
-        file.seek(16)
-        file.write(scene.rng.randbytes(8192))
+    log = next((victim.data / "member/wal").glob("*.wal"))
+    for path in scene.rng.choice([[victim.db, log], [log]]):  # with a sound log, it would rebuild its database
+        with open(path, "r+b") as file:
+            file.seek(16)
+            file.write(scene.rng.randbytes(8192))
     victim.spawn()
 
 

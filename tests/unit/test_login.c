@@ -1,8 +1,8 @@
 /* Passwords, signed tokens, and the threads that check them. */
 #include "base/duration.h"
+#include "password/password.h"
 #include "server/engine/helper_pool.h"
 #include "server/login/jwt.h"
-#include "server/login/password.h"
 #include "server/login/token_provider.h"
 
 #include "base/container.h"

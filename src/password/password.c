@@ -1,4 +1,4 @@
-#include "server/login/password.h"
+#include "password/password.h"
 
 #include "base/memory.h"
 

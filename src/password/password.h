@@ -3,8 +3,8 @@
  * Hashing is slow on purpose: about 60 ms at cost 10, and twice as long for each further step. Run it on a
  * helper thread. Thread-safe.
  */
-#ifndef SERVER_LOGIN_PASSWORD_H
-#define SERVER_LOGIN_PASSWORD_H
+#ifndef PASSWORD_PASSWORD_H
+#define PASSWORD_PASSWORD_H
 
 #include "base/buf.h"
 

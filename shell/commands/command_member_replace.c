@@ -1,0 +1,393 @@
+/* member replace: remove, add as a learner, wait, promote.
+ *
+ * The command keeps no state. The list of members tells which step is next, so it can be run again after any
+ * interruption:
+ *
+ *     a member has the name, and is no learner    ─▶ remove it
+ *     none has the name or the peer URLs          ─▶ add a learner
+ *     a learner without a name has the URLs       ─▶ print how to start it, and wait
+ *     a learner has the name                      ─▶ promote it
+ */
+#include "base/duration.h"
+#include "base/shell_word.h"
+#include "base/text.h"
+#include "shell/base/shell.h"
+#include "shell/commands/member.h"
+
+#include <inttypes.h>
+
+#define POLL_INTERVAL (500 * MILLISECOND)
+#define PROBE_TIMEOUT (2 * SECOND)
+/* A connection counts for a change of members once it has been up for 5 s. */
+#define REFUSALS_LAST (20 * SECOND)
+
+struct replacement {
+    struct shell *shell;
+    const struct invocation *line;
+    const char *word;        /* as typed: a name or an id */
+    const char *name;        /* of the new member */
+    const char *peer_urls;   /* comma separated; "": not known yet */
+    const char *client_urls; /* of the old member; "": unknown */
+    const Etcdserverpb__MemberListResponse *list;
+    const char *endpoint; /* of a voter that stays and answers */
+};
+
+static const char *join(struct arena *arena, char *const *items, size_t count)
+{
+    const char *text = "";
+    for (size_t i = 0; i < count; i++) text = arena_printf(arena, "%s%s%s", text, i > 0 ? "," : "", items[i]);
+    return text;
+}
+
+static const char *peer_urls_of(const struct replacement *replacement, const Etcdserverpb__Member *member)
+{
+    return join(replacement->shell->arena, member->peerurls, member->n_peerurls);
+}
+
+static const char *shown(const struct replacement *replacement, const char *text)
+{
+    struct buf word = {0};
+    shell_word_append(&word, text);
+    const char *copy = arena_string(replacement->shell->arena, buf_bytes(&word));
+    buf_deinit(&word);
+    return copy;
+}
+
+static const char *title_of(const struct replacement *replacement, const Etcdserverpb__Member *member)
+{
+    if (member->name[0] != 0) return shown(replacement, member->name);
+    return arena_printf(replacement->shell->arena, "%" PRIx64, member->id);
+}
+
+/* ---- looking at the cluster ---- */
+
+/* A member that is to be replaced may be one of the endpoints, and a learner refuses the call. */
+static int read_members(struct replacement *replacement)
+{
+    struct shell *shell = replacement->shell;
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    ProtobufCMessage *message = NULL;
+    request.linearizable = true;
+    struct client_error *error =
+        shell_call(shell, CLIENT_MEMBER_LIST, &request.base, SHELL_BOUNDED, replacement->endpoint, &message);
+    if (error == NULL) {
+        replacement->list = (const Etcdserverpb__MemberListResponse *)message;
+        return SHELL_OK;
+    }
+    shell_fail_call(shell, SHELL_FAILED, error);
+    shell_print_error(shell,
+                      "Only a cluster with a quorum can replace a member. If the quorum is lost for good, "
+                      "`etcdutl doctor` on the remaining data directories tells what to do.\n");
+    return SHELL_FAILED;
+}
+
+static bool knows_leader(struct replacement *replacement, const char *endpoint, uint64_t *id)
+{
+    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const struct client_call_options options = {.deadline = client_deadline_after(PROBE_TIMEOUT),
+                                                .endpoint = endpoint};
+    const Etcdserverpb__StatusResponse *status = NULL;
+    client_error_free(blocking_call_into(replacement->shell->client, CLIENT_STATUS, &request.base, &options,
+                                         replacement->shell->arena, &status));
+    if (status == NULL || status->header == NULL || status->leader == 0) return false;
+    *id = status->header->member_id;
+    return true;
+}
+
+/* The URLs that a member advertises may not be reachable from here. */
+static const char *find_endpoint(struct replacement *replacement, const Etcdserverpb__Member *member)
+{
+    const struct blocking_client *client = replacement->shell->client;
+    for (size_t i = 0; i < member->n_clienturls + blocking_endpoint_count(client); i++) {
+        const char *endpoint = i < member->n_clienturls ? member->clienturls[i]
+                                                        : blocking_endpoint(client, i - member->n_clienturls);
+        uint64_t id = 0;
+        if (knows_leader(replacement, endpoint, &id) && id == member->id) return endpoint;
+    }
+    return NULL;
+}
+
+/* The voters other than `subject`, which may be NULL, must be a quorum by themselves. */
+static int check_quorum(struct replacement *replacement, const Etcdserverpb__Member *subject)
+{
+    const Etcdserverpb__MemberListResponse *list = replacement->list;
+    const char *silent = "";
+    size_t others = 0, answering = 0;
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+        if (member->islearner || (subject != NULL && member->id == subject->id)) continue;
+        const char *endpoint = find_endpoint(replacement, member);
+        others++;
+        answering += endpoint != NULL;
+        if (endpoint != NULL)
+            replacement->endpoint = endpoint;
+        else
+            silent = arena_printf(replacement->shell->arena, "%s%s%s", silent, silent[0] != 0 ? ", " : "",
+                                  title_of(replacement, member));
+    }
+    if (others == 0)
+        return shell_fail(
+            replacement->shell, SHELL_FAILED,
+            "%s is the only voting member, so nobody has a copy of its data. `etcdutl doctor` on "
+            "its data directory tells what can be done",
+            shown(replacement, replacement->word));
+    if (answering > others / 2) return SHELL_OK;
+    return shell_fail(
+        replacement->shell, SHELL_FAILED,
+        "only %zu of the %zu other voting members answer, which is no quorum: bring back %s, or name "
+        "it in --endpoints, and run this command again",
+        answering, others, silent);
+}
+
+/* Sets *found to the member that the command is about, or NULL. */
+static int find_subject(struct replacement *replacement, const Etcdserverpb__Member **found)
+{
+    const Etcdserverpb__MemberListResponse *list = replacement->list;
+    const Etcdserverpb__Member *waiting = NULL;
+    uint64_t id = 0;
+    size_t named = 0, unstarted = 0;
+    bool is_id = text_parse_uint64(replacement->word, 16, &id, NULL);
+    *found = NULL;
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+        if (strcmp(member->name, replacement->word) == 0 || (is_id && member->id == id)) {
+            *found = member;
+            named++;
+        }
+        bool has_urls = replacement->peer_urls[0] == 0 ||
+                        strcmp(peer_urls_of(replacement, member), replacement->peer_urls) == 0;
+        if (member->islearner && member->name[0] == 0 && has_urls && unstarted++ == 0) waiting = member;
+    }
+    if (named > 1)
+        return shell_fail(replacement->shell, SHELL_BAD_ARGUMENTS, "%zu members are called %s: give the id",
+                          named, shown(replacement, replacement->word));
+    if (*found == NULL && unstarted == 1) *found = waiting;
+    if (*found != NULL || replacement->peer_urls[0] != 0) return SHELL_OK;
+    const char *names = "";
+    for (size_t i = 0; i < list->n_members; i++)
+        names = arena_printf(replacement->shell->arena, "%s%s%s", names, i > 0 ? ", " : "",
+                             title_of(replacement, list->members[i]));
+    return shell_fail(
+        replacement->shell, SHELL_BAD_ARGUMENTS,
+        "there is no member %s; there are %s. If it has been removed already, give its --peer-urls",
+        shown(replacement, replacement->word), names);
+}
+
+/* ---- the steps ---- */
+
+static bool may_pass(const struct client_error *error)
+{
+    return client_error_is(error, API_ERROR_UNHEALTHY) ||
+           client_error_is(error, API_ERROR_MEMBER_NOT_ENOUGH_STARTED) ||
+           client_error_is(error, API_ERROR_NO_LEADER) || client_error_is(error, API_ERROR_LEADER_CHANGED);
+}
+
+static int stop(struct replacement *replacement, struct client_error *error)
+{
+    struct shell *shell = replacement->shell;
+    shell_fail_call(shell, SHELL_FAILED, error);
+    shell_print_error(shell, "To go on: etcdctl member replace %s --peer-urls %s\n",
+                      shown(replacement, replacement->name), shown(replacement, replacement->peer_urls));
+    return SHELL_FAILED;
+}
+
+/* Repeats the call while it is refused for a reason that passes. A learner may take any time to catch up. */
+static int change(struct replacement *replacement, enum client_rpc rpc, const ProtobufCMessage *request,
+                  ProtobufCMessage **response)
+{
+    struct shell *shell = replacement->shell;
+    int64_t deadline = client_deadline_after(REFUSALS_LAST);
+    for (bool is_told = false;; is_told = true) {
+        struct client_error *error =
+            shell_call(shell, rpc, request, SHELL_BOUNDED, replacement->endpoint, response);
+        if (error == NULL) return SHELL_OK;
+        bool is_behind = client_error_is(error, API_ERROR_LEARNER_NOT_READY);
+        if (!is_behind && (!may_pass(error) || client_now() > deadline)) return stop(replacement, error);
+        if (!is_told)
+            shell_print(shell, "    waiting: %s\n", is_behind ? "it has not caught up yet" : error->message);
+        client_error_free(error);
+        if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
+    }
+}
+
+static int remove_member(struct replacement *replacement, const Etcdserverpb__Member *member)
+{
+    struct shell *shell = replacement->shell;
+    Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
+    ProtobufCMessage *response;
+    int status = check_quorum(replacement, member);
+    if (status != SHELL_OK) return status;
+    if (!flag_bool(&replacement->line->flags, "force") && find_endpoint(replacement, member) != NULL)
+        return shell_fail(
+            shell, SHELL_FAILED,
+            "%s votes and answers, so there is nothing to do, or it has been replaced already. To "
+            "replace it anyway, stop it or give --force",
+            title_of(replacement, member));
+    if (!shell_confirm(shell, "Remove member %s from the cluster, and add it anew?",
+                       title_of(replacement, member)))
+        return SHELL_FAILED;
+    shell_print(shell, "1/4 Removing %s (id %" PRIx64 ", at %s).\n", title_of(replacement, member),
+                member->id, shown(replacement, peer_urls_of(replacement, member)));
+    request.id = member->id;
+    return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, &response);
+}
+
+static int add_learner(struct replacement *replacement, uint64_t *id)
+{
+    struct shell *shell = replacement->shell;
+    Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
+    ProtobufCMessage *response;
+    struct member_peer_urls urls;
+    int status = member_read_peer_urls(shell, replacement->peer_urls, &urls);
+    if (status == SHELL_OK) status = read_members(replacement);
+    if (status == SHELL_OK) status = check_quorum(replacement, NULL);
+    if (status != SHELL_OK) return status;
+    shell_print(shell, "2/4 Adding a learner at %s.\n", shown(replacement, replacement->peer_urls));
+    request.n_peerurls = urls.count;
+    request.peerurls = urls.items;
+    request.islearner = true;
+    status = change(replacement, CLIENT_MEMBER_ADD, &request.base, &response);
+    const Etcdserverpb__MemberAddResponse *added = (const Etcdserverpb__MemberAddResponse *)response;
+    if (status == SHELL_OK && added->member != NULL) *id = added->member->id;
+    return status;
+}
+
+static void print_command_line(const struct replacement *replacement, uint64_t id)
+{
+    struct shell *shell = replacement->shell;
+    struct buf members = {0};
+    for (size_t i = 0; i < replacement->list->n_members; i++) {
+        const Etcdserverpb__Member *member = replacement->list->members[i];
+        const char *name = member->id == id       ? replacement->name
+                           : member->name[0] != 0 ? member->name
+                                                  : title_of(replacement, member);
+        for (size_t k = 0; k < member->n_peerurls; k++)
+            buf_printf(&members, "%s%s=%s", members.size > 0 ? "," : "", name, member->peerurls[k]);
+    }
+    shell_print(
+        shell,
+        "3/4 On its host, stop the old process and move its data directory (and its --wal-dir) away. Then\n"
+        "    start it with these options, and its usual ones for directories, listening and TLS:\n\n"
+        "    etcd --name %s --initial-cluster-state existing \\\n"
+        "      --initial-advertise-peer-urls %s \\\n",
+        shown(replacement, replacement->name), shown(replacement, replacement->peer_urls));
+    if (replacement->client_urls[0] != 0)
+        shell_print(shell, "      --advertise-client-urls %s \\\n",
+                    shown(replacement, replacement->client_urls));
+    shell_print(shell, "      --initial-cluster %s\n\n", shown(replacement, buf_string(&members)));
+    buf_deinit(&members);
+}
+
+static const Etcdserverpb__Member *find_id(const struct replacement *replacement, uint64_t id)
+{
+    for (size_t i = 0; i < replacement->list->n_members; i++)
+        if (replacement->list->members[i]->id == id) return replacement->list->members[i];
+    return NULL;
+}
+
+/* *has_started stays false with --no-wait. */
+static int wait_for_start(struct replacement *replacement, uint64_t id, bool *has_started)
+{
+    struct shell *shell = replacement->shell;
+    for (bool is_told = false;; is_told = true) {
+        int status = read_members(replacement);
+        if (status != SHELL_OK) return status;
+        const Etcdserverpb__Member *learner = find_id(replacement, id);
+        if (learner == NULL) return shell_fail(shell, SHELL_FAILED, "somebody has removed the new member");
+        *has_started = learner->name[0] != 0;
+        if (*has_started) return SHELL_OK;
+        if (!is_told) print_command_line(replacement, id);
+        if (flag_bool(&replacement->line->flags, "no-wait")) {
+            shell_print(shell, "    When it runs, go on with: etcdctl member replace %s\n",
+                        shown(replacement, replacement->name));
+            return SHELL_OK;
+        }
+        if (!is_told)
+            shell_print(shell, "    waiting for it to start; you may interrupt this and run it again\n");
+        if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
+    }
+}
+
+static int promote(struct replacement *replacement, uint64_t id)
+{
+    Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
+    ProtobufCMessage *response;
+    int status = check_quorum(replacement, NULL);
+    if (status != SHELL_OK) return status;
+    shell_print(replacement->shell, "4/4 Promoting it.\n");
+    request.id = id;
+    status = change(replacement, CLIENT_MEMBER_PROMOTE, &request.base, &response);
+    if (status == SHELL_OK)
+        shell_print(replacement->shell, "Member %s is replaced; its id is %" PRIx64 ".\n",
+                    title_of(replacement, find_id(replacement, id)), id);
+    return status;
+}
+
+/* A learner that has started and no longer answers is replaced itself. */
+static bool is_successor(struct replacement *replacement, const Etcdserverpb__Member *member)
+{
+    bool has_urls = strcmp(peer_urls_of(replacement, member), replacement->peer_urls) == 0;
+    return member->islearner && has_urls &&
+           (member->name[0] == 0 || find_endpoint(replacement, member) != NULL);
+}
+
+static int replace(struct replacement *replacement, const Etcdserverpb__Member *subject)
+{
+    uint64_t id = subject == NULL ? 0 : subject->id;
+    bool has_started = false;
+    int status = SHELL_OK;
+    if (subject != NULL && is_successor(replacement, subject)) {
+        status = check_quorum(replacement, NULL);
+    } else {
+        if (subject != NULL) status = remove_member(replacement, subject);
+        if (status == SHELL_OK) status = add_learner(replacement, &id);
+    }
+    if (status == SHELL_OK) status = wait_for_start(replacement, id, &has_started);
+    return status == SHELL_OK && has_started ? promote(replacement, id) : status;
+}
+
+static int run_replace(struct shell *shell, const struct invocation *line)
+{
+    if (line->words.count != 1 || line->words.items[0].size == 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "member replace expects the name or the id of one member");
+    struct replacement replacement = {.shell = shell,
+                                      .line = line,
+                                      .word = word_string(&line->words, 0),
+                                      .name = word_string(&line->words, 0),
+                                      .peer_urls = flag_string(&line->flags, "peer-urls"),
+                                      .client_urls = ""};
+    const Etcdserverpb__Member *subject = NULL;
+    struct member_peer_urls urls;
+    int status =
+        replacement.peer_urls[0] == 0 ? SHELL_OK : member_read_peer_urls(shell, replacement.peer_urls, &urls);
+    if (status == SHELL_OK) status = shell_open(shell, line);
+    if (status == SHELL_OK) status = read_members(&replacement);
+    if (status == SHELL_OK) status = find_subject(&replacement, &subject);
+    if (status != SHELL_OK) return status;
+    if (subject != NULL && subject->name[0] != 0) replacement.name = subject->name;
+    if (subject != NULL && replacement.peer_urls[0] == 0) {
+        replacement.peer_urls = peer_urls_of(&replacement, subject);
+        replacement.client_urls = join(shell->arena, subject->clienturls, subject->n_clienturls);
+    }
+    return replace(&replacement, subject);
+}
+
+static const struct flag replace_flags[] = {
+    {"force", 0, FLAG_BOOL, "false", "replace the member even if it answers", NULL},
+    {"no-wait", 0, FLAG_BOOL, "false", "end instead of waiting for the new member to start", NULL},
+    {"peer-urls", 0, FLAG_STRING, "", "where its peers reach the new member (empty: as the old one)", NULL},
+    {0},
+};
+
+const struct command command_member_replace = {
+    .name = "replace",
+    .usage = "<memberName> [options]",
+    .summary = "Removes a member, adds it as a learner, waits for it and promotes it (not in etcd)",
+    .description =
+        "It checks the quorum before each step, and prints the command line for the member's host. "
+        "After an interruption, the same command goes on.",
+    .flags = replace_flags,
+    .run = run_replace,
+    .takes = {WORD_MEMBER},
+};

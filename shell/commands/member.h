@@ -1,0 +1,19 @@
+/* member: what the two files of `etcdctl member` share. */
+#ifndef SHELL_COMMANDS_MEMBER_H
+#define SHELL_COMMANDS_MEMBER_H
+
+#include "shell/base/shell.h"
+
+enum { MEMBER_PEER_URLS_MAX = 64 };
+
+struct member_peer_urls {
+    char *items[MEMBER_PEER_URLS_MAX]; /* in the shell's arena */
+    size_t count;
+};
+
+/* Splits and checks --peer-urls. SHELL_OK, or an exit code after the error was printed. */
+int member_read_peer_urls(struct shell *shell, const char *text, struct member_peer_urls *urls);
+
+extern const struct command command_member_replace;
+
+#endif

@@ -1,0 +1,206 @@
+/* auth and member: changes to the data directory of a stopped member (rescue/edit.h). */
+#include "password/password.h"
+#include "rescue/edit.h"
+#include "rescue/repair.h"
+#include "shell/offline/etcdutl.h"
+
+#include <unistd.h>
+
+static const struct flag directory_flags[] = {
+    {"data-dir", 0, FLAG_STRING, "", "Data directory of the stopped member (required)", NULL},
+    {"wal-dir", 0, FLAG_STRING, "", "The member's --wal-dir, if it has one", NULL},
+    {0},
+};
+
+typedef struct error *edit_function(struct edit *edit, void *context);
+
+static struct error *give_back(struct shell *shell, const struct member_options *options)
+{
+    struct datadir directory;
+    datadir_init(&directory, options->data_directory, options->wal_directory);
+    const char *database = arena_printf(shell->arena, "%s", directory.database);
+    struct error *error = etcdutl_give_to_owner(directory.member, database);
+    if (error == NULL) error = etcdutl_give_to_owner(directory.wal, database);
+    datadir_deinit(&directory);
+    return error;
+}
+
+static int run_edit(struct shell *shell, const struct invocation *line, edit_function *change, void *context)
+{
+    const struct member_options options = {
+        .data_directory = flag_string(&line->flags, "data-dir"),
+        .wal_directory = flag_string(&line->flags, "wal-dir"),
+        .fs = fs_real(),
+        .logger = &log_discard,
+    };
+    const struct node_config node = etcdutl_node_config();
+    struct etcdutl_patience patience = etcdutl_patience_of(shell, line, options.data_directory);
+    struct edit edit;
+    struct error *error;
+    do error = edit_open(&edit, &options, &node);
+    while (etcdutl_wait_for_lock(&patience, &error));
+    if (rescue_may_help(error)) error = rescue_advise(&options, error);
+    if (error == NULL) error = edit_close(&edit, change(&edit, context));
+    if (error == NULL) error = give_back(shell, &options);
+    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
+}
+
+static int check_line(struct shell *shell, const struct invocation *line, bool takes_words)
+{
+    if (takes_words != (line->words.count > 0))
+        return etcdutl_misuse(shell, line,
+                              takes_words ? "give at least one NAME=URL" : "accepts no arguments");
+    return etcdutl_require(shell, line, (const char *const[]){"data-dir", NULL});
+}
+
+/* ---- auth ---- */
+
+struct new_password {
+    struct buf hash;
+    size_t members;
+};
+
+static struct error *set_password(struct edit *edit, void *context)
+{
+    struct new_password *password = context;
+    password->members = cluster_member_count(edit->cluster);
+    return edit_root_password(edit, buf_bytes(&password->hash));
+}
+
+static int read_password(struct shell *shell, struct buf *hash)
+{
+    static const struct bytes mark = {(const uint8_t *)"\xef\xbb\xbf", 3};
+    bool is_typed = isatty(shell->streams.in.descriptor);
+    struct buf first = {0}, second = {0};
+    int status = SHELL_OK;
+    shell_read_secret(shell, is_typed ? "New password of root: " : "", &first);
+    if (is_typed) shell_read_secret(shell, "Type it again: ", &second);
+    if (!is_typed && bytes_starts_with(buf_bytes(&first), mark)) buf_consume(&first, mark.size);
+    if (first.size == 0)
+        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: type one, or pipe it in");
+    else if (is_typed && !bytes_equal(buf_bytes(&first), buf_bytes(&second)))
+        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "the two passwords differ");
+    else if (!password_hash(buf_bytes(&first), PASSWORD_COST_DEFAULT, hash))
+        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s",
+                            first.size > PASSWORD_SIZE_MAX ? PASSWORD_TOO_LONG : PASSWORD_HAS_ZERO);
+    buf_deinit(&first);
+    buf_deinit(&second);
+    return status;
+}
+
+static int run_reset_password(struct shell *shell, const struct invocation *line)
+{
+    struct new_password password = {0};
+    int status = check_line(shell, line, false);
+    if (status == SHELL_OK) status = read_password(shell, &password.hash);
+    if (status == SHELL_OK) status = run_edit(shell, line, set_password, &password);
+    if (status == SHELL_OK) shell_print(shell, "The password of root is reset.\n");
+    if (status == SHELL_OK && password.members > 1)
+        shell_print(shell, "Only this member knows it. Start the member, and set the password for all:\n"
+                           "    etcdctl --endpoints THIS_MEMBER --user root user passwd root\n");
+    buf_deinit(&password.hash);
+    return status;
+}
+
+static const struct command reset_password = {
+    .name = "reset-password",
+    .usage = "--data-dir DIR",
+    .summary = "Gives root a new password, which is asked for or read from the standard input",
+    .flags = directory_flags,
+    .run = run_reset_password,
+};
+
+static struct error *disable(struct edit *edit, void *context)
+{
+    return edit_disable_auth(edit, context);
+}
+
+static int run_disable(struct shell *shell, const struct invocation *line)
+{
+    bool was_enabled = false;
+    int status = check_line(shell, line, false);
+    if (status == SHELL_OK) status = run_edit(shell, line, disable, &was_enabled);
+    if (status == SHELL_OK)
+        shell_print(shell, was_enabled ? "Authentication is off. Users and roles are kept.\n"
+                                       : "Authentication was already off.\n");
+    return status;
+}
+
+static const struct command disable_auth = {
+    .name = "disable",
+    .usage = "--data-dir DIR",
+    .summary = "Turns authentication off in a cluster of one member",
+    .flags = directory_flags,
+    .run = run_disable,
+};
+
+static const struct command *const auth_children[] = {&disable_auth, &reset_password, NULL};
+
+const struct command etcdutl_auth = {
+    .name = "auth",
+    .usage = "<subcommand>",
+    .summary = "Resets the password of root, or turns authentication off (not in etcd)",
+    .children = auth_children,
+};
+
+/* ---- member ---- */
+
+struct move {
+    struct cluster_initial moved;
+    struct buf members; /* the list afterwards */
+};
+
+static struct error *move_members(struct edit *edit, void *context)
+{
+    struct move *move = context;
+    TRY(edit_peer_urls(edit, &move->moved));
+    for (size_t i = 0; i < cluster_member_count(edit->cluster); i++) {
+        const struct cluster_member *member = cluster_member_at(edit->cluster, i);
+        struct buf urls = {0};
+        cluster_urls_join(&urls, &member->peer_urls);
+        buf_printf(&move->members, "%llx, %s, %s\n", (unsigned long long)member->id, member->name,
+                   buf_string(&urls));
+        buf_deinit(&urls);
+    }
+    return NULL;
+}
+
+static int run_update(struct shell *shell, const struct invocation *line)
+{
+    struct move move = {0};
+    struct buf text = {0};
+    int status = check_line(shell, line, true);
+    if (status != SHELL_OK) return status;
+    for (size_t i = 0; i < line->words.count; i++)
+        buf_printf(&text, "%s%s", i > 0 ? "," : "", word_string(&line->words, i));
+    struct error *error = cluster_initial_parse(buf_string(&text), &move.moved);
+    status = error == NULL ? run_edit(shell, line, move_members, &move)
+                           : etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "expected NAME=URL"));
+    buf_clear(&text);
+    print_visible(&text, buf_bytes(&move.members));
+    if (status == SHELL_OK)
+        shell_print(shell, "%sMake the same change on every member before you start them.\n",
+                    buf_string(&text));
+    buf_deinit(&text);
+    buf_deinit(&move.members);
+    cluster_initial_deinit(&move.moved);
+    return status;
+}
+
+static const struct command update_members = {
+    .name = "update",
+    .usage = "--data-dir DIR NAME=URL...",
+    .summary = "Changes the peer URLs of members, for a cluster that has moved as a whole",
+    .description = "The list has the form of --initial-cluster; an id may stand for a name.",
+    .flags = directory_flags,
+    .run = run_update,
+};
+
+static const struct command *const member_children[] = {&update_members, NULL};
+
+const struct command etcdutl_member = {
+    .name = "member",
+    .usage = "<subcommand>",
+    .summary = "Changes the members that a stopped member knows (not in etcd)",
+    .children = member_children,
+};

@@ -1,0 +1,228 @@
+/* log: prints the entries of a write-ahead log, also of a damaged one. Passwords and tokens are never printed. */
+#include "api/json.h"
+#include "api/message.h"
+#include "base/text.h"
+#include "cluster/cluster.h"
+#include "raft/codec.h"
+#include "rescue/history.h"
+#include "shell/offline/etcdutl.h"
+
+#include "raft_internal.pb-c.h"
+
+#include <inttypes.h>
+
+static const struct flag log_flags[] = {
+    {"from", 0, FLAG_UINT, "0", "Index of the first entry to print", NULL},
+    {"to", 0, FLAG_UINT, "0", "Index of the last entry to print (0: the newest)", NULL},
+    {"values", 0, FLAG_BOOL, "false", "Print values, not only their sizes", NULL},
+    {0},
+};
+
+/* What an entry says. */
+struct told {
+    const char *kind;
+    const char *user; /* "": none */
+    struct buf json;  /* its fields, as an object */
+};
+
+/* ---- hiding ---- */
+
+static bool is_secret(const ProtobufCFieldDescriptor *field)
+{
+    return field->type == PROTOBUF_C_TYPE_STRING &&
+           (strcasestr(field->name, "password") != NULL || strcasestr(field->name, "token") != NULL);
+}
+
+static void hide(ProtobufCMessage *message, bool shows_values, struct arena *arena)
+{
+    for (unsigned i = 0; message != NULL && i < message->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
+        void *at = (uint8_t *)message + field->offset;
+        const void *quantifier = (const uint8_t *)message + field->quantifier_offset;
+        if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && *(const uint32_t *)quantifier != field->id)
+            continue;
+        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+            for (size_t k = 0; field->type == PROTOBUF_C_TYPE_MESSAGE && k < *(const size_t *)quantifier; k++)
+                hide((*(ProtobufCMessage ***)at)[k], shows_values, arena);
+        } else if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
+            hide(*(ProtobufCMessage **)at, shows_values, arena);
+        } else if (is_secret(field) && **(char **)at != 0) {
+            *(const char **)at = "(hidden)";
+        } else if (!shows_values && field->type == PROTOBUF_C_TYPE_BYTES &&
+                   strcmp(field->name, "value") == 0) {
+            ProtobufCBinaryData *value = at;
+            *value = message_binary(bytes_from_string(arena_printf(arena, "(%zu bytes)", value->len)));
+        }
+    }
+}
+
+/* ---- the kinds of entries ---- */
+
+static void tell_member_change(struct bytes data, struct told *told)
+{
+    static const char *const kinds[] = {[CLUSTER_ADD] = "member_add",
+                                        [CLUSTER_ADD_LEARNER] = "member_add_learner",
+                                        [CLUSTER_PROMOTE] = "member_promote",
+                                        [CLUSTER_REMOVE] = "member_remove",
+                                        [CLUSTER_UPDATE] = "member_update"};
+    struct raft_conf_change conf_change = {0};
+    struct cluster_change change = {0};
+    struct error *error = raft_decode_conf_change(&conf_change, data);
+    if (error == NULL) error = cluster_change_parse(&conf_change, &change);
+    if (error == NULL) {
+        struct buf urls = {0};
+        cluster_urls_join(&urls, &change.member.peer_urls);
+        told->kind = kinds[change.kind];
+        buf_printf(&told->json, "{\"id\":\"%" PRIx64 "\"%s", change.member.id,
+                   urls.size > 0 ? ",\"peerURLs\":" : "");
+        if (urls.size > 0) text_json_quote(&told->json, buf_bytes(&urls), false);
+        buf_append_byte(&told->json, '}');
+        buf_deinit(&urls);
+    }
+    error_free(error);
+    cluster_change_deinit(&change);
+}
+
+/* The values of the v2 API may be passwords. */
+static void tell_v2_request(struct bytes data, struct arena *arena, struct told *told)
+{
+    Etcdserverpb__Request *request =
+        (void *)message_unpack(&etcdserverpb__request__descriptor, data, arena, NULL);
+    if (request == NULL) return;
+    told->kind = "v2";
+    if (request->path == NULL || strncmp(request->path, "/0/", 3) != 0) request->val = NULL;
+    buf_append_string(&told->json, "{\"path\":");
+    text_json_quote(&told->json, bytes_from_string(request->path == NULL ? "" : request->path), false);
+    if (request->val != NULL) buf_append_string(&told->json, ",\"value\":");
+    if (request->val != NULL) text_json_quote(&told->json, bytes_from_string(request->val), false);
+    buf_append_byte(&told->json, '}');
+}
+
+static void tell_request(struct bytes data, bool shows_values, struct arena *arena, struct told *told)
+{
+    const ProtobufCMessageDescriptor *descriptor = &etcdserverpb__internal_raft_request__descriptor;
+    Etcdserverpb__InternalRaftRequest *request = (void *)message_unpack(descriptor, data, arena, NULL);
+    if (request == NULL) return;
+    if (request->header != NULL) told->user = request->header->username;
+    request->header = NULL;
+    for (unsigned i = 0; i < descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &descriptor->fields[i];
+        if (field->type != PROTOBUF_C_TYPE_MESSAGE) continue;
+        ProtobufCMessage *message = *(ProtobufCMessage **)(void *)((uint8_t *)request + field->offset);
+        if (message == NULL) continue;
+        told->kind = field->name;
+        hide(message, shows_values, arena);
+        json_write(&told->json, message, JSON_READABLE);
+        return;
+    }
+}
+
+static void tell(const struct history_entry *entry, bool shows_values, struct arena *arena, struct told *told)
+{
+    struct bytes v2;
+    told->kind = "unknown";
+    told->user = "";
+    buf_clear(&told->json);
+    if (entry->type != RAFT_ENTRY_NORMAL)
+        tell_member_change(entry->data, told);
+    else if (entry->data.size == 0)
+        told->kind = "new_leader";
+    else if (cluster_find_v2_request(entry->data, &v2))
+        tell_v2_request(v2, arena, told);
+    else
+        tell_request(entry->data, shows_values, arena, told);
+    if (told->json.size == 0) buf_append_string(&told->json, "{}");
+}
+
+/* ---- printing ---- */
+
+static void format_entry(struct buf *out, const struct history_entry *entry, struct told *told,
+                         bool is_committed, bool as_json)
+{
+    if (as_json) {
+        buf_printf(out,
+                   "{\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"committed\":%s,\"checked\":%s,\"user\":",
+                   entry->index, entry->term, is_committed ? "true" : "false",
+                   entry->is_sure ? "true" : "false");
+        text_json_quote(out, bytes_from_string(told->user), false);
+        buf_printf(out, ",\"kind\":\"%s\",\"request\":%s}\n", told->kind, buf_string(&told->json));
+        return;
+    }
+    buf_printf(out, "%8" PRIu64 " %5" PRIu64 "  %s", entry->index, entry->term, told->kind);
+    if (strcmp(buf_string(&told->json), "{}") != 0) {
+        buf_append_byte(out, ' ');
+        print_visible(out, buf_bytes(&told->json));
+    }
+    if (told->user[0] != 0) {
+        buf_append_string(out, " by ");
+        text_go_quote(out, bytes_from_string(told->user));
+    }
+    buf_printf(out, "%s%s\n", is_committed ? "" : " (not known as committed)",
+               entry->is_sure ? "" : " (doubtful)");
+}
+
+static struct error *print_entries(struct shell *shell, const struct flag_set *flags,
+                                   const struct history *history)
+{
+    bool as_json = shell->style.format == OUTPUT_JSON;
+    uint64_t last = flag_uint(flags, "to") == 0 ? UINT64_MAX : flag_uint(flags, "to");
+    size_t first = history_position(history, flag_uint(flags, "from"));
+    struct arena *arena = arena_new();
+    struct told told = {0};
+    struct buf out = {0};
+    struct error *error = NULL;
+    if (!as_json) shell_print(shell, "%8s %5s  %s\n", "INDEX", "TERM", "REQUEST");
+    for (size_t at = first; error == NULL && at < history->count && history->items[at].index <= last; at++) {
+        const struct history_entry *entry = &history->items[at];
+        if (at > first && entry->index != entry[-1].index + 1)
+            shell_print_error(shell, "entries %" PRIu64 " to %" PRIu64 " are not in the log\n",
+                              entry[-1].index + 1, entry->index - 1);
+        arena_reset(arena);
+        buf_clear(&out);
+        tell(entry, flag_bool(flags, "values"), arena, &told);
+        format_entry(&out, entry, &told, entry->index <= history->commit, as_json);
+        error = shell_print_checked(shell, buf_bytes(&out));
+    }
+    buf_deinit(&out);
+    buf_deinit(&told.json);
+    arena_free(arena);
+    return error;
+}
+
+static struct error *read_log(struct shell *shell, const char *path, struct history_log *log)
+{
+    static const char *const places[] = {"/member/wal", "/wal", ""};
+    TRY(etcdutl_stat(path));
+    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]) && !log->has_segments; i++)
+        TRY(history_log_read(fs_real(), arena_printf(shell->arena, "%s%s", path, places[i]), shell->arena,
+                             log));
+    if (log->has_segments) return NULL;
+    return error_new(ERROR_NOT_FOUND,
+                     "there is no log in %s: name a data directory, or the member's --wal-dir", path);
+}
+
+static int run_log(struct shell *shell, const struct invocation *line)
+{
+    struct history_log log = {0};
+    if (line->words.count != 1)
+        return etcdutl_misuse(shell, line, "accepts 1 arg(s), received %zu", line->words.count);
+    int status = etcdutl_take_text_format(shell, line);
+    if (status != SHELL_OK) return status;
+    struct error *error = read_log(shell, word_string(&line->words, 0), &log);
+    if (error == NULL) error = print_entries(shell, &line->flags, &log.history);
+    if (error == NULL && log.fault != NULL)
+        shell_print_error(shell, "the log is incomplete: %s\n", log.fault);
+    history_log_deinit(&log);
+    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
+}
+
+const struct command etcdutl_log = {
+    .name = "log",
+    .usage = "<directory> [options]",
+    .summary = "Prints the entries of a member's write-ahead log (not in etcd)",
+    .description =
+        "An entry is a request; it may have been refused when it was applied. With -w json, each is one "
+        "line of JSON.",
+    .flags = log_flags,
+    .run = run_log,
+};

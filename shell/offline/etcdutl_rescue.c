@@ -1,0 +1,539 @@
+/* doctor and rescue. Both build the same result (rescue/rescue.h); doctor throws it away. */
+#include "base/shell_word.h"
+#include "fs/replacement.h"
+#include "member/restore.h"
+#include "shell/offline/etcdutl.h"
+#include "shell/offline/rescue_report.h"
+#include "shell/offline/snapshot_input.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+enum {
+    EXIT_DAMAGED = 2,
+    SHOWN = 10,       /* keys of a kind, on the terminal */
+    JSON_VERSION = 1, /* of both commands' output */
+};
+
+#define REPORT_NAME "member/rescue-report.txt"
+#define REPORT_HEAD "rescue report 1\n"
+
+#define WAL_FLAG                                                                                             \
+    {                                                                                                        \
+        "wal-dir", 0, FLAG_STRINGS, "",                                                                      \
+            "For members with a --wal-dir: these, in the order of the directories", NULL                     \
+    }
+
+/* ---- the sources ---- */
+
+struct sources {
+    struct shell *shell;
+    const struct invocation *line;
+    struct rescue_source **items;
+    struct snapshot_input *inputs;
+    size_t count;
+};
+
+static const char *wal_of(const struct sources *sources, size_t position)
+{
+    const struct flag_value *flag = flag_find(&sources->line->flags, "wal-dir");
+    return position < flag->list_size ? flag->list[position] : "";
+}
+
+static struct error *open_source(struct sources *sources, size_t position)
+{
+    const char *word = word_string(&sources->line->words, position), *path = word;
+    struct snapshot_input *input = &sources->inputs[position];
+    struct rescue_source **source = &sources->items[position];
+    struct etcdutl_patience patience = etcdutl_patience_of(sources->shell, sources->line, word);
+    struct error *error;
+    struct stat status;
+    *input = (struct snapshot_input){.descriptor = -1, .spool = -1};
+    sources->count++;
+    if (stat(word, &status) != 0 || !S_ISDIR(status.st_mode)) {
+        TRY(snapshot_input_open(input, sources->shell, word));
+        TRY(snapshot_input_spool(input));
+        path = input->path;
+    }
+    patience.advice = " For a running member, use `etcdctl diagnose` instead.";
+    do error = rescue_source_open(fs_real(), path, wal_of(sources, position), source);
+    while (etcdutl_wait_for_lock(&patience, &error));
+    if (error == NULL && path != word) (*source)->path = (*source)->parts.items[0].path = word;
+    return error;
+}
+
+/* Call close_sources after an error, too. */
+static struct error *open_sources(struct sources *sources, struct shell *shell, const struct invocation *line)
+{
+    size_t count = line->words.count;
+    *sources = (struct sources){.shell = shell,
+                                .line = line,
+                                .items = arena_zalloc(shell->arena, count * sizeof(struct rescue_source *)),
+                                .inputs = arena_alloc(shell->arena, count * sizeof(struct snapshot_input))};
+    for (size_t i = 0; i < count; i++) TRY(open_source(sources, i));
+    return NULL;
+}
+
+static void close_sources(struct sources *sources)
+{
+    for (size_t i = 0; i < sources->count; i++) {
+        rescue_source_free(sources->items[i]);
+        snapshot_input_close(&sources->inputs[i]);
+    }
+}
+
+/* The directory whose log is furthest; NULL if none has a log. */
+static const struct rescue_source *furthest_of(const struct sources *sources)
+{
+    const struct rescue_source *furthest = NULL;
+    for (size_t i = 0; i < sources->count; i++)
+        if (sources->items[i]->log.history.count > 0 &&
+            (furthest == NULL || rescue_source_is_further(sources->items[i], furthest)))
+            furthest = sources->items[i];
+    return furthest;
+}
+
+static struct error *print_text(struct shell *shell, struct buf *text)
+{
+    struct buf visible = {0};
+    print_visible(&visible, buf_bytes(text));
+    struct error *error = shell_print_checked(shell, buf_bytes(&visible));
+    buf_deinit(&visible);
+    buf_deinit(text);
+    return error;
+}
+
+/* Takes the reference. */
+static struct error *print_json(struct shell *shell, json_t *object)
+{
+    char *text = json_dumps(object, JSON_COMPACT | JSON_PRESERVE_ORDER);
+    struct error *error =
+        shell_print_checked(shell, bytes_from_string(arena_printf(shell->arena, "%s\n", text)));
+    free(text);
+    json_decref(object);
+    return error;
+}
+
+static void say_result(struct buf *out, const char *subject, const struct rescue_outcome *outcome)
+{
+    rescue_report_paragraph(out, "", "%s %" PRIu64 " keys at revision %" PRId64 ". %s", subject,
+                            outcome->key_count, outcome->revision,
+                            !outcome->is_exact ? "Not all is certain:"
+                            : outcome->is_latest
+                                ? "Nothing is lost."
+                                : "That is exactly what the cluster had then. Later writes, if "
+                                  "there were any, are not in these files.");
+}
+
+/* ---- doctor ---- */
+
+struct finding {
+    struct rescue_outcome outcome;
+    const char *hopeless; /* why there is no outcome, or NULL */
+    enum rescue_verdict verdict;
+};
+
+struct examination {
+    struct sources sources;
+    struct finding *findings; /* one for each source, and one for all together */
+    const struct finding *overall;
+    const char *folder; /* for the trials */
+};
+
+static struct error *try_rescue(const struct examination *examination, struct rescue_source *const *sources,
+                                size_t count, struct finding *finding)
+{
+    struct arena *arena = examination->sources.shell->arena;
+    const struct rescue_options options = {.fs = fs_real(), .node = etcdutl_node_config(), .is_trial = true};
+    struct error *error = rescue_build(&options, sources, count,
+                                       arena_printf(arena, "%s/db", examination->folder), &finding->outcome);
+    if (error_is(error, ERROR_NO_SPACE))
+        return error_wrap(error, "no room for a trial of the rescue (TMPDIR chooses the folder)");
+    if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
+    if (error != NULL) finding->hopeless = arena_printf(arena, "%s", error->text);
+    error_free(error);
+    finding->verdict =
+        finding->hopeless != NULL ? RESCUE_NEEDED : rescue_judge(sources[0], &finding->outcome);
+    return NULL;
+}
+
+static struct error *examine(struct examination *examination)
+{
+    const struct sources *sources = &examination->sources;
+    struct finding *findings = examination->findings;
+    for (size_t i = 0; i < sources->count; i++)
+        TRY(try_rescue(examination, &sources->items[i], 1, &findings[i]));
+    examination->overall = &findings[sources->count > 1 ? sources->count : 0];
+    return sources->count > 1
+               ? try_rescue(examination, sources->items, sources->count, &findings[sources->count])
+               : NULL;
+}
+
+static void say_verdict(struct buf *out, const struct rescue_source *source, const struct finding *finding)
+{
+    static const char *const of_members[] = {
+        [RESCUE_USABLE] = "The member can start.",
+        [RESCUE_REPAIRABLE] =
+            "The member can start, and then rebuilds its database from its log, without a loss.",
+        [RESCUE_NEEDED] = "The member cannot go on with these files.",
+        [RESCUE_FENCED] = "The files are usable, but the member must not join its cluster again.",
+    };
+    if (source->is_directory)
+        rescue_report_paragraph(out, "  ", "%s", of_members[finding->verdict]);
+    else if (finding->verdict == RESCUE_USABLE)
+        rescue_report_paragraph(out, "  ", "It can be restored.");
+    if (source->fence != NULL) rescue_report_paragraph(out, "  ", "The reason: %s.", source->fence);
+}
+
+static void say_rescue_command(struct buf *out, const struct sources *sources)
+{
+    const struct flag_value *wals = flag_find(&sources->line->flags, "wal-dir");
+    struct buf output = {0};
+    buf_append_string(out, "    etcdutl rescue");
+    for (size_t i = 0; i < sources->count; i++) {
+        buf_append_byte(out, ' ');
+        shell_word_append(out, sources->items[i]->path);
+    }
+    for (size_t i = 0; i < wals->list_size; i++) {
+        buf_append_string(out, " --wal-dir ");
+        shell_word_append(out, wals->list[i][0] == 0 ? "\"\"" : wals->list[i]);
+    }
+    char *first = sources->items[0]->is_directory ? realpath(sources->items[0]->path, NULL) : NULL;
+    const char *inner = first == NULL ? NULL : strrchr(first, '/');
+    int size =
+        first == NULL ? 0 : (int)(strcmp(inner, "/member") == 0 ? (size_t)(inner - first) : strlen(first));
+    buf_printf(&output, "%.*s%s", size, first == NULL ? "" : first,
+               first == NULL ? "rescued.etcd" : ".rescued");
+    buf_append_string(out, " --output ");
+    shell_word_append(out, buf_string(&output));
+    buf_append_byte(out, '\n');
+    buf_deinit(&output);
+    free(first);
+}
+
+static void say_replace_command(struct buf *out, const struct rescue_source *source)
+{
+    buf_append_string(out, "    etcdctl member replace ");
+    if (source->name != NULL)
+        shell_word_append(out, source->name);
+    else if (source->log.member_id != 0)
+        buf_printf(out, "%" PRIx64, source->log.member_id);
+    else
+        buf_append_string(out, "NAME");
+    buf_append_byte(out, '\n');
+}
+
+static bool can_start(const struct finding *finding)
+{
+    return finding->verdict == RESCUE_USABLE || finding->verdict == RESCUE_REPAIRABLE;
+}
+
+/* Returns whether the members that can start are a quorum, so that nothing else is needed. */
+static bool advise_on_members(struct buf *out, const struct examination *examination)
+{
+    const struct sources *sources = &examination->sources;
+    size_t starting = 0, broken = 0, voters = 0;
+    for (size_t i = 0; i < sources->count; i++) {
+        if (!sources->items[i]->is_directory) continue;
+        starting += can_start(&examination->findings[i]);
+        broken += !can_start(&examination->findings[i]);
+        if (sources->items[i]->voters > voters) voters = sources->items[i]->voters;
+    }
+    bool has_quorum = starting > 0 && starting > voters / 2;
+    bool may_live = voters == 0 || voters - (broken < voters ? broken : voters) > voters / 2;
+    if (broken == 0 && starting > 0)
+        rescue_report_paragraph(out, "", "Start the %s.", starting > 1 ? "members" : "member");
+    if (broken == 0 || !may_live) return has_quorum;
+    rescue_report_paragraph(out, "", "%s That loses nothing. Run this against one of them:",
+                            has_quorum
+                                ? "Start the members that can, and replace the others."
+                                : "If the cluster's other members still have a quorum, replace this one.");
+    for (size_t i = 0; i < sources->count; i++)
+        if (sources->items[i]->is_directory && !can_start(&examination->findings[i]))
+            say_replace_command(out, sources->items[i]);
+    return has_quorum;
+}
+
+static void advise(struct buf *out, const struct examination *examination)
+{
+    const struct sources *sources = &examination->sources;
+    const struct rescue_source *furthest = furthest_of(sources);
+    const struct finding *overall = examination->overall, *best = NULL;
+    for (size_t i = 0; i < sources->count; i++)
+        if (sources->items[i] == furthest) best = &examination->findings[i];
+    if (furthest != NULL && sources->count > 1)
+        rescue_report_paragraph(out, "",
+                                "%s is furthest: its log reaches entry %" PRIu64 " of term %" PRIu64 ".",
+                                furthest->path, history_last_index(&furthest->log.history),
+                                history_last_term(&furthest->log.history));
+    size_t before = out->size;
+    if (advise_on_members(out, examination)) return;
+    if (best != NULL && can_start(best) && best->outcome.revision >= overall->outcome.revision) {
+        rescue_report_paragraph(
+            out, "",
+            "If a quorum of its cluster is lost for good, start the member of %s once with "
+            "--force-new-cluster, and add the others again.",
+            furthest->path);
+    } else if (overall->hopeless != NULL) {
+        rescue_report_paragraph(out, "", "%s%s.", out->size > before ? "Otherwise: " : "", overall->hopeless);
+    } else {
+        rescue_report_paragraph(
+            out, "", "%s a new cluster from these files%s:", out->size > before ? "Otherwise make" : "Make",
+            overall->outcome.is_exact ? "" : ", and name backups and other members' directories too");
+        say_rescue_command(out, sources);
+        say_result(out, "It will have", &overall->outcome);
+        rescue_report_losses(out, &overall->outcome, SHOWN);
+    }
+}
+
+static struct error *show_findings(struct shell *shell, const struct examination *examination)
+{
+    const struct sources *sources = &examination->sources;
+    struct buf out = {0};
+    for (size_t i = 0; i < sources->count; i++) {
+        const struct finding *finding = &examination->findings[i];
+        rescue_report_source(&out, sources->items[i], finding->hopeless == NULL ? &finding->outcome : NULL);
+        say_verdict(&out, sources->items[i], finding);
+        buf_append_byte(&out, '\n');
+    }
+    advise(&out, examination);
+    return print_text(shell, &out);
+}
+
+static json_t *finding_json(const struct finding *finding)
+{
+    return finding->hopeless != NULL ? json_null() : rescue_report_outcome_json(&finding->outcome);
+}
+
+static struct error *show_findings_json(struct shell *shell, const struct examination *examination)
+{
+    static const char *const verdicts[] = {[RESCUE_USABLE] = "usable",
+                                           [RESCUE_REPAIRABLE] = "repairs-itself",
+                                           [RESCUE_NEEDED] = "needs-rescue",
+                                           [RESCUE_FENCED] = "fenced"};
+    const struct sources *sources = &examination->sources;
+    const struct rescue_source *furthest = furthest_of(sources);
+    json_t *list = json_array();
+    for (size_t i = 0; i < sources->count; i++) {
+        json_t *source = rescue_report_source_json(sources->items[i]);
+        json_object_set_new(source, "verdict", json_string(verdicts[examination->findings[i].verdict]));
+        json_array_append_new(list, source);
+    }
+    return print_json(shell,
+                      json_pack("{s:i,s:o,s:o,s:o}", "version", JSON_VERSION, "sources", list, "furthest",
+                                rescue_report_string(furthest == NULL ? NULL : furthest->path), "rescue",
+                                finding_json(examination->overall)));
+}
+
+static int check_line(struct shell *shell, const struct invocation *line)
+{
+    if (line->words.count == 0) return etcdutl_misuse(shell, line, "name a data directory or a snapshot");
+    if (flag_find(&line->flags, "wal-dir")->list_size > line->words.count)
+        return etcdutl_misuse(shell, line, "there are more --wal-dir than directories");
+    return etcdutl_take_text_format(shell, line);
+}
+
+static int run_doctor(struct shell *shell, const struct invocation *line)
+{
+    int status = check_line(shell, line);
+    if (status != SHELL_OK) return status;
+    char *folder = arena_printf(shell->arena, "%s/etcdutl-XXXXXX", etcdutl_temporary_folder());
+    struct examination examination = {
+        .findings = arena_zalloc(shell->arena, (line->words.count + 1) * sizeof(struct finding)),
+        .folder = folder,
+    };
+    struct error *error = open_sources(&examination.sources, shell, line);
+    bool has_folder = error == NULL && mkdtemp(folder) != NULL;
+    if (error == NULL && !has_folder)
+        error = error_system(errno, "create %s (TMPDIR chooses the folder)", folder);
+    if (error == NULL) error = examine(&examination);
+    if (has_folder) error_free(fs_remove_tree(fs_real(), folder));
+    if (error == NULL)
+        error =
+            (shell->style.format == OUTPUT_JSON ? show_findings_json : show_findings)(shell, &examination);
+    for (size_t i = 0; i <= line->words.count; i++) {
+        if (i < line->words.count && examination.findings[i].verdict != RESCUE_USABLE) status = EXIT_DAMAGED;
+        rescue_outcome_deinit(&examination.findings[i].outcome);
+    }
+    close_sources(&examination.sources);
+    return error == NULL ? status : etcdutl_fail(shell, SHELL_FAILED, error);
+}
+
+static const struct flag doctor_flags[] = {WAL_FLAG, {0}};
+
+const struct command etcdutl_doctor = {
+    .name = "doctor",
+    .usage = "<directory or snapshot>... [options]",
+    .summary = "Tells what is intact and what is damaged, and the best way out (not in etcd)",
+    .description =
+        "It changes nothing. Given the directories of several members, it tells which is furthest. The "
+        "exit status is 2 if one of them cannot be used as it is.",
+    .flags = doctor_flags,
+    .run = run_doctor,
+};
+
+/* ---- rescue ---- */
+
+static const struct flag rescue_flags[] = {
+    {"bump-revision", 0, FLAG_UINT, "1000000000",
+     "Add this to the revision and count all earlier ones as compacted; without the option, only if clients "
+     "may "
+     "have seen later revisions",
+     NULL},
+    {"initial-advertise-peer-urls", 0, FLAG_STRING, "",
+     "Peer URLs of the new member (empty: those of the old one)", NULL},
+    {"name", 0, FLAG_STRING, "", "Name of the new member (empty: that of the old one)", NULL},
+    {"output", 'o', FLAG_STRING, "", "Data directory to create (required)", NULL},
+    {"output-wal-dir", 0, FLAG_STRING, "", "Separate directory for the new member's log", NULL},
+    WAL_FLAG,
+    {0},
+};
+
+struct rescuing {
+    struct sources sources;
+    struct restore_options restore;
+    struct rescue_outcome outcome;
+};
+
+static struct error *make_database(void *context, const char *path)
+{
+    struct rescuing *rescuing = context;
+    const struct flag_set *flags = &rescuing->sources.line->flags;
+    const struct rescue_options options = {.fs = fs_real(), .node = etcdutl_node_config()};
+    TRY(rescue_build(&options, rescuing->sources.items, rescuing->sources.count, path, &rescuing->outcome));
+    bool went_back = !rescuing->outcome.is_exact || !rescuing->outcome.is_latest;
+    if (went_back || flag_changed(flags, "bump-revision"))
+        rescuing->restore.bump_revision = flag_uint(flags, "bump-revision");
+    return NULL;
+}
+
+static const char *or_else(const char *chosen, const char *former, const char *usual)
+{
+    return chosen[0] != 0 ? chosen : former != NULL ? former : usual;
+}
+
+/* The token is a new one, so that no former member takes the new cluster for its own. */
+static void plan_member(struct rescuing *rescuing, struct arena *arena)
+{
+    const struct flag_set *flags = &rescuing->sources.line->flags;
+    const struct rescue_source *first = rescuing->sources.items[0];
+    const char *name = or_else(flag_string(flags, "name"), first->name, "default");
+    const char *urls =
+        or_else(flag_string(flags, "initial-advertise-peer-urls"), first->peer_urls, "http://localhost:2380");
+    struct buf members = {0};
+    for (const char *url = urls; *url != 0; url += strcspn(url, ","), url += *url == ',')
+        buf_printf(&members, "%s%s=%.*s", members.size > 0 ? "," : "", name, (int)strcspn(url, ","), url);
+    rescuing->restore = (struct restore_options){
+        .snapshot = first->path,
+        .make_database = make_database,
+        .context = rescuing,
+        .name = name,
+        .data_directory = flag_string(flags, "output"),
+        .wal_directory = flag_string(flags, "output-wal-dir"),
+        .initial_cluster = arena_string(arena, buf_bytes(&members)),
+        .initial_cluster_token =
+            arena_printf(arena, "rescued-%" PRIx64 "-%" PRId64, first->log.cluster_id, client_now()),
+        .initial_advertise_peer_urls = urls,
+        .fs = fs_real(),
+        .logger = &log_discard,
+        .sha1 = etcdutl_sha1,
+    };
+    buf_deinit(&members);
+}
+
+static void describe_rescue(struct buf *out, const struct rescuing *rescuing, size_t most)
+{
+    const struct restore_options *restore = &rescuing->restore;
+    const struct rescue_outcome *outcome = &rescuing->outcome;
+    for (size_t i = 0; i < rescuing->sources.count; i++) {
+        rescue_report_source(out, rescuing->sources.items[i], outcome);
+        buf_append_byte(out, '\n');
+    }
+    say_result(out, "Rescued", outcome);
+    rescue_report_losses(out, outcome, most);
+    if (restore->bump_revision > 0)
+        rescue_report_paragraph(out, "",
+                                "The revision was raised by %" PRIu64
+                                ", and all earlier ones count as compacted, so "
+                                "that clients read everything again.",
+                                restore->bump_revision);
+}
+
+static void say_next_steps(struct buf *out, const struct restore_options *restore)
+{
+    rescue_report_paragraph(out, "", "The whole account is in %s/" REPORT_NAME ".", restore->data_directory);
+    rescue_report_paragraph(
+        out, "",
+        "This is a new cluster of one member, %s at %s. Stop all former members, start this "
+        "one with its usual options and the following, then add the others with `etcdctl member add`:",
+        restore->name, restore->initial_advertise_peer_urls);
+    buf_append_string(out, "    --data-dir ");
+    shell_word_append(out, restore->data_directory);
+    if (restore->wal_directory[0] != 0) {
+        buf_append_string(out, " --wal-dir ");
+        shell_word_append(out, restore->wal_directory);
+    }
+    buf_append_byte(out, '\n');
+}
+
+/* The new member will run as the same user as the old one. */
+static struct error *finish_directory(const struct rescuing *rescuing, struct arena *arena)
+{
+    const struct restore_options *restore = &rescuing->restore;
+    const struct rescue_source *first = rescuing->sources.items[0];
+    const char *like = first->is_directory ? first->path : restore->data_directory;
+    struct buf report = {0};
+    buf_append_string(&report, REPORT_HEAD);
+    describe_rescue(&report, rescuing, SIZE_MAX);
+    struct error *error = replacement_write(arena_printf(arena, "%s/" REPORT_NAME, restore->data_directory),
+                                            REPLACEMENT_PRIVATE, buf_bytes(&report));
+    buf_deinit(&report);
+    if (error == NULL) error = etcdutl_give_to_owner(restore->data_directory, restore->data_directory);
+    if (error == NULL) error = etcdutl_give_to_owner(restore->data_directory, like);
+    if (error == NULL && restore->wal_directory[0] != 0)
+        error = etcdutl_give_to_owner(restore->wal_directory, restore->data_directory);
+    return error;
+}
+
+static struct error *show_rescue(struct shell *shell, const struct rescuing *rescuing)
+{
+    struct buf out = {0};
+    if (shell->style.format == OUTPUT_JSON)
+        return print_json(shell, json_pack("{s:i,s:o,s:I,s:o}", "version", JSON_VERSION, "output",
+                                           rescue_report_string(rescuing->restore.data_directory),
+                                           "bumpRevision", (json_int_t)rescuing->restore.bump_revision,
+                                           "rescue", rescue_report_outcome_json(&rescuing->outcome)));
+    describe_rescue(&out, rescuing, SHOWN);
+    say_next_steps(&out, &rescuing->restore);
+    return print_text(shell, &out);
+}
+
+static int run_rescue(struct shell *shell, const struct invocation *line)
+{
+    struct rescuing rescuing = {0};
+    int status = check_line(shell, line);
+    if (status == SHELL_OK) status = etcdutl_require(shell, line, (const char *const[]){"output", NULL});
+    if (status != SHELL_OK) return status;
+    if (flag_string(&line->flags, "output")[0] == 0) return etcdutl_misuse(shell, line, "--output is empty");
+    struct error *error = open_sources(&rescuing.sources, shell, line);
+    if (error == NULL) plan_member(&rescuing, shell->arena);
+    if (error == NULL) error = member_restore(&rescuing.restore);
+    if (error == NULL) error = finish_directory(&rescuing, shell->arena);
+    if (error == NULL) error = show_rescue(shell, &rescuing);
+    rescue_outcome_deinit(&rescuing.outcome);
+    close_sources(&rescuing.sources);
+    return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
+}
+
+const struct command etcdutl_rescue = {
+    .name = "rescue",
+    .usage = "<directory or snapshot>... --output <directory> [options]",
+    .summary = "Makes a new cluster from all that can be saved of damaged data (not in etcd)",
+    .description =
+        "It reads data directories, snapshots and folders of backups, and changes none of them. What "
+        "is lost or doubtful is listed, in full in " REPORT_NAME " of the new directory.",
+    .flags = rescue_flags,
+    .run = run_rescue,
+};

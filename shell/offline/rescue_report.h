@@ -1,0 +1,25 @@
+/* rescue_report: what doctor and rescue have found, as text for people and as JSON. Texts may hold any bytes of
+ * paths and names; keys are quoted. */
+#ifndef SHELL_OFFLINE_RESCUE_REPORT_H
+#define SHELL_OFFLINE_RESCUE_REPORT_H
+
+#include "rescue/rescue.h"
+
+#include <jansson.h>
+
+/* Who it is, and a line for each part. `outcome` is from this source alone; NULL: it has none. */
+void rescue_report_source(struct buf *out, const struct rescue_source *source,
+                          const struct rescue_outcome *outcome);
+/* What is lost or doubtful, with at most `most` losses, and as many keys of each kind. */
+void rescue_report_losses(struct buf *out, const struct rescue_outcome *outcome, size_t most);
+/* Appends a sentence or more, broken into lines that begin with `indent`. */
+void rescue_report_paragraph(struct buf *out, const char *indent, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* These return new references. */
+json_t *rescue_report_source_json(const struct rescue_source *source);
+json_t *rescue_report_outcome_json(const struct rescue_outcome *outcome);
+/* A string with U+FFFD for what is not UTF-8; null for NULL. */
+json_t *rescue_report_string(const char *text);
+
+#endif

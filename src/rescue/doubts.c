@@ -1,0 +1,151 @@
+#include "rescue/doubts.h"
+
+#include "base/buf.h"
+#include "base/list.h"
+#include "rescue/array.h"
+
+#include <stdlib.h>
+
+#define SETTLED RESCUE_DOUBTS
+
+struct doubts_key {
+    struct bytes key;
+    enum rescue_doubt doubt;
+    bool is_alive;
+    UT_hash_handle hh;
+};
+
+void doubts_deinit(struct doubts *doubts)
+{
+    HASH_CLEAR(hh, doubts->keys);
+}
+
+static struct doubts_key *find(const struct doubts *doubts, struct bytes key)
+{
+    struct doubts_key *found;
+    HASH_FIND(hh, doubts->keys, key.data, key.size, found);
+    return found;
+}
+
+void doubts_mark(struct doubts *doubts, struct bytes key, enum rescue_doubt doubt)
+{
+    if (key.size == 0) return;
+    struct doubts_key *marked = find(doubts, key);
+    if (marked == NULL) {
+        marked = arena_zalloc(doubts->outcome->arena, sizeof(*marked));
+        marked->key = arena_copy(doubts->outcome->arena, key);
+        HASH_ADD_KEYPTR(hh, doubts->keys, marked->key.data, marked->key.size, marked);
+    }
+    marked->doubt = doubt;
+}
+
+void doubts_settle(struct doubts *doubts, struct bytes key)
+{
+    doubts_mark(doubts, key, SETTLED);
+}
+
+bool doubts_is_untouched(const struct doubts *doubts, struct bytes key)
+{
+    return find(doubts, key) == NULL;
+}
+
+void doubts_add_loss(struct doubts *doubts, enum rescue_loss_kind kind, uint64_t first, uint64_t last)
+{
+    ARRAY_ADD(&doubts->outcome->losses, ((struct rescue_loss){kind, first, last}));
+}
+
+void doubts_note(struct doubts *doubts, const char *format, ...)
+{
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&text, format, arguments);
+    va_end(arguments);
+    const char *note = arena_string(doubts->outcome->arena, buf_bytes(&text));
+    ARRAY_ADD(&doubts->outcome->notes, note);
+    buf_deinit(&text);
+}
+
+/* ---- entries ---- */
+
+struct marking {
+    struct doubts *doubts;
+    enum rescue_doubt doubt;
+};
+
+static bool mark_row(void *context, const struct mvcc_row *row)
+{
+    const struct marking *marking = context;
+    doubts_mark(marking->doubts, row->key, marking->doubt);
+    return true;
+}
+
+/* Keys that a deletion has left, because it was refused or in the other branch. */
+static void mark_survivors(struct doubts *doubts, const struct mvcc_store *store, const struct write *write)
+{
+    struct buf scratch = {0};
+    struct mvcc_span span = mvcc_span_of(write->key, write->range_end, &scratch);
+    struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(store), span.from, false);
+    struct mvcc_entry entry;
+    for (int alive; (alive = mvcc_index_next(&cursor, INT64_MAX, &entry)) >= 0;) {
+        if (!span.open && bytes_compare(entry.key, span.to) >= 0) break;
+        if (alive == 1) doubts_mark(doubts, entry.key, RESCUE_KEY_REPLAYED);
+    }
+    buf_deinit(&scratch);
+}
+
+/* Its effect is the same on any state that accepts it. */
+static bool is_unconditional(const struct write *write)
+{
+    return write->condition == WRITE_ALWAYS && write->lease == 0;
+}
+
+struct error *doubts_follow_entry(struct doubts *doubts, struct mvcc_store *store, int64_t before,
+                                  const struct write *writes, size_t count, bool is_sure)
+{
+    bool settles = is_sure && !doubts->follows_gap;
+    for (size_t i = 0; i < count; i++) {
+        settles = settles && is_unconditional(&writes[i]);
+        if (writes[i].kind == WRITE_PUT) doubts_mark(doubts, writes[i].key, RESCUE_KEY_REPLAYED);
+        if (writes[i].kind == WRITE_DELETE) mark_survivors(doubts, store, &writes[i]);
+    }
+    struct marking marking = {doubts, settles ? SETTLED : RESCUE_KEY_REPLAYED};
+    return mvcc_scan(store, (struct mvcc_revision){before + 1, 0}, mvcc_revision(store), mark_row, &marking);
+}
+
+/* ---- the list ---- */
+
+static enum rescue_doubt doubt_about(const struct doubts *doubts, const struct mvcc_entry *entry)
+{
+    struct doubts_key *marked = find(doubts, entry->key);
+    if (marked != NULL) marked->is_alive = true;
+    if (marked != NULL && marked->doubt != SETTLED) return marked->doubt;
+    if (marked != NULL) return doubts->follows_gap ? RESCUE_KEY_OUTDATED : SETTLED;
+    if (doubts->follows_gap || entry->modified.main < doubts->outdated_before) return RESCUE_KEY_OUTDATED;
+    return doubts->is_unverified ? RESCUE_KEY_UNVERIFIED : SETTLED;
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    const struct rescue_key *first = a, *second = b;
+    if (first->doubt != second->doubt) return first->doubt < second->doubt ? -1 : 1;
+    return bytes_compare(first->key, second->key);
+}
+
+void doubts_list(struct doubts *doubts, const struct mvcc_store *store)
+{
+    struct rescue_outcome *outcome = doubts->outcome;
+    struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(store), BYTES_EMPTY, true);
+    struct mvcc_entry entry;
+    for (int alive; (alive = mvcc_index_next(&cursor, INT64_MAX, &entry)) >= 0;) {
+        enum rescue_doubt doubt = alive == 1 ? doubt_about(doubts, &entry) : SETTLED;
+        if (doubt == SETTLED) continue;
+        const struct rescue_key listed = {arena_copy(outcome->arena, entry.key), doubt};
+        ARRAY_ADD(&outcome->keys, listed);
+    }
+    for (const struct doubts_key *marked = doubts->keys; marked != NULL; marked = marked->hh.next)
+        if (!marked->is_alive && marked->doubt != SETTLED)
+            ARRAY_ADD(&outcome->keys, ((struct rescue_key){marked->key, RESCUE_KEY_MISSING}));
+    if (outcome->keys.count > 0)
+        qsort(outcome->keys.items, outcome->keys.count, sizeof(outcome->keys.items[0]), compare_keys);
+}

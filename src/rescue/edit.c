@@ -1,0 +1,197 @@
+#include "rescue/edit.h"
+
+#include "auth/store.h"
+#include "base/text.h"
+#include "base/wire.h"
+#include "node/replay.h"
+#include "raft/memory_storage.h"
+#include "wal/snap.h"
+
+#define ROOT BYTES_LITERAL("root")
+
+/* The fields of authpb.User. */
+enum { USER_NAME = 1, USER_PASSWORD = 2, USER_ROLES = 3, USER_OPTIONS = 4 };
+
+/* A member that is alone commits its whole log. Changes of members are left to the member, whose options decide
+ * about them. */
+static struct error *apply_entries(struct edit *edit, struct node *node)
+{
+    const struct raft_entries *entries = &edit->member.recovery.log->entries;
+    bool is_alone = cluster_member_count(node_cluster(node)) == 1;
+    for (size_t i = 0; i < entries->count; i++) {
+        const struct raft_entry *entry = &entries->items[i];
+        if (entry->index <= backend_consistent_index(edit->member.backend)) {
+            if (entry->index == backend_consistent_index(edit->member.backend)) /* etcd 3.4 stores no term */
+                backend_set_consistent(edit->member.backend, entry->index, entry->term);
+            continue;
+        }
+        if (entry->type != RAFT_ENTRY_NORMAL || (entry->index > edit->hard_state.commit && !is_alone)) break;
+        TRY(node_replay_entry(node, entry));
+        if (entry->index > edit->hard_state.commit) edit->hard_state.commit = entry->index;
+    }
+    return NULL;
+}
+
+static struct error *catch_up(struct edit *edit, const struct node_config *config)
+{
+    struct node *node;
+    edit->hard_state = edit->member.recovery.log->hard_state;
+    TRY(node_replay_new(config, edit->member.backend, &node));
+    struct error *error = apply_entries(edit, node);
+    if (error == NULL) edit->cluster = cluster_copy(node_cluster(node));
+    node_free(node);
+    return error;
+}
+
+struct error *edit_open(struct edit *edit, const struct member_options *options,
+                        const struct node_config *node)
+{
+    struct datadir directory;
+    bool has_log = false;
+    *edit = (struct edit){0};
+    datadir_init(&directory, options->data_directory, options->wal_directory);
+    struct error *error = wal_exists(options->fs, directory.wal, &has_log);
+    if (error == NULL && !has_log)
+        error = error_new(ERROR_INVALID,
+                          "there is no log in %s: is %s a data directory, and has its member a --wal-dir?",
+                          directory.wal, directory.root);
+    datadir_deinit(&directory);
+    if (error != NULL) return error;
+    TRY(member_open(options, &edit->member));
+    error = catch_up(edit, node);
+    return error == NULL ? NULL : edit_close(edit, error);
+}
+
+static struct error *save(struct edit *edit)
+{
+    edit->member.unsaved.hard_state = edit->hard_state;
+    return member_begin(&edit->member);
+}
+
+struct error *edit_close(struct edit *edit, struct error *error)
+{
+    if (error == NULL) error = save(edit);
+    cluster_free(edit->cluster);
+    struct error *second = member_close(&edit->member);
+    if (error == NULL) return second;
+    error_free(second);
+    return error;
+}
+
+/* ---- authentication ---- */
+
+/* The row is written directly, because the revision of the users must stay that of the other members. */
+struct error *edit_root_password(struct edit *edit, struct bytes hash)
+{
+    struct auth_store *auth;
+    TRY(auth_store_open(edit->member.backend, &log_discard, &auth));
+    const struct auth_user *root = auth_find_user(auth, ROOT);
+    struct error *error = NULL;
+    if (root == NULL && !auth_is_enabled(auth)) {
+        error = error_new(ERROR_INVALID, "there is no user root, and authentication is off");
+    } else {
+        struct buf row = {0};
+        wire_bytes_field(&row, USER_NAME, ROOT);
+        wire_bytes_field(&row, USER_PASSWORD, hash);
+        for (size_t i = 0; root != NULL && i < root->role_count; i++)
+            wire_bytes_field(&row, USER_ROLES, root->roles[i]);
+        if (root == NULL) wire_bytes_field(&row, USER_ROLES, ROOT); /* a rescue may have lost the user */
+        wire_bytes_field(&row, USER_OPTIONS, BYTES_EMPTY);
+        backend_put(edit->member.backend, BUCKET_AUTH_USERS, ROOT, buf_bytes(&row));
+        buf_deinit(&row);
+    }
+    auth_store_close(auth);
+    return error;
+}
+
+struct error *edit_disable_auth(struct edit *edit, bool *was_enabled)
+{
+    struct auth_store *auth;
+    size_t members = cluster_member_count(edit->cluster);
+    TRY(auth_store_open(edit->member.backend, &log_discard, &auth));
+    *was_enabled = auth_is_enabled(auth);
+    if (*was_enabled && members <= 1) auth_disable(auth);
+    auth_store_close(auth);
+    if (!*was_enabled || members <= 1) return NULL;
+    return error_new(
+        ERROR_INVALID,
+        "the cluster has %zu members, and their data would differ if one of them stopped checking "
+        "permissions. Run `etcdutl auth reset-password` here, start this member, and run `etcdctl "
+        "--user root auth disable` against it",
+        members);
+}
+
+/* ---- addresses ---- */
+
+static struct error *find_member(const struct cluster *cluster, const char *name, uint64_t *id)
+{
+    struct buf names = {0};
+    size_t matches = 0;
+    for (size_t i = 0; i < cluster_member_count(cluster); i++) {
+        const struct cluster_member *member = cluster_member_at(cluster, i);
+        buf_printf(&names, "%s%llx ", i > 0 ? ", " : "", (unsigned long long)member->id);
+        text_go_quote(&names, bytes_from_string(member->name));
+        if (strcmp(member->name, name) != 0) continue;
+        *id = member->id;
+        matches++;
+    }
+    bool is_id =
+        matches == 0 && text_parse_uint64(name, 16, id, NULL) && cluster_member(cluster, *id) != NULL;
+    struct error *error = matches == 1 || is_id
+                              ? NULL
+                              : error_new(ERROR_INVALID, "%s member is called %s; the members are %s",
+                                          matches == 0 ? "no" : "more than one", name, buf_string(&names));
+    buf_deinit(&names);
+    return error;
+}
+
+/* Members may swap their addresses, so this is checked only at the end. */
+static struct error *check_distinct(const struct cluster *cluster)
+{
+    for (size_t i = 0; i < cluster_member_count(cluster); i++) {
+        const struct cluster_urls *urls = &cluster_member_at(cluster, i)->peer_urls;
+        for (size_t k = 0; k < i; k++)
+            for (size_t u = 0; u < urls->count; u++)
+                if (cluster_urls_contain(&cluster_member_at(cluster, k)->peer_urls, urls->items[u]))
+                    return error_new(ERROR_INVALID, "two members would be at %s", urls->items[u]);
+    }
+    return NULL;
+}
+
+/* At its start a member takes the addresses from its snapshot and its log (member/membership.h). */
+static struct error *save_snapshot(struct edit *edit)
+{
+    struct member *member = &edit->member;
+    const struct snap_options options = {.fs = member->wal_options.fs, .logger = member->wal_options.logger};
+    const struct raft_memory_storage *log = member->recovery.log;
+    struct raft_snapshot snapshot = {.index = backend_consistent_index(member->backend)};
+    struct buf data = {0};
+    snapshot.term = snapshot.index == log->compacted_index ? log->compacted_term
+                                                           : backend_consistent_term(member->backend);
+    cluster_conf_state(edit->cluster, &snapshot.conf_state);
+    cluster_v2_snapshot_write(&data, edit->cluster);
+    snapshot.data = blob_from(buf_bytes(&data));
+    buf_deinit(&data);
+    struct error *error = snap_save(&options, member->directory.snap, &snapshot);
+    if (error == NULL)
+        error = wal_save_snapshot(member->wal, snapshot.index, snapshot.term, &snapshot.conf_state);
+    if (error == NULL) error = wal_sync(member->wal);
+    raft_snapshot_deinit(&snapshot);
+    return error;
+}
+
+struct error *edit_peer_urls(struct edit *edit, const struct cluster_initial *moved)
+{
+    for (size_t i = 0; i < moved->count; i++) {
+        struct cluster_change change = {.kind = CLUSTER_UPDATE};
+        TRY(find_member(edit->cluster, moved->items[i].name, &change.member.id));
+        change.member.name = mem_strdup("");
+        cluster_urls_copy(&change.member.peer_urls, &moved->items[i].peer_urls);
+        cluster_apply_change(edit->cluster, NULL, &change);
+        cluster_change_deinit(&change);
+    }
+    TRY(check_distinct(edit->cluster));
+    TRY(save(edit));
+    TRY(save_snapshot(edit));
+    return cluster_store(edit->cluster, edit->member.backend);
+}

@@ -1,0 +1,34 @@
+/* edit: changes to the data directory of a stopped member that its cluster cannot make, because nobody can log in
+ * or the members cannot reach each other.
+ *
+ * The directory is checked as at a start, and committed entries that the database lacks are applied first, so that
+ * none of them undoes the change. The changes pass no log, so each is one that leaves all members applying later
+ * entries alike.
+ */
+#ifndef RESCUE_EDIT_H
+#define RESCUE_EDIT_H
+
+#include "member/member.h"
+
+struct edit {
+    struct member member;
+    struct cluster *cluster;
+    struct raft_hard_state hard_state;
+};
+
+/* Of the options, the directories, `fs` and `logger` count. Changes nothing. Returns ERROR_LOCKED while the member
+ * runs. After an error there is nothing to close. */
+struct error *edit_open(struct edit *edit, const struct member_options *options,
+                        const struct node_config *node) __attribute__((warn_unused_result));
+/* Without an `error`, makes the changes durable. Returns `error`, or else its own. */
+struct error *edit_close(struct edit *edit, struct error *error) __attribute__((warn_unused_result));
+
+/* Gives root this bcrypt hash, on this member. Only the member that answers a login compares passwords. */
+struct error *edit_root_password(struct edit *edit, struct bytes hash) __attribute__((warn_unused_result));
+/* Refused if there are other members, which would go on refusing what this one accepts. */
+struct error *edit_disable_auth(struct edit *edit, bool *was_enabled) __attribute__((warn_unused_result));
+/* Gives members new peer addresses. They are named as in --initial-cluster, or by their ids. */
+struct error *edit_peer_urls(struct edit *edit, const struct cluster_initial *moved)
+    __attribute__((warn_unused_result));
+
+#endif

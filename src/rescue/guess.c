@@ -1,0 +1,246 @@
+/* The last resort for rows that are lost: the entries that made them are still in the log, but the state that they
+ * were applied to is gone. The rows around a hole tell which entries these are. Each key then gets what the last of
+ * them has asked for, as if every transaction had succeeded that may have. */
+#include "rescue/mend.h"
+
+#include "api/keys.h"
+#include "base/list.h"
+#include "rescue/array.h"
+
+#include <stdlib.h>
+
+enum {
+    NEIGHBOURS = 4,         /* rows that are compared with the log on each side of a hole */
+    VISITS_MAX = 200000000, /* of keys, for deletions of ranges and revocations */
+};
+
+struct key {
+    struct bytes key;
+    const struct state_row *newest; /* NULL: it has no row */
+    const struct write *guess;      /* takes the place of that row; NULL: none */
+    /* A deletion after this entry ends it, although there is no row to show that; 0: it is not watched. */
+    uint64_t watched_from;
+    UT_hash_handle hh;
+};
+
+/* The entries that may have made the rows of a hole. */
+struct stretch {
+    uint64_t first, last;
+    struct mvcc_revision before;
+    bool is_compacted;
+};
+
+struct guessing {
+    const struct mending *mending;
+    struct state *state;
+    bool is_located;
+    struct key *keys;
+    struct {
+        struct key **items;
+        size_t count;
+    } watched;
+    uint64_t visits;
+};
+
+static struct key *key_of(struct guessing *guessing, struct bytes name)
+{
+    struct key *key;
+    HASH_FIND(hh, guessing->keys, name.data, name.size, key);
+    if (key != NULL) return key;
+    key = arena_zalloc(guessing->mending->arena, sizeof(*key));
+    key->key = name;
+    HASH_ADD_KEYPTR(hh, guessing->keys, name.data, name.size, key);
+    return key;
+}
+
+static struct state_change newest_of(const struct key *key)
+{
+    return key->newest == NULL ? (struct state_change){.is_deletion = true} : state_row_change(key->newest);
+}
+
+static struct write_span span_of(const struct guessing *guessing, const struct state_row *row)
+{
+    const struct state_change change = state_row_change(row);
+    if (change.is_deletion) return (struct write_span){0};
+    return writes_find_put(guessing->mending->writes, change.key_value.key, change.key_value.value);
+}
+
+static void watch(struct guessing *guessing, struct key *key, uint64_t index)
+{
+    if (key->watched_from == 0) ARRAY_ADD(&guessing->watched, key);
+    key->watched_from = index + 1;
+}
+
+/* A borrowed row from before the compaction may be that of a key whose deletion has been removed. */
+static void read_keys(struct guessing *guessing)
+{
+    const struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY];
+    for (size_t i = 0; i < rows->count; i++) {
+        struct bytes name = state_row_change(&rows->items[i]).key_value.key;
+        if (name.size > 0) key_of(guessing, name)->newest = &rows->items[i];
+    }
+    for (struct key *key = guessing->keys; key != NULL; key = key->hh.next) {
+        if (key->newest->lender == 0) continue;
+        doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_GUESSED);
+        if (newest_of(key).revision.main <= guessing->state->compacted)
+            watch(guessing, key, span_of(guessing, key->newest).last);
+    }
+}
+
+/* *at is the position of a row before the hole, and becomes that of the first one after it. */
+static struct stretch find_stretch(const struct guessing *guessing, struct state_hole hole, size_t *at)
+{
+    const struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY];
+    struct stretch stretch = {.last = guessing->state->index,
+                              .before = hole.before,
+                              .is_compacted = hole.before.main <= guessing->state->compacted};
+    while (*at < rows->count &&
+           mvcc_revision_compare(state_row_change(&rows->items[*at]).revision, hole.after) <= 0)
+        ++*at;
+    for (size_t i = *at, puts = 0; i > 0 && puts < NEIGHBOURS; i--) {
+        struct write_span span = span_of(guessing, &rows->items[i - 1]);
+        puts += rows->items[i - 1].key_size == MVCC_REVISION_SIZE;
+        if (span.first > stretch.first) stretch.first = span.first;
+    }
+    while (*at < rows->count &&
+           mvcc_revision_compare(state_row_change(&rows->items[*at]).revision, hole.before) < 0)
+        ++*at;
+    for (size_t i = *at, found = 0, tried = 0; i < rows->count && found < NEIGHBOURS; i++) {
+        struct write_span span = span_of(guessing, &rows->items[i]);
+        found += span.last != 0;
+        if (span.last != 0 && span.last < stretch.last) stretch.last = span.last;
+        if (found == 0 && rows->items[i].key_size == MVCC_REVISION_SIZE && ++tried == NEIGHBOURS)
+            return (struct stretch){.first = 1}; /* the hole is older than the log */
+    }
+    return stretch;
+}
+
+/* Whether a lost row of this stretch could be the key's newest. */
+static bool may_be_lost(const struct key *key, const struct stretch *stretch)
+{
+    if (stretch == NULL) return false;
+    if (key->newest == NULL) return true;
+    if (stretch->is_compacted && key->newest->lender == 0) return false;
+    return mvcc_revision_compare(newest_of(key).revision, stretch->before) < 0;
+}
+
+static bool is_believed(const struct guessing *guessing, const struct write *write)
+{
+    struct key *guarded = NULL;
+    if (write->guard != 0)
+        HASH_FIND(hh, guessing->keys, write->guard_key.data, write->guard_key.size, guarded);
+    if (guarded != NULL && guarded->newest != NULL) {
+        const struct state_change newest = newest_of(guarded);
+        if (newest.revision.main > write->guard && span_of(guessing, guarded->newest).last < write->index &&
+            !newest.is_deletion)
+            return false;
+    }
+
+    return write->condition == WRITE_ALWAYS || (write->condition == WRITE_ON_SUCCESS && guessing->is_located);
+}
+
+static void take_put(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
+{
+    if (write->key.size == 0) return;
+    struct key *key = key_of(guessing, write->key);
+    const struct state_change newest = newest_of(key);
+    if (!newest.is_deletion && bytes_equal(newest.key_value.value, write->value)) {
+        key->guess = NULL;
+    } else if (may_be_lost(key, stretch) && is_believed(guessing, write)) {
+        key->guess = write;
+        watch(guessing, key, write->index - 1);
+    } else if (may_be_lost(key, stretch) && guessing->is_located) {
+        doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_OUTDATED);
+    }
+}
+
+static void end_key(struct guessing *guessing, struct key *key, const struct write *write,
+                    const struct stretch *stretch)
+{
+    if (write->kind == WRITE_DELETE && !key_in_range(key->key, write->key, write->range_end)) return;
+    if (write->kind == WRITE_REVOKE &&
+        write->lease != (key->guess != NULL ? key->guess->lease : newest_of(key).key_value.lease))
+        return;
+    bool is_watched = key->watched_from != 0 && write->index >= key->watched_from &&
+                      (key->guess != NULL || key->newest == NULL || key->newest->lender != 0);
+    if (is_believed(guessing, write) && (is_watched || may_be_lost(key, stretch))) key->guess = write;
+}
+
+static void take_end(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
+{
+    if (write->kind == WRITE_DELETE && write->range_end.size == 0) {
+        if (write->key.size > 0) end_key(guessing, key_of(guessing, write->key), write, stretch);
+    } else if (stretch != NULL && guessing->is_located) {
+        for (struct key *key = guessing->keys; key != NULL && guessing->visits++ < VISITS_MAX;
+             key = key->hh.next)
+            end_key(guessing, key, write, stretch);
+    } else {
+        for (size_t i = 0; i < guessing->watched.count && guessing->visits++ < VISITS_MAX; i++)
+            end_key(guessing, guessing->watched.items[i], write, NULL);
+    }
+}
+
+static void take_writes(struct guessing *guessing, const struct stretch *stretches, size_t count)
+{
+    const struct writes *writes = guessing->mending->writes;
+    size_t next = 0;
+    const struct stretch *last = NULL;
+    for (size_t i = 0; i < writes->count && writes->items[i].index <= guessing->state->index; i++) {
+        const struct write *write = &writes->items[i];
+        for (; next < count && stretches[next].first <= write->index; next++)
+            if (stretches[next].last >= write->index) last = &stretches[next];
+        const struct stretch *stretch = last != NULL && write->index <= last->last ? last : NULL;
+        if (!guessing->is_located && write->index < guessing->mending->unbroken_from) continue;
+        if (write->kind == WRITE_PUT) take_put(guessing, write, stretch);
+        if (write->kind == WRITE_DELETE || write->kind == WRITE_REVOKE) take_end(guessing, write, stretch);
+    }
+}
+
+/* The guesses become further changes of the newest revision. */
+static void add_rows(struct guessing *guessing)
+{
+    struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY], added = {0};
+    struct mvcc_revision next = {.main = guessing->state->revision};
+    if (rows->count > 0) next.sub = state_row_change(&rows->items[rows->count - 1]).revision.sub + 1;
+    for (const struct key *key = guessing->keys; key != NULL; key = key->hh.next) {
+        const struct state_change newest = newest_of(key);
+        const struct write *write = key->guess;
+        if (write == NULL || (write->kind != WRITE_PUT && newest.is_deletion)) continue;
+        struct state_change change = {next, write->kind != WRITE_PUT, {.key = key->key}};
+        if (!change.is_deletion)
+            change.key_value = (struct mvcc_key_value){
+                .key = key->key,
+                .created = newest.is_deletion ? next.main : newest.key_value.created,
+                .modified = next.main,
+                .version = newest.key_value.version + 1,
+                .value = write->value,
+                .lease = write->lease,
+            };
+        const struct state_row row = state_row_of(&change, UINT8_MAX, guessing->mending->arena);
+        ARRAY_ADD(&added, row);
+        doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_GUESSED);
+        next.sub++;
+    }
+    for (size_t i = 0; i < added.count; i++) ARRAY_ADD(rows, added.items[i]);
+    free(added.items);
+}
+
+void mend_guess(const struct mending *mending, const struct state_holes *holes, bool is_located,
+                struct state *mended)
+{
+    struct guessing guessing = {.mending = mending, .state = mended, .is_located = is_located};
+    struct stretch *stretches = arena_alloc(mending->arena, (holes->count + 1) * sizeof(*stretches));
+    size_t at = 0;
+    read_keys(&guessing);
+    for (size_t i = 0; i < holes->count; i++) {
+        const struct state_hole hole = holes->items[i];
+        stretches[i] = find_stretch(&guessing, hole, &at);
+        bool is_logged = stretches[i].first > 0 && stretches[i].first <= stretches[i].last;
+        if (is_located && !is_logged && hole.before.main > mended->compacted)
+            mending->doubts->outdated_before = hole.before.main;
+    }
+    take_writes(&guessing, stretches, holes->count);
+    add_rows(&guessing);
+    HASH_CLEAR(hh, guessing.keys);
+    free(guessing.watched.items);
+}

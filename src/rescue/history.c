@@ -1,0 +1,261 @@
+#include "rescue/history.h"
+
+#include "base/wire.h"
+#include "cluster/cluster.h"
+#include "rescue/array.h"
+#include "wal/names.h"
+#include "wal/wal_salvage.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+size_t history_position(const struct history *history, uint64_t index)
+{
+    size_t low = 0, high = history->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (history->items[middle].index < index)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+const struct history_entry *history_find(const struct history *history, uint64_t index)
+{
+    size_t at = history_position(history, index);
+    return at < history->count && history->items[at].index == index ? &history->items[at] : NULL;
+}
+
+uint64_t history_last_index(const struct history *history)
+{
+    return history->count == 0 ? 0 : history->items[history->count - 1].index;
+}
+
+uint64_t history_last_term(const struct history *history)
+{
+    return history->count == 0 ? 0 : history->items[history->count - 1].term;
+}
+
+uint64_t history_reach(const struct history *history, uint64_t index)
+{
+    for (size_t at = history_position(history, index + 1); at < history->count; at++, index++)
+        if (history->items[at].index != index + 1 || !history->items[at].is_sure) break;
+    return index;
+}
+
+uint64_t history_reach_back(const struct history *history, uint64_t index)
+{
+    for (size_t at = history_position(history, index + 1); at > 0 && history->items[at - 1].index == index;
+         at--)
+        index--;
+    return index + 1;
+}
+
+struct raft_entry history_raft_entry(const struct history_entry *entry)
+{
+    return (struct raft_entry){.type = entry->type,
+                               .term = entry->term,
+                               .index = entry->index,
+                               .data = entry->data.size == 0 ? NULL : blob_from(entry->data)};
+}
+
+/* ---- reading a log ---- */
+
+struct reading {
+    struct history_log *log;
+    struct arena *arena;
+    const char *name; /* of the segment */
+    /* Records were lost since the last entry, when the commit index was `commit_at_fault`. */
+    bool follows_fault;
+    uint64_t commit_at_fault;
+    uint64_t snapshot_index; /* of the last record of a snapshot */
+    bool is_received;        /* that snapshot replaces the entries before it, once the log goes on from it */
+};
+
+static void note_fault(struct reading *reading, const char *fault)
+{
+    if (reading->log->fault == NULL) reading->log->fault = fault;
+    if (!reading->follows_fault) reading->commit_at_fault = reading->log->history.commit;
+    reading->follows_fault = true;
+    reading->log->has_sound_end = false;
+}
+
+static void on_fault(void *context, uint64_t offset)
+{
+    struct reading *reading = context;
+    note_fault(reading,
+               arena_printf(reading->arena, "%s is damaged at position %" PRIu64, reading->name, offset));
+}
+
+static void drop_replaced_by_snapshot(struct reading *reading)
+{
+    struct history *history = &reading->log->history;
+    if (reading->is_received) history->count = history_position(history, history->commit + 1);
+    reading->is_received = false;
+}
+
+/* Lost records may have replaced entries that were not committed. Those of the same term as the entry after the
+ * loss are safe, because a leader never replaces its own. */
+static void doubt_uncommitted(struct history *history, uint64_t commit, uint64_t term)
+{
+    for (size_t at = history_position(history, commit + 1); at < history->count; at++)
+        if (history->items[at].term != term) history->items[at].is_sure = false;
+}
+
+static void take_entry(struct reading *reading, const struct wal_salvaged *record)
+{
+    struct history *history = &reading->log->history;
+    /* A committed entry is never replaced, so such a record is from an older copy, or part of a value. */
+    const struct history_entry *known = history_find(history, record->index);
+    if (record->index == 0 || (reading->follows_fault && known != NULL && record->index <= history->commit))
+        return;
+    if (record->index == reading->snapshot_index + 1) drop_replaced_by_snapshot(reading);
+    history->count = history_position(history, record->index);
+    if (reading->follows_fault) doubt_uncommitted(history, reading->commit_at_fault, record->term);
+    reading->follows_fault = false;
+    reading->log->has_sound_end = true;
+    ARRAY_ADD(history, ((struct history_entry){.index = record->index,
+                                               .term = record->term,
+                                               .type = record->entry_type,
+                                               .is_sure = record->is_checked,
+                                               .data = record->data}));
+}
+
+/* Only a restore writes a vote or a snapshot in the founders' term. */
+static void take_state(struct reading *reading, const struct wal_salvaged *record)
+{
+    struct history *history = &reading->log->history;
+    if (record->term == CLUSTER_FIRST_TERM && record->vote != 0) history->restored_index = record->index;
+    if (record->index >= reading->snapshot_index) drop_replaced_by_snapshot(reading);
+    if (record->index > history->commit) history->commit = record->index;
+}
+
+static void take_snapshot(struct reading *reading, const struct wal_salvaged *record)
+{
+    struct history *history = &reading->log->history;
+    const struct history_entry *known = history_find(history, record->index);
+    if (record->term == CLUSTER_FIRST_TERM) history->restored_index = record->index;
+    reading->snapshot_index = record->index;
+    reading->is_received = record->index > history->commit && (known == NULL || known->term != record->term);
+}
+
+static void take_metadata(struct history_log *log, struct bytes data)
+{
+    struct wire_reader reader = wire_reader_of(data);
+    struct wire_field field;
+    while (wire_next(&reader, &field)) {
+        if (field.number == 1) log->member_id = field.value;
+        if (field.number == 2) log->cluster_id = field.value;
+    }
+}
+
+static void on_record(void *context, const struct wal_salvaged *record)
+{
+    struct reading *reading = context;
+    struct history *history = &reading->log->history;
+    if (record->type == WAL_ENTRY) take_entry(reading, record);
+    if (record->type == WAL_STATE) take_state(reading, record);
+    if (record->type == WAL_SNAPSHOT) take_snapshot(reading, record);
+    if (record->type == WAL_METADATA && (record->is_checked || reading->log->member_id == 0))
+        take_metadata(reading->log, record->data);
+    if (reading->snapshot_index <= history->commit) history->snapshot_index = reading->snapshot_index;
+}
+
+static struct error *read_segment(struct reading *reading, struct fs *fs, const char *path, bool *has_room)
+{
+    struct fs_content content;
+    TRY(fs_content_open(fs, path, false, &content));
+    ARRAY_ADD(&reading->log->segments, content);
+    *has_room = wal_salvage(content.bytes, &(const struct wal_salvage_visitor){on_record, on_fault, reading});
+    return NULL;
+}
+
+static struct error *read_segments(struct reading *reading, struct fs *fs, const char *directory,
+                                   char *const *names, size_t count)
+{
+    struct history_log *log = reading->log;
+    uint64_t expected = 0;
+    bool has_room = false;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t sequence, index;
+        if (!names_parse_pair(names[i], ".wal", &sequence, &index)) continue;
+        uint64_t last = history_last_index(&log->history);
+        if (log->has_segments && sequence != expected)
+            note_fault(reading, arena_printf(reading->arena, "the segment before %s is missing", names[i]));
+        else if (log->has_segments && index > last + 1 && index > reading->snapshot_index + 1)
+            note_fault(reading, arena_printf(reading->arena, "%s ends too early", reading->name));
+        log->has_segments = true;
+        expected = sequence + 1;
+        reading->name = names[i];
+        TRY(read_segment(reading, fs, arena_printf(reading->arena, "%s/%s", directory, names[i]), &has_room));
+    }
+    if (!has_room || log->history.commit > history_last_index(&log->history)) log->has_sound_end = false;
+    return NULL;
+}
+
+struct error *history_log_read(struct fs *fs, const char *directory, struct arena *arena,
+                               struct history_log *log)
+{
+    char **names = NULL;
+    size_t count = 0;
+    bool exists = false;
+    *log = (struct history_log){0};
+    TRY(fs_exists(fs, directory, &exists));
+    if (!exists) return NULL;
+    TRY(fs_list(fs, directory, &names, &count));
+    struct error *error =
+        read_segments(&(struct reading){.log = log, .arena = arena}, fs, directory, names, count);
+    fs_names_free(names, count);
+    return error;
+}
+
+void history_log_deinit(struct history_log *log)
+{
+    for (size_t i = 0; i < log->segments.count; i++) fs_content_close(&log->segments.items[i]);
+    free(log->segments.items);
+    free(log->history.items);
+    *log = (struct history_log){0};
+}
+
+/* ---- merging ---- */
+
+static bool have_parted(const struct history *history, const struct history *other)
+{
+    for (size_t i = 0; i < other->count && other->items[i].index <= other->commit; i++) {
+        const struct history_entry *own = history_find(history, other->items[i].index);
+        if (own != NULL && own->is_sure && other->items[i].is_sure && own->term != other->items[i].term)
+            return true;
+    }
+    return false;
+}
+
+/* Another member's entry is the right one if it is committed, or has the term of the next own one. */
+bool history_merge(struct history *history, const struct history *other)
+{
+    if (have_parted(history, other)) return false;
+    struct history merged = *history;
+    size_t own = 0;
+    merged.items = NULL;
+    merged.count = 0;
+    for (size_t i = 0; i < other->count; i++) {
+        const struct history_entry *lent = &other->items[i];
+        for (; own < history->count && history->items[own].index < lent->index; own++)
+            ARRAY_ADD(&merged, history->items[own]);
+        const struct history_entry *next = own < history->count ? &history->items[own] : NULL;
+        bool is_there = next != NULL && next->index == lent->index;
+        bool is_right =
+            history->count == 0 || lent->index <= other->commit || (next != NULL && next->term == lent->term);
+        if (!is_right || (is_there && (next->is_sure || !lent->is_sure))) continue;
+        ARRAY_ADD(&merged, *lent);
+        own += is_there;
+    }
+    for (; own < history->count; own++) ARRAY_ADD(&merged, history->items[own]);
+    if (other->commit > merged.commit) merged.commit = other->commit;
+    if (other->snapshot_index > merged.snapshot_index) merged.snapshot_index = other->snapshot_index;
+    if (merged.restored_index == 0) merged.restored_index = other->restored_index;
+    free(history->items);
+    *history = merged;
+    return true;
+}

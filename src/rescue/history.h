@@ -1,0 +1,64 @@
+/* history: the entries of a log, or of several members' logs, with gaps where they are lost. Private to
+ * src/rescue. */
+#ifndef RESCUE_HISTORY_H
+#define RESCUE_HISTORY_H
+
+#include "base/arena.h"
+#include "fs/content.h"
+#include "raft/raft.h"
+
+struct history_entry {
+    uint64_t index, term;
+    enum raft_entry_type type;
+    /* False if its checksum could not be checked, or if records that are lost may have replaced it. */
+    bool is_sure;
+    struct bytes data;
+};
+
+/* Zero-initialised means empty. */
+struct history {
+    struct history_entry *items; /* by index */
+    size_t count;
+    uint64_t commit;         /* the highest index that is known as committed */
+    uint64_t snapshot_index; /* of the newest committed snapshot */
+    /* Not 0: its cluster began with a restored database, which counts as the state at this index. */
+    uint64_t restored_index;
+};
+
+struct history_log {
+    struct history history;
+    uint64_t member_id, cluster_id; /* 0: unknown */
+    const char *fault;              /* the first, or NULL */
+    bool has_segments;
+    bool has_sound_end; /* nothing shows that it once went on */
+    struct {
+        struct fs_content *items;
+        size_t count;
+    } segments; /* the entries point into them */
+};
+
+/* The folder need not exist. Texts are put into the arena. Call history_log_deinit after an error, too. */
+struct error *history_log_read(struct fs *fs, const char *directory, struct arena *arena,
+                               struct history_log *log) __attribute__((warn_unused_result));
+void history_log_deinit(struct history_log *log);
+
+/* Adds what `other`, from another member of the cluster, has and `history` lacks. An empty history becomes a
+ * copy, so begin with the one that is furthest. Returns false, and adds nothing, if the two have committed
+ * different entries. */
+bool history_merge(struct history *history, const struct history *other);
+
+/* The position of the first entry from `index` on; `count` if there is none. */
+size_t history_position(const struct history *history, uint64_t index);
+/* NULL if it is missing. */
+const struct history_entry *history_find(const struct history *history, uint64_t index);
+/* These are 0 if there are no entries. */
+uint64_t history_last_index(const struct history *history);
+uint64_t history_last_term(const struct history *history);
+/* How far sure entries lead on from the state at `index`, without a gap. */
+uint64_t history_reach(const struct history *history, uint64_t index);
+/* The first of the entries that lead to `index` without a gap; index + 1 if that one is missing. */
+uint64_t history_reach_back(const struct history *history, uint64_t index);
+/* With a reference to a copy of the data, which the caller drops. */
+struct raft_entry history_raft_entry(const struct history_entry *entry);
+
+#endif

@@ -1,0 +1,22 @@
+/* repair: a member replaces its damaged, outdated or missing database by one that it rebuilds (rescue.h).
+ *
+ * That is safe if its log is sound, so that it forgets no vote and no entry, and if the result is exact. The old
+ * file is kept as "db.damaged". A crash leaves the old database, none, or the new one; the next start goes on.
+ */
+#ifndef RESCUE_REPAIR_H
+#define RESCUE_REPAIR_H
+
+#include "member/member.h"
+
+/* For a member that is not open. *is_repaired stays false, and nothing changes, if the database is not what is
+ * wrong or if there is no safe way. `node` is the configuration that it will run with. */
+struct error *rescue_repair(const struct member_options *options, const struct node_config *node,
+                            uint64_t map_size, bool *is_repaired) __attribute__((warn_unused_result));
+
+/* Whether a start may have failed with this error because of damaged or missing files. */
+bool rescue_may_help(const struct error *error);
+/* Adds to such an error the command that finds the way out. */
+struct error *rescue_advise(const struct member_options *options, struct error *error)
+    __attribute__((returns_nonnull, warn_unused_result));
+
+#endif

@@ -1,0 +1,279 @@
+#include "rescue/replay.h"
+
+#include "api/message.h"
+#include "auth/store.h"
+#include "base/list.h"
+#include "lease/lessor.h"
+#include "node/replay.h"
+#include "rescue/array.h"
+
+#include "raft_internal.pb-c.h"
+
+#include <stdlib.h>
+
+enum {
+    BATCH_BYTES = 32 << 20,
+    COMPACTION_ROWS = 10000,
+    LOST_LEASE_TTL = 3600, /* seconds */
+};
+
+struct backend_options replay_backend_options(const struct rescue_options *options)
+{
+    return (struct backend_options){.initial_map_size = options->map_size, .no_sync = true};
+}
+
+/* ---- leases, users and alarms ---- */
+
+struct row_keys {
+    struct bytes *items;
+    size_t count;
+    struct arena *arena;
+};
+
+static bool collect_key(void *context, struct bytes key, struct bytes value)
+{
+    struct row_keys *keys = context;
+    const struct bytes copy = arena_copy(keys->arena, key);
+    (void)value;
+    ARRAY_ADD(keys, copy);
+    return true;
+}
+
+/* *count may be NULL. */
+static struct error *empty_bucket(struct backend *backend, enum backend_bucket bucket, size_t *count)
+{
+    struct row_keys keys = {.arena = arena_new()};
+    struct error *error = backend_scan(backend, bucket, BYTES_EMPTY, BYTES_EMPTY, collect_key, &keys);
+    for (size_t i = 0; i < keys.count; i++) backend_delete(backend, bucket, keys.items[i]);
+    if (count != NULL) *count = keys.count;
+    free(keys.items);
+    arena_free(keys.arena);
+    return error;
+}
+
+static struct error *drop_unreadable_users(struct backend *backend, struct doubts *doubts)
+{
+    struct auth_store *auth = NULL;
+    struct error *error = auth_store_open(backend, &log_discard, &auth);
+    if (error == NULL) {
+        auth_store_close(auth);
+        return NULL;
+    }
+    if (doubts != NULL)
+        doubts_note(doubts, "Users and roles are lost (%s), and authentication is OFF.", error->text);
+    error_free(error);
+    TRY(empty_bucket(backend, BUCKET_AUTH, NULL));
+    TRY(empty_bucket(backend, BUCKET_AUTH_USERS, NULL));
+    return empty_bucket(backend, BUCKET_AUTH_ROLES, NULL);
+}
+
+struct lease_ids {
+    int64_t *items;
+    size_t count;
+};
+
+/* Adds to *granted the number of those that did not exist. Leases that cannot be read count as lost. */
+static struct error *grant_leases(struct backend *backend, const struct lease_ids *ids, size_t *granted)
+{
+    const struct lessor_options options = {.min_ttl = 1};
+    struct lessor *lessor = NULL;
+    struct error *error = lessor_open(backend, &options, &lessor);
+    if (error != NULL) {
+        error_free(error);
+        TRY(empty_bucket(backend, BUCKET_LEASE, NULL));
+        TRY(lessor_open(backend, &options, &lessor));
+    }
+    for (size_t i = 0; i < ids->count; i++)
+        *granted += lessor_grant(lessor, ids->items[i], LOST_LEASE_TTL, 0, NULL) == API_OK;
+    lessor_close(lessor);
+    return NULL;
+}
+
+struct seen_lease {
+    int64_t id;
+    UT_hash_handle hh;
+};
+
+/* The leases that entries after `index` use without having granted or revoked them. */
+static void find_used_leases(const struct writes *writes, uint64_t index, struct lease_ids *ids)
+{
+    struct arena *arena = arena_new();
+    struct seen_lease *leases = NULL, *seen;
+    for (size_t i = 0; i < writes->count; i++) {
+        const struct write *write = &writes->items[i];
+        if (write->lease == 0 || (write->index <= index && write->kind != WRITE_REVOKE)) continue;
+        HASH_FIND(hh, leases, &write->lease, sizeof(write->lease), seen);
+        if (seen != NULL) continue;
+        seen = arena_zalloc(arena, sizeof(*seen));
+        seen->id = write->lease;
+        HASH_ADD(hh, leases, id, sizeof(seen->id), seen);
+        if (write->index > index && write->kind != WRITE_GRANT) ARRAY_ADD(ids, write->lease);
+    }
+    HASH_CLEAR(hh, leases);
+    arena_free(arena);
+}
+
+/* Without their leases, these keys would never expire. */
+static struct error *find_attached_leases(struct mvcc_store *store, struct lease_ids *ids)
+{
+    const struct mvcc_leases *leases = mvcc_leases(store);
+    struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(store), BYTES_EMPTY, true);
+    struct mvcc_entry entry;
+    for (int alive; (alive = mvcc_index_next(&cursor, INT64_MAX, &entry)) >= 0;) {
+        struct mvcc_key_value key_value;
+        struct bytes row;
+        if (alive == 0) continue;
+        TRY(mvcc_read(store, entry.modified, &row));
+        if (mvcc_key_value_parse(row, &key_value) && key_value.lease != 0 &&
+            !leases->exists(leases->context, key_value.lease))
+            ARRAY_ADD(ids, key_value.lease);
+    }
+    return NULL;
+}
+
+/* ---- entries ---- */
+
+struct run {
+    struct replay *replay;
+    struct backend *backend;
+    struct node *node;
+    size_t next_write;
+    size_t granted;
+};
+
+static struct error *keep_up(struct run *run)
+{
+    struct mvcc_store *store = node_store(run->node);
+    int64_t finished = 0;
+    if (run->replay->is_read_only) return NULL;
+    for (;;) {
+        if (backend_pending_bytes(run->backend) >= BATCH_BYTES) TRY(backend_commit_active(run->backend));
+        if (run->replay->keeps_rows || !mvcc_compact_pending(store)) return NULL;
+        TRY(mvcc_compact_step(store, COMPACTION_ROWS, &finished));
+    }
+}
+
+/* Returns the number of the entry's writes, which begin at run->next_write. */
+static size_t find_writes(struct run *run, uint64_t index)
+{
+    const struct writes *writes = run->replay->writes;
+    size_t count = 0;
+    while (run->next_write < writes->count && writes->items[run->next_write].index < index) run->next_write++;
+    while (run->next_write + count < writes->count && writes->items[run->next_write + count].index == index)
+        count++;
+    return count;
+}
+
+/* After a loss, keys no longer have the revisions that clients had read, and nearly every update by Kubernetes would
+ * fail. So a guard counts as met unless something shows that it was not. */
+static bool should_waive_guard(const struct run *run, const struct write *write)
+{
+    struct mvcc_entry entry;
+    if (write->guard == 0 || write->condition != WRITE_ON_SUCCESS) return false;
+    return !mvcc_find(node_store(run->node), write->guard_key, INT64_MAX, &entry) ||
+           entry.modified.main < write->guard || !doubts_is_untouched(run->replay->doubts, write->guard_key);
+}
+
+static void waive_guard(struct raft_entry *entry)
+{
+    struct arena *arena = arena_new();
+    struct buf data = {0};
+    Etcdserverpb__InternalRaftRequest *request =
+        (void *)message_unpack(&etcdserverpb__internal_raft_request__descriptor, blob_bytes(entry->data),
+                               arena, NULL);
+    if (request != NULL && request->txn != NULL && request->txn->n_compare == 1) {
+        request->txn->n_compare = 0;
+        message_pack(&data, &request->base);
+        blob_unref(entry->data);
+        entry->data = blob_from(buf_bytes(&data));
+    }
+    buf_deinit(&data);
+    arena_free(arena);
+}
+
+static struct error *apply(struct run *run, const struct history_entry *entry)
+{
+    struct replay *replay = run->replay;
+    struct raft_entry copy = history_raft_entry(entry);
+    int64_t before = mvcc_revision(node_store(run->node));
+    size_t count = replay->doubts == NULL ? 0 : find_writes(run, entry->index);
+    const struct write *writes = count == 0 ? NULL : &replay->writes->items[run->next_write];
+    if (entry->index > replay->index + 1 && replay->doubts != NULL) {
+        doubts_add_loss(replay->doubts, RESCUE_LOST_ENTRIES, replay->index + 1, entry->index - 1);
+        replay->doubts->follows_gap = true;
+    }
+    if (count > 0 && should_waive_guard(run, writes)) waive_guard(&copy);
+    struct error *error = node_replay_entry(run->node, &copy);
+    blob_unref(copy.data);
+    if (error != NULL && entry->is_sure) return error;
+    error_free(error);
+    if (count > 0)
+        TRY(doubts_follow_entry(replay->doubts, node_store(run->node), before, writes, count,
+                                entry->is_sure));
+    replay->index = entry->index;
+    replay->applied++;
+    if (entry->index == replay->noted_index) replay->noted_revision = mvcc_revision(node_store(run->node));
+    return keep_up(run);
+}
+
+static struct error *apply_all(struct run *run, struct lease_ids *attached)
+{
+    struct replay *replay = run->replay;
+    const struct history *history = replay->history;
+    struct mvcc_store *store = node_store(run->node);
+    for (size_t at = history_position(history, replay->index + 1);
+         at < history->count && history->items[at].index <= replay->until; at++)
+        TRY(apply(run, &history->items[at]));
+    replay->revision = mvcc_revision(store);
+    replay->key_count =
+        mvcc_index_count(mvcc_index(store), &(const struct mvcc_span){BYTES_LITERAL("\0"), .open = true},
+                         INT64_MAX);
+    if (replay->doubts == NULL) return NULL;
+    doubts_list(replay->doubts, store);
+    return find_attached_leases(store, attached);
+}
+
+static struct error *prepare(struct run *run)
+{
+    struct lease_ids used = {0};
+    TRY(drop_unreadable_users(run->backend, run->replay->doubts));
+    find_used_leases(run->replay->writes, run->replay->index, &used);
+    struct error *error = grant_leases(run->backend, &used, &run->granted);
+    free(used.items);
+    return error;
+}
+
+static struct error *run_on(struct run *run)
+{
+    struct replay *replay = run->replay;
+    struct lease_ids attached = {0};
+    replay->index = backend_consistent_index(run->backend);
+    if (replay->writes != NULL) TRY(prepare(run));
+    TRY(node_replay_new(&replay->options->node, run->backend, &run->node));
+    struct error *error = apply_all(run, &attached);
+    node_free(run->node);
+    if (error == NULL && attached.count > 0) error = grant_leases(run->backend, &attached, &run->granted);
+    free(attached.items);
+    if (replay->doubts != NULL && run->granted > 0)
+        doubts_note(replay->doubts, "%zu lost leases were granted again, with a time to live of %d s.",
+                    run->granted, LOST_LEASE_TTL);
+    return error != NULL || replay->is_read_only ? error : backend_commit_active(run->backend);
+}
+
+struct error *replay_run(struct replay *replay)
+{
+    struct backend_options options = replay_backend_options(replay->options);
+    struct run run = {.replay = replay};
+    options.read_only = replay->is_read_only;
+    TRY(backend_open(replay->options->fs, replay->path, &options, &run.backend));
+    return state_close_backend(run.backend, run_on(&run));
+}
+
+struct error *replay_drop_alarms(const struct rescue_options *options, const char *path, size_t *count)
+{
+    struct backend_options opening = replay_backend_options(options);
+    struct backend *backend;
+    TRY(backend_open(options->fs, path, &opening, &backend));
+    struct error *error = empty_bucket(backend, BUCKET_ALARM, count);
+    return state_close_backend(backend, error == NULL ? backend_commit_active(backend) : error);
+}

@@ -1,0 +1,36 @@
+/* replay: applies a stretch of a history to a database file, with a node (node/replay.h). Private to src/rescue. */
+#ifndef RESCUE_REPLAY_H
+#define RESCUE_REPLAY_H
+
+#include "rescue/doubts.h"
+
+struct replay {
+    const struct rescue_options *options;
+    const struct history *history;
+    const char *path;
+    bool is_read_only; /* the file stays as it is */
+    uint64_t until;    /* the entries after the database's index are applied up to this one */
+    /* Not NULL: the database is not exact. Leases that these writes rely on are granted first. */
+    const struct writes *writes;
+    /* Not NULL: entries may be missing. They are added to the doubts, and so are the keys that later ones write.
+     * At the end the outcome gets its list of keys. Requires `writes`. */
+    struct doubts *doubts;
+    bool keeps_rows;      /* compactions remove nothing */
+    uint64_t noted_index; /* see noted_revision */
+
+    /* Results */
+    uint64_t index, applied, key_count;
+    int64_t revision;
+    int64_t noted_revision; /* the revision after the entry noted_index */
+};
+
+struct error *replay_run(struct replay *replay) __attribute__((warn_unused_result));
+
+/* They would make the new cluster refuse writes. */
+struct error *replay_drop_alarms(const struct rescue_options *options, const char *path, size_t *count)
+    __attribute__((warn_unused_result));
+
+/* How src/rescue opens the databases that it builds. They are synced once, at the end. */
+struct backend_options replay_backend_options(const struct rescue_options *options);
+
+#endif

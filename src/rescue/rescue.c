@@ -1,0 +1,445 @@
+#include "rescue/rescue.h"
+
+#include "base/duration.h"
+#include "config.h"
+#include "rescue/array.h"
+#include "rescue/mend.h"
+#include "rescue/replay.h"
+#include "rescue/selection.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* A replay that differs from a damaged state in more rows has gone another way. */
+enum { DIFFERENCES_OF_DAMAGE = 8 };
+
+static const struct state empty_state = {.proof = STATE_PROVEN, .revision = 1};
+
+struct rebuild {
+    const struct rescue_options *options;
+    const char *path;
+    struct rescue_outcome *outcome;
+    struct arena *arena;
+    struct doubts doubts;
+    struct selection selection;
+    const struct state *newest; /* NULL: there is no state */
+    uint64_t until;             /* the last entry that may be applied */
+    /* Replays that lend their rows. Their files have no names any more. */
+    struct state_file reference, rewound;
+};
+
+struct node_config rescue_node_config(void)
+{
+    return (struct node_config){
+        .tick = 100 * MILLISECOND,
+        .election_ticks = 10,
+        .snapshot_count = 1,
+        .limits = node_limits_default(),
+        .version = ETCD_VERSION,
+        .latest_version = ETCD_LATER_VERSION,
+        .max_learners = CLUSTER_MEMBERS_MAX,
+        .pass_over_v2_keys = true,
+        .logger = &log_discard,
+    };
+}
+
+static struct replay replay_of(struct rebuild *rebuild, uint64_t until)
+{
+    return (struct replay){.options = rebuild->options,
+                           .history = &rebuild->selection.history,
+                           .path = rebuild->path,
+                           .until = until < rebuild->until ? until : rebuild->until};
+}
+
+static struct error *write_state(const struct rebuild *rebuild, const struct state *state)
+{
+    const struct backend_options options = replay_backend_options(rebuild->options);
+    return state_write(state, rebuild->options->fs, rebuild->path, &options);
+}
+
+static void take_results(struct rescue_outcome *outcome, const struct replay *replay)
+{
+    outcome->index = replay->index;
+    outcome->revision = replay->revision;
+    outcome->key_count = replay->key_count;
+    outcome->replayed += replay->applied;
+}
+
+static uint64_t reach_of(const struct rebuild *rebuild, const struct state *state)
+{
+    return history_reach(&rebuild->selection.history, state->index);
+}
+
+/* ---- the exact way ---- */
+
+/* Of those from which the log leads furthest, one that has a proof, and then the one with the least to apply. A
+ * state of another source counts only if it leads further. */
+static const struct state *choose_base(const struct rebuild *rebuild, const bool *is_rejected)
+{
+    const struct selection *selection = &rebuild->selection;
+    const struct state *best = NULL;
+    uint64_t best_reach = 0;
+    int best_rank = 0;
+    for (size_t i = 0; i <= selection->states.count; i++) {
+        bool is_empty = i == selection->states.count;
+        const struct state *state = is_empty ? &empty_state : &selection->states.items[i];
+        uint64_t reach = reach_of(rebuild, state);
+        if (is_rejected[i] || !state_is_whole(state)) continue;
+        if (is_empty && (!selection->begins_empty || reach == 0)) continue;
+        int rank = 2 * (state->proof == STATE_PROVEN) + (is_empty || i < selection->own_states);
+        bool is_better = reach != best_reach ? reach > best_reach
+                         : rank != best_rank ? rank > best_rank
+                                             : best != NULL && state->index > best->index;
+        if (best != NULL && !is_better) continue;
+        best = state;
+        best_reach = reach;
+        best_rank = rank;
+    }
+    return best;
+}
+
+/* Applies the entries that follow a whole state without a gap. */
+static struct error *replay_exactly(struct rebuild *rebuild, const struct state *base, struct replay *replay)
+{
+    const struct selection *selection = &rebuild->selection;
+    *replay = replay_of(rebuild, reach_of(rebuild, base));
+    replay->noted_index = rebuild->newest == NULL ? 0 : rebuild->newest->index;
+    replay->is_read_only = rebuild->options->is_trial && base == rebuild->newest &&
+                           base == &selection->states.items[0] && base->is_current &&
+                           selection->loose.count == 0 &&
+                           replay->until >= history_last_index(&selection->history);
+    if (replay->is_read_only)
+        replay->path = base->path;
+    else
+        TRY(write_state(rebuild, base));
+    return replay_run(replay);
+}
+
+static struct error *read_back(struct rebuild *rebuild, struct state_file *file)
+{
+    state_file_deinit(file);
+    return state_file_read(rebuild->options->fs, rebuild->path, rebuild->arena, file);
+}
+
+/* A database of etcd that seems whole has no proof, but the log has. Its rows may be altered, but if it has other
+ * changes, it is the replay that is wrong. */
+static bool fits_newest(struct rebuild *rebuild, const struct replay *replay)
+{
+    const struct state *newest = rebuild->newest;
+    const struct state_difference difference = state_compare(&rebuild->reference.states[0], newest);
+    if (difference.altered + difference.foreign > DIFFERENCES_OF_DAMAGE) return false;
+    if (!state_is_whole(newest) || replay->index < newest->index) return true;
+    bool has_other_end = replay->noted_revision != 0 && replay->noted_revision != newest->revision;
+    bool is_compacted_alike =
+        !newest->is_compacting && rebuild->reference.states[0].compacted == newest->compacted;
+    bool has_other_rows = difference.only_in_a > 0 || (is_compacted_alike && difference.only_in_b > 0);
+    if (difference.altered + difference.foreign == 0 && !has_other_end && !has_other_rows) return true;
+    if (difference.foreign > 1 || newest->proof == STATE_PROVEN) return false;
+    rebuild->outcome->disproved = newest->path;
+    doubts_note(&rebuild->doubts, "%s differs from the log. The log has checksums, so it counts.",
+                newest->path);
+    return true;
+}
+
+/* Builds the furthest exact state. *base is NULL if there is none. Unless that is the newest state, the result is
+ * also read as the reference. */
+static struct error *build_reference(struct rebuild *rebuild, const struct state **base,
+                                     struct replay *replay)
+{
+    const struct selection *selection = &rebuild->selection;
+    bool *is_rejected = arena_zalloc(rebuild->arena, (selection->states.count + 1) * sizeof(bool));
+    while ((*base = choose_base(rebuild, is_rejected)) != NULL) {
+        struct error *error = replay_exactly(rebuild, *base, replay);
+        bool is_bad_base = error_is(error, ERROR_CORRUPT) && (*base)->proof != STATE_PROVEN;
+        if (error != NULL && !is_bad_base) return error;
+        if (is_bad_base) rebuild->outcome->disproved = (*base)->path;
+        error_free(error);
+        if (!is_bad_base && (rebuild->newest == NULL || *base == rebuild->newest)) return NULL;
+        if (!is_bad_base) TRY(read_back(rebuild, &rebuild->reference));
+        if (!is_bad_base && fits_newest(rebuild, replay)) return NULL;
+        state_file_deinit(&rebuild->reference);
+        is_rejected[*base == &empty_state ? selection->states.count
+                                          : (size_t)(*base - selection->states.items)] = true;
+    }
+    return NULL;
+}
+
+/* The index in a damaged state may itself be damaged. */
+static bool reaches_newest(const struct rebuild *rebuild, const struct replay *replay)
+{
+    const struct state *newest = rebuild->newest;
+    if (newest == NULL || replay->index >= newest->index || replay->index == rebuild->until) return true;
+    return newest->proof != STATE_PROVEN && replay->revision >= newest->revision &&
+           replay->index >= history_last_index(&rebuild->selection.history);
+}
+
+/* ---- mending ---- */
+
+/* The revision and the entry of a moment after which the log has everything, and before which the state has all
+ * rows that later entries can have seen. Returns false if there is none. */
+static bool find_moment(struct rebuild *rebuild, const struct state *state, struct state *moment)
+{
+    const struct selection *selection = &rebuild->selection;
+    const struct state_rows *rows = &state->buckets[BUCKET_KEY];
+    moment->index = selection->history.restored_index;
+    moment->revision = selection->leading->origin;
+    if (moment->index > 0 && moment->revision > 0 && moment->revision >= state->compacted &&
+        reach_of(rebuild, moment) >= state->index)
+        return true;
+    uint64_t gap = 0; /* the log leads to the state only from here on */
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct state_change change = state_row_change(&rows->items[i]);
+        if (change.is_deletion || change.revision.main < state->compacted) continue;
+        struct write_span span = writes_find_put(selection_writes(&rebuild->selection), change.key_value.key,
+                                                 change.key_value.value);
+        if (span.first <= gap || span.first != span.last || span.first > state->index) continue;
+        moment->index = span.first;
+        moment->revision = change.revision.main;
+        gap = reach_of(rebuild, moment);
+        if (gap >= state->index) return true;
+    }
+    return false;
+}
+
+/* Takes the damaged state back to where the log begins, and applies the log again. Leases and users cannot be taken
+ * back, so the result only lends its rows, and only if it has made the surviving ones, too. */
+static struct error *build_rewound(struct rebuild *rebuild, const struct state *damaged)
+{
+    struct state moment = {0};
+    if (!find_moment(rebuild, damaged, &moment)) return NULL;
+    struct state_rows *rows = &moment.buckets[BUCKET_KEY];
+    *rows = damaged->buckets[BUCKET_KEY];
+    while (rows->count > 0 && state_row_change(&rows->items[rows->count - 1]).revision.main > moment.revision)
+        rows->count--;
+    const struct state_change mark = {.revision = {moment.revision, MVCC_SUB_MAX}};
+    struct state start;
+    state_copy(&start, &moment);
+    const struct state_row row = state_row_of(&mark, 0, rebuild->arena); /* its own rows may be lost */
+    ARRAY_ADD(&start.buckets[BUCKET_KEY], row);
+    struct error *error = write_state(rebuild, &start);
+    state_deinit(&start);
+    struct replay replay = replay_of(rebuild, 0);
+    replay.until = damaged->index;
+    replay.writes = selection_writes(&rebuild->selection);
+    replay.keeps_rows = true;
+    if (error == NULL) error = replay_run(&replay);
+    if (error == NULL) error = read_back(rebuild, &rebuild->rewound);
+    if (error != NULL) return error;
+    struct state_rows *made = &rebuild->rewound.states[0].buckets[BUCKET_KEY];
+    made->count -= rows->count + 1;
+    memmove(made->items, made->items + rows->count + 1, made->count * sizeof(made->items[0]));
+    const struct state_difference difference = state_compare(&rebuild->rewound.states[0], damaged);
+    if (difference.altered + difference.foreign > 2) state_file_deinit(&rebuild->rewound);
+    return NULL;
+}
+
+struct lenders {
+    struct mend_lender *items;
+    size_t count;
+};
+
+static void add_lender(struct lenders *lenders, const struct state *state, bool lends_all)
+{
+    const struct mend_lender lender = {&state->buckets[BUCKET_KEY], lends_all ? state : NULL};
+    ARRAY_ADD(lenders, lender);
+}
+
+static void mend(struct rebuild *rebuild, const struct state *damaged, struct state *mended)
+{
+    const struct selection *selection = &rebuild->selection;
+    struct lenders lenders = {0};
+    if (rebuild->reference.state_count > 0) add_lender(&lenders, &rebuild->reference.states[0], true);
+    for (size_t i = 0; i < selection->states.count; i++)
+        if (&selection->states.items[i] != damaged) add_lender(&lenders, &selection->states.items[i], true);
+    for (size_t i = 0; i < selection->loose.count; i++)
+        ARRAY_ADD(&lenders, ((struct mend_lender){.keys = selection->loose.items[i]}));
+    if (rebuild->rewound.state_count > 0) add_lender(&lenders, &rebuild->rewound.states[0], false);
+    const struct mending mending = {
+        .damaged = damaged,
+        .lenders = lenders.items,
+        .lender_count = lenders.count,
+        .is_end_lent = rebuild->rewound.state_count > 0,
+        .writes = selection_writes(&rebuild->selection),
+        .unbroken_from = history_reach_back(&selection->history, damaged->index),
+        .arena = rebuild->arena,
+        .doubts = &rebuild->doubts,
+    };
+    mend_state(&mending, mended);
+    free(lenders.items);
+}
+
+static struct error *write_mended(struct rebuild *rebuild, const struct state *damaged, struct replay *replay)
+{
+    struct state mended;
+    mend(rebuild, damaged, &mended);
+    rebuild->outcome->base = damaged->path;
+    rebuild->outcome->is_exact = mended.proof == STATE_PROVEN;
+    *replay = (struct replay){.index = mended.index};
+    struct error *error = mended.proof == STATE_PROVEN ? replay_exactly(rebuild, &mended, replay)
+                                                       : write_state(rebuild, &mended);
+    state_deinit(&mended);
+    return error;
+}
+
+/* ---- pages without a tree ---- */
+
+/* The rows of a damaged file that are newer than `revision`, or NULL. */
+static const struct state_rows *find_later_rows(const struct selection *selection, int64_t revision)
+{
+    for (size_t i = 0; i < selection->loose.count; i++)
+        for (size_t k = 0; k < selection->loose.items[i]->count; k++)
+            if ((int64_t)be64_get(selection->loose.items[i]->items[k].data) > revision)
+                return selection->loose.items[i];
+    return NULL;
+}
+
+/* No state says how far these rows go, so they are treated like a lost end of `base`. */
+static struct error *add_later_rows(struct rebuild *rebuild, const struct state *base,
+                                    const struct state_rows *later, struct replay *replay)
+{
+    struct state_hole end = {.after = {base->revision, MVCC_SUB_MAX}, .before = STATE_END};
+    struct state damaged = *base;
+    const struct state_rows *rows = &base->buckets[BUCKET_KEY];
+    if (rows->count > 0) end.after = state_row_change(&rows->items[rows->count - 1]).revision;
+    uint64_t index = selection_find_newest_put(&rebuild->selection, later).first;
+    damaged.holes = (struct state_holes){&end, 1};
+    damaged.has_checksum = false;
+    damaged.path = rebuild->outcome->base;
+    if (index > damaged.index) damaged.index = index;
+    doubts_note(&rebuild->doubts,
+                "Keys after revision %" PRId64
+                " are from single pages. Leases and users from that time may be "
+                "missing, and authentication may be off.",
+                base->revision);
+    return write_mended(rebuild, &damaged, replay);
+}
+
+/* ---- the whole ---- */
+
+static const struct state *find_newest(const struct selection *selection)
+{
+    const struct state *newest = NULL;
+    for (size_t i = 0; i < selection->states.count; i++) {
+        const struct state *state = &selection->states.items[i];
+        if (state->is_incomplete[BUCKET_META] && state->index == 0) continue;
+        if (newest == NULL || state->index > newest->index ||
+            (state->index == newest->index && state_is_whole(state) && !state_is_whole(newest)))
+            newest = state;
+    }
+    return newest;
+}
+
+/* Leaves the best state at the path, and in `replay` how far it is. */
+static struct error *build_state(struct rebuild *rebuild, struct replay *replay)
+{
+    struct rescue_outcome *outcome = rebuild->outcome;
+    const struct selection *selection = &rebuild->selection;
+    const struct state *base;
+    TRY(build_reference(rebuild, &base, replay));
+    if (rebuild->newest != NULL && (base == NULL || !reaches_newest(rebuild, replay))) {
+        TRY(build_rewound(rebuild, rebuild->newest));
+        return write_mended(rebuild, rebuild->newest, replay);
+    }
+    outcome->is_exact = base != NULL;
+    outcome->base = base == NULL ? NULL : base->path;
+    if (base == NULL) *replay = (struct replay){.revision = 1};
+    bool is_at_end = base != NULL && selection->leading->log.has_sound_end &&
+                     replay->index >= history_last_index(&selection->history);
+    const struct state_rows *later =
+        is_at_end || rebuild->options->is_repair ? NULL : find_later_rows(selection, replay->revision);
+    if (later != NULL && base != NULL) TRY(read_back(rebuild, &rebuild->reference));
+    if (later != NULL)
+        return add_later_rows(rebuild, base == NULL ? &empty_state : &rebuild->reference.states[0], later,
+                              replay);
+    if (base != NULL) return NULL;
+    if (selection->history.count == 0)
+        return error_new(ERROR_NOT_FOUND, "nothing in %s can be read: restore a backup",
+                         selection->leading->path);
+    if (!selection->begins_empty) {
+        int64_t origin = selection->leading->origin;
+        doubts_add_loss(&rebuild->doubts, RESCUE_LOST_REVISIONS, 2, origin > 1 ? (uint64_t)origin : 0);
+        doubts_note(&rebuild->doubts,
+                    "The cluster began with a restored snapshot, whose keys, leases and users "
+                    "are missing. Give that snapshot, or a later one, as another source.");
+        rebuild->doubts.follows_gap = true;
+    }
+    return write_state(rebuild, &empty_state);
+}
+
+static struct error *sync_file(struct fs *fs, const char *path)
+{
+    struct fs_file *file;
+    TRY(fs_open(fs, path, FS_WRITE, &file));
+    struct error *error = fs_file_sync(file);
+    error_free(fs_file_close(file)); /* it is synced or of no use */
+    return error;
+}
+
+static struct error *build(struct rebuild *rebuild)
+{
+    const struct rescue_options *options = rebuild->options;
+    const struct selection *selection = &rebuild->selection;
+    struct rescue_outcome *outcome = rebuild->outcome;
+    uint64_t last = history_last_index(&selection->history);
+    struct replay replay;
+    size_t alarms = 0;
+    rebuild->newest = find_newest(selection);
+    rebuild->until = options->is_repair ? selection->history.commit : UINT64_MAX;
+    TRY(build_state(rebuild, &replay));
+    take_results(outcome, &replay);
+    state_file_deinit(&rebuild->reference); /* it may lock the file */
+    if (replay.index < last && replay.index < rebuild->until) outcome->is_exact = false;
+    if (!outcome->is_exact) {
+        replay = replay_of(rebuild, last);
+        replay.writes = selection_writes(&rebuild->selection);
+        replay.doubts = &rebuild->doubts;
+        TRY(replay_run(&replay));
+        take_results(outcome, &replay);
+    }
+    if (selection->history.commit > outcome->index)
+        doubts_add_loss(&rebuild->doubts, RESCUE_LOST_ENTRIES, outcome->index + 1, 0);
+    outcome->is_latest = selection->has_last_entry && outcome->index >= last;
+    if (options->is_trial) return NULL;
+    if (!options->is_repair) TRY(replay_drop_alarms(options, rebuild->path, &alarms));
+    if (alarms > 0) doubts_note(&rebuild->doubts, "The alarms of the former members were dropped.");
+    return sync_file(options->fs, rebuild->path);
+}
+
+struct error *rescue_build(const struct rescue_options *options, struct rescue_source *const *sources,
+                           size_t count, const char *path, struct rescue_outcome *outcome)
+{
+    struct rebuild rebuild = {.options = options,
+                              .path = path,
+                              .outcome = outcome,
+                              .arena = arena_new(),
+                              .doubts.outcome = outcome};
+    *outcome = (struct rescue_outcome){.arena = arena_new()};
+    struct error *error = selection_init(&rebuild.selection, sources, count, &rebuild.doubts);
+    if (error == NULL) error = build(&rebuild);
+    state_file_deinit(&rebuild.reference);
+    state_file_deinit(&rebuild.rewound);
+    selection_deinit(&rebuild.selection);
+    doubts_deinit(&rebuild.doubts);
+    arena_free(rebuild.arena);
+    if (error != NULL || options->is_trial) error_free(fs_remove_tree(options->fs, path));
+    return error;
+}
+
+void rescue_outcome_deinit(struct rescue_outcome *outcome)
+{
+    free(outcome->losses.items);
+    free(outcome->keys.items);
+    free(outcome->notes.items);
+    arena_free(outcome->arena);
+    *outcome = (struct rescue_outcome){0};
+}
+
+enum rescue_verdict rescue_judge(const struct rescue_source *source, const struct rescue_outcome *outcome)
+{
+    if (outcome->disproved != NULL) return RESCUE_NEEDED;
+    if (!source->is_directory) return source->files.items[0]->fault == NULL ? RESCUE_USABLE : RESCUE_NEEDED;
+    if (source->log_refusal != NULL) return RESCUE_NEEDED;
+    if (source->has_usable_database) return source->fence != NULL ? RESCUE_FENCED : RESCUE_USABLE;
+    bool would_try = source->fence == NULL && !source->lacks_volume && !source->hides_damage;
+    return would_try && outcome->is_exact ? RESCUE_REPAIRABLE : RESCUE_NEEDED;
+}

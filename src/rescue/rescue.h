@@ -1,0 +1,100 @@
+/* rescue: builds the newest database that can be made from damaged sources, and accounts for what is not certain.
+ *
+ *     sources ─▶ states of databases (state.h) ─┬─▶ a whole state, and the entries after it, applied by a node
+ *             └▶ entries of logs (history.h) ───┘         │ does that reach the newest state?
+ *                                                         ├─ yes: the result is exact
+ *                                                         └─ no: that state is mended with rows from elsewhere
+ *                                                                (mend.h). Its checksum says whether it is exact
+ *
+ * Nothing else counts as proof. In a result that is not exact, every key is listed unless a later entry has
+ * settled its value.
+ *
+ * The same work serves `etcdutl rescue`, the trial behind `etcdutl doctor`, and a member that repairs itself.
+ * It needs memory for the index of the keys, for the entries that it cannot simply apply, and 16 bytes a row.
+ */
+#ifndef RESCUE_RESCUE_H
+#define RESCUE_RESCUE_H
+
+#include "node/node.h"
+#include "rescue/source.h"
+
+/* From the most to the least alarming. */
+enum rescue_doubt {
+    RESCUE_KEY_MISSING, /* the result lacks it, but it may have existed */
+    RESCUE_KEY_GUESSED, /* its value is from an old page or from the log, and may be one that it never kept */
+    RESCUE_KEY_REPLAYED,   /* the entry that wrote it was applied to data with losses */
+    RESCUE_KEY_OUTDATED,   /* a lost change may have replaced or deleted it */
+    RESCUE_KEY_UNVERIFIED, /* nothing speaks against it, but it is from a damaged file, and no checksum holds */
+    RESCUE_DOUBTS,
+};
+
+struct rescue_key {
+    struct bytes key;
+    enum rescue_doubt doubt;
+};
+
+enum rescue_loss_kind {
+    RESCUE_LOST_REVISIONS,     /* keys that only they wrote are missing, and cannot be named */
+    RESCUE_REFILLED_REVISIONS, /* they were lost, and have been found elsewhere, without a proof */
+    RESCUE_LOST_ENTRIES,
+};
+
+struct rescue_loss {
+    enum rescue_loss_kind kind;
+    uint64_t first, last; /* last 0: up to the newest */
+};
+
+struct rescue_outcome {
+    uint64_t index; /* of the last entry that is in the result */
+    int64_t revision;
+    uint64_t key_count;
+    bool is_exact; /* the cluster had exactly this at that index */
+    /* The sources show that the cluster has acknowledged nothing later. Otherwise clients may have seen
+     * higher revisions. */
+    bool is_latest;
+    const char *base;      /* the file that the result starts from; NULL: the log alone */
+    uint64_t replayed;     /* entries applied to that */
+    const char *disproved; /* a file that seems intact but contradicts the log, or NULL */
+    struct {
+        struct rescue_loss *items;
+        size_t count;
+    } losses;
+    struct {
+        struct rescue_key *items; /* by doubt, then by key */
+        size_t count;
+    } keys;
+    struct {
+        const char **items; /* sentences about anything else that the user has to know */
+        size_t count;
+    } notes;
+    struct arena *arena; /* private */
+};
+void rescue_outcome_deinit(struct rescue_outcome *outcome);
+
+struct rescue_options {
+    struct fs *fs;
+    struct node_config node; /* that of the member, or rescue_node_config() */
+    uint64_t map_size;       /* address space for a database; 0: the backend's default */
+    bool is_trial;           /* only the outcome is wanted */
+    bool is_repair; /* the member goes on with its log: only committed entries count, and alarms stay */
+};
+/* Accepts the entries of every cluster. The caller adds hash_password. */
+struct node_config rescue_node_config(void);
+
+/* Writes the database to `path`, durably unless it is a trial; a trial may also write nothing. Sources that do
+ * not belong to the furthest log are left out, with a note. Returns ERROR_INVALID for logs of different clusters.
+ * Call rescue_outcome_deinit after an error, too. The outcome borrows from the sources. */
+struct error *rescue_build(const struct rescue_options *options, struct rescue_source *const *sources,
+                           size_t count, const char *path, struct rescue_outcome *outcome)
+    __attribute__((warn_unused_result));
+
+enum rescue_verdict {
+    RESCUE_USABLE,     /* the member starts, or the snapshot can be restored */
+    RESCUE_REPAIRABLE, /* the member repairs its database when it starts (repair.h) */
+    RESCUE_NEEDED,
+    RESCUE_FENCED, /* its files are usable, but it must not join its cluster again */
+};
+/* `outcome` is from this source alone. */
+enum rescue_verdict rescue_judge(const struct rescue_source *source, const struct rescue_outcome *outcome);
+
+#endif

@@ -1,0 +1,211 @@
+#include "rescue/selection.h"
+
+#include "rescue/array.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Damage alters the rows at its two ends. More differences mean another history. */
+enum { DIFFERENCES_OF_DAMAGE = 4 };
+
+const struct writes *selection_writes(struct selection *selection)
+{
+    if (selection->writes.arena == NULL) writes_init(&selection->writes, &selection->history);
+    return &selection->writes;
+}
+
+struct write_span selection_find_newest_put(struct selection *selection, const struct state_rows *rows)
+{
+    struct state_change newest = {0};
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct state_row *row = &rows->items[rows->count - 1 - i];
+        if (row->key_size == MVCC_REVISION_SIZE && (int64_t)be64_get(row->data) > newest.revision.main)
+            newest = state_row_change(row);
+    }
+    return writes_find_put(selection_writes(selection), newest.key_value.key, newest.key_value.value);
+}
+
+/* ---- logs ---- */
+
+static int64_t revision_of(const struct rescue_source *source)
+{
+    int64_t revision = 0;
+    for (size_t i = 0; i < source->parts.count; i++)
+        if (source->parts.items[i].revision > revision) revision = source->parts.items[i].revision;
+    return revision;
+}
+
+static const struct rescue_source *find_leading(struct rescue_source *const *sources, size_t count)
+{
+    const struct rescue_source *leading = sources[0];
+    for (size_t i = 1; i < count; i++) {
+        bool is_level = !rescue_source_is_further(leading, sources[i]);
+        if (rescue_source_is_further(sources[i], leading) ||
+            (is_level && revision_of(sources[i]) > revision_of(leading)))
+            leading = sources[i];
+    }
+    return leading;
+}
+
+static struct error *check_cluster(const struct rescue_source *leading, const struct rescue_source *other)
+{
+    uint64_t id = leading->log.cluster_id, other_id = other->log.cluster_id;
+    if (id == 0 || other_id == 0 || id == other_id) return NULL;
+    return error_new(ERROR_INVALID,
+                     "%s is from cluster %" PRIx64 ", but %s from cluster %" PRIx64 ": leave one out",
+                     leading->path, id, other->path, other_id);
+}
+
+static bool has_whole_end(const struct rescue_source *source)
+{
+    uint64_t last = history_last_index(&source->log.history);
+    for (size_t i = 0; i < source->files.count; i++)
+        if (source->files.items[i]->state_count > 0 && source->files.items[i]->states[0].index > last)
+            return false;
+    return source->log.has_sound_end && source->snap_index <= last;
+}
+
+/* Every acknowledged entry is on a majority, so half of the voters include one that has it. */
+static bool has_enough_logs(struct rescue_source *const *sources, size_t count)
+{
+    size_t logs = 0, voters = 0;
+    for (size_t i = 0; i < count; i++) {
+        size_t first = 0;
+        if (sources[i]->voters > voters) voters = sources[i]->voters;
+        while (sources[first]->log.member_id != sources[i]->log.member_id) first++;
+        logs += first == i && has_whole_end(sources[i]);
+    }
+    return voters > 0 && logs >= (voters + 1) / 2;
+}
+
+/* ---- states ---- */
+
+static bool lists_member(const struct state *state, struct bytes id)
+{
+    return state_find(&state->buckets[BUCKET_MEMBERS], id) != NULL ||
+           state_find(&state->buckets[BUCKET_MEMBERS_REMOVED], id) != NULL;
+}
+
+static bool shares_member(const struct selection *selection, const struct state *state)
+{
+    char id[sizeof(uint64_t) * 2 + 1];
+    snprintf(id, sizeof(id), "%" PRIx64, selection->leading->log.member_id);
+    if (lists_member(state, bytes_from_string(id))) return true;
+    const struct state_rows *members = &state->buckets[BUCKET_MEMBERS];
+    for (size_t i = 0; i < selection->own_states; i++)
+        for (size_t k = 0; k < members->count; k++)
+            if (lists_member(&selection->states.items[i], state_row_key(&members->items[k]))) return true;
+    return false;
+}
+
+static bool has_other_rows(const struct selection *selection, const struct state *state)
+{
+    for (size_t i = 0; i < selection->own_states; i++) {
+        const struct state *own = &selection->states.items[i];
+        struct state_difference difference = state_compare(own, state);
+        bool are_proven = own->proof == STATE_PROVEN && state->proof == STATE_PROVEN;
+        if (difference.altered + difference.foreign > (are_proven ? 0 : DIFFERENCES_OF_DAMAGE)) return true;
+    }
+    return false;
+}
+
+/* Whether the log puts a key, without a condition, up to this entry. */
+static bool has_put(struct selection *selection, uint64_t index)
+{
+    const struct writes *writes = selection_writes(selection);
+    for (size_t i = 0; i < writes->count && writes->items[i].index <= index; i++)
+        if (writes->items[i].kind == WRITE_PUT && writes->items[i].condition == WRITE_ALWAYS) return true;
+    return false;
+}
+
+/* The snapshot that the cluster was restored from. Its index is that of the former cluster. */
+static bool is_origin(struct selection *selection, const struct state *state)
+{
+    const struct history_entry *entry = history_find(&selection->history, state->index);
+    if (selection->history.restored_index == 0 || state->revision != selection->leading->origin) return false;
+    return entry == NULL || entry->term != state->term || !shares_member(selection, state) ||
+           has_put(selection, state->index);
+}
+
+/* Why the state is not from the history of the leading source; NULL if it is. */
+static const char *find_misfit(struct selection *selection, const struct state *state)
+{
+    const struct history *history = &selection->history;
+    const struct history_entry *entry = history_find(history, state->index);
+    struct write_span span = selection_find_newest_put(selection, &state->buckets[BUCKET_KEY]);
+    bool is_logged = span.first != 0 && span.first <= state->index;
+    bool is_all_logged = selection->begins_empty && history_reach(history, 0) >= state->index;
+    if (has_other_rows(selection, state)) return "it has other changes at the same revisions";
+    if (state->revision < selection->leading->origin) return "it is older than the last restore";
+    if (entry != NULL && state->term != 0 && entry->term != state->term) return "the log has other entries";
+    if (is_all_logged && !is_logged && state->buckets[BUCKET_KEY].count > 1)
+        return "the log has other entries";
+    return is_logged || shares_member(selection, state) ? NULL : "it is from another cluster";
+}
+
+static void add_file(struct selection *selection, const struct state_file *file, bool is_own,
+                     struct doubts *doubts)
+{
+    for (size_t i = 0; i < file->state_count; i++) {
+        struct state state = file->states[i];
+        if (!is_own && i == 0 && is_origin(selection, &state) && !has_other_rows(selection, &state)) {
+            state.index = selection->history.restored_index;
+            state.term = CLUSTER_FIRST_TERM;
+            ARRAY_ADD(&selection->states, state);
+            return;
+        }
+        const char *misfit = is_own || i > 0 ? NULL : find_misfit(selection, &state);
+        if (misfit != NULL) {
+            doubts_note(doubts, "%s was left out, because it does not fit %s: %s.", file->path,
+                        selection->leading->path, misfit);
+            return;
+        }
+        if (state.index > 0 || state.revision > 1 || !state_is_whole(&state))
+            ARRAY_ADD(&selection->states, state);
+    }
+    if (file->loose.count > 0) ARRAY_ADD(&selection->loose, &file->loose);
+}
+
+/* In a folder of backups, only the newest is the source's own. */
+static void add_files(struct selection *selection, const struct rescue_source *source, struct doubts *doubts)
+{
+    for (size_t i = 0; i < source->files.count; i++) {
+        bool is_own = source == selection->leading && (source->is_directory || selection->own_states == 0);
+        add_file(selection, source->files.items[i], is_own, doubts);
+        if (is_own) selection->own_states = selection->states.count;
+    }
+}
+
+struct error *selection_init(struct selection *selection, struct rescue_source *const *sources, size_t count,
+                             struct doubts *doubts)
+{
+    const struct rescue_source *leading = find_leading(sources, count);
+    bool *has_parted = arena_zalloc(doubts->outcome->arena, count * sizeof(bool));
+    *selection = (struct selection){.leading = leading};
+    (void)history_merge(&selection->history, &leading->log.history);
+    for (size_t i = 0; i < count; i++) {
+        TRY(check_cluster(leading, sources[i]));
+        has_parted[i] =
+            sources[i] != leading && !history_merge(&selection->history, &sources[i]->log.history);
+        if (has_parted[i])
+            doubts_note(doubts,
+                        "%s was left out, because it has committed other entries than %s. Keep it: it may "
+                        "hold the only copy of some writes.",
+                        sources[i]->path, leading->path);
+    }
+    selection->begins_empty = selection->history.restored_index == 0 && leading->origin <= 1;
+    selection->has_last_entry = has_enough_logs(sources, count);
+    add_files(selection, leading, doubts);
+    for (size_t i = 0; i < count; i++)
+        if (sources[i] != leading && !has_parted[i]) add_files(selection, sources[i], doubts);
+    return NULL;
+}
+
+void selection_deinit(struct selection *selection)
+{
+    free(selection->history.items);
+    free(selection->states.items);
+    free(selection->loose.items);
+    writes_deinit(&selection->writes);
+}

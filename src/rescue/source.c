@@ -1,0 +1,416 @@
+#include "rescue/source.h"
+
+#include "member/member.h"
+#include "member/past.h"
+#include "rescue/array.h"
+#include "wal/names.h"
+#include "wal/snap.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Of a folder of backups, the newest are read until so many are intact. */
+enum { BACKUPS_WANTED = 2 };
+
+struct examination {
+    struct rescue_source *source;
+    struct fs *fs;
+    struct member member;    /* only its directory, ids and file system */
+    uint64_t received_index; /* of an intact database that the leader has sent; 0: none */
+};
+
+static const char *keep_text(struct rescue_source *source, struct error *error)
+{
+    const char *text = error == NULL ? NULL : arena_string(source->arena, bytes_from_string(error->text));
+    error_free(error);
+    return text;
+}
+
+static bool exists(struct fs *fs, const char *path)
+{
+    bool found = false;
+    error_free(fs_exists(fs, path, &found));
+    return found;
+}
+
+/* ---- databases ---- */
+
+static struct error *read_file(struct examination *examination, const char *path, struct state_file **file)
+{
+    struct rescue_source *source = examination->source;
+    *file = arena_alloc(source->arena, sizeof(**file));
+    TRY(state_file_read(examination->fs, path, source->arena, *file));
+    ARRAY_ADD(&source->files, *file);
+    return NULL;
+}
+
+static void add_file_part(struct rescue_source *source, enum rescue_part_kind kind,
+                          const struct state_file *file)
+{
+    struct rescue_part part = {.kind = kind,
+                               .condition = file->fault == NULL ? RESCUE_INTACT : RESCUE_DAMAGED,
+                               .path = file->path,
+                               .detail = file->fault != NULL ? file->fault : file->remark};
+    if (part.detail == NULL && file->states[0].proof == STATE_UNCHECKED)
+        part.detail = "etcd keeps no checksum of its rows, so only their structure was checked";
+    for (size_t i = 0; i < file->state_count && (i == 0 || file->fault != NULL); i++) {
+        if (file->states[i].index < part.index) continue;
+        part.index = file->states[i].index;
+        part.revision = file->states[i].revision;
+    }
+    ARRAY_ADD(&source->parts, part);
+}
+
+static struct error *read_snapshot(struct examination *examination, const char *path,
+                                   struct state_file **file)
+{
+    TRY(read_file(examination, path, file));
+    add_file_part(examination->source, RESCUE_SNAPSHOT, *file);
+    return NULL;
+}
+
+static struct error *read_backups(struct examination *examination, char *const *names, size_t count)
+{
+    struct rescue_source *source = examination->source;
+    for (size_t i = count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
+        struct state_file *file;
+        if (!names_have_suffix(names[i - 1], ".db")) continue;
+        TRY(read_snapshot(examination, arena_printf(source->arena, "%s/%s", source->path, names[i - 1]),
+                          &file));
+        intact += file->fault == NULL;
+    }
+    return NULL;
+}
+
+static struct error *read_database(struct examination *examination)
+{
+    struct rescue_source *source = examination->source;
+    const char *path = arena_printf(source->arena, "%s", examination->member.directory.database);
+    struct state_file *file;
+    if (exists(examination->fs, path)) {
+        TRY(read_file(examination, path, &file));
+        add_file_part(source, RESCUE_DATABASE, file);
+        source->database = file;
+        return NULL;
+    }
+    struct rescue_part part = {.kind = RESCUE_DATABASE, .condition = RESCUE_MISSING, .path = path};
+    char *target = fs_follow_links(examination->fs, path);
+    source->lacks_volume = strcmp(target, path) != 0;
+    if (source->lacks_volume)
+        part.detail = arena_printf(source->arena,
+                                   "it is a link to %s: if that volume is not mounted, mount it", target);
+    free(target);
+    ARRAY_ADD(&source->parts, part);
+    /* A repair may have been interrupted between its two renames. */
+    path = arena_printf(source->arena, "%s" RESCUE_DAMAGED_SUFFIX, path);
+    return exists(examination->fs, path) ? read_file(examination, path, &file) : NULL;
+}
+
+/* ---- the folder "snap" ---- */
+
+/* Only the newest file that is intact and the damaged ones after it matter. Returns whether it is intact. */
+static bool read_snap_file(struct examination *examination, const char *path, uint64_t index)
+{
+    struct raft_snapshot snapshot = {0};
+    struct buf content = {0};
+    struct error *error = fs_read_file(examination->fs, path, SNAP_FILE_MAX, &content);
+    if (error == NULL) error = snap_decode(&snapshot, buf_bytes(&content));
+    const struct rescue_part part = {.kind = RESCUE_SNAP_FILE,
+                                     .condition = error == NULL ? RESCUE_INTACT : RESCUE_DAMAGED,
+                                     .path = path,
+                                     .detail = keep_text(examination->source, error),
+                                     .index = index};
+    ARRAY_ADD(&examination->source->parts, part);
+    raft_snapshot_deinit(&snapshot);
+    buf_deinit(&content);
+    return part.condition == RESCUE_INTACT;
+}
+
+static struct error *read_snap_names(struct examination *examination, char *const *names, size_t count)
+{
+    struct rescue_source *source = examination->source;
+    bool has_intact = false;
+    for (size_t i = count; i > 0; i--) {
+        const char *path =
+            arena_printf(source->arena, "%s/%s", examination->member.directory.snap, names[i - 1]);
+        struct state_file *file;
+        uint64_t term, index;
+        if (snap_parse_database_name(names[i - 1], &index)) {
+            TRY(read_snapshot(examination, path, &file));
+            if (file->fault == NULL && examination->received_index == 0) examination->received_index = index;
+        } else if (snap_parse_name(names[i - 1], &term, &index)) {
+            if (index > source->snap_index) source->snap_index = index;
+            if (term == CLUSTER_FIRST_TERM) source->log.history.restored_index = index;
+            has_intact = has_intact || read_snap_file(examination, path, index);
+        }
+    }
+    return NULL;
+}
+
+static struct error *read_folder(struct examination *examination, const char *path,
+                                 struct error *(*read)(struct examination *, char *const *, size_t))
+{
+    char **names = NULL;
+    size_t count = 0;
+    TRY(fs_list(examination->fs, path, &names, &count));
+    struct error *error = read(examination, names, count);
+    fs_names_free(names, count);
+    return error;
+}
+
+/* ---- the members ---- */
+
+static void take_members(struct rescue_source *source, const struct cluster *cluster)
+{
+    const struct cluster_member *own = cluster_member(cluster, source->log.member_id);
+    struct buf urls = {0};
+    if (source->log.member_id == 0 && cluster_member_count(cluster) == 1) own = cluster_member_at(cluster, 0);
+    if (source->fence == NULL && cluster_is_removed(cluster, source->log.member_id))
+        source->fence = "it was removed from its cluster";
+    if (source->voters == 0) source->voters = cluster_voter_count(cluster);
+    if (own == NULL || source->peer_urls != NULL) return;
+    cluster_urls_join(&urls, &own->peer_urls);
+    source->peer_urls = arena_string(source->arena, buf_bytes(&urls));
+    if (own->name[0] != 0) source->name = arena_string(source->arena, bytes_from_string(own->name));
+    buf_deinit(&urls);
+}
+
+/* They are more reliable than the rows of etcd 3.5 (member/membership.h). */
+static void find_members_in_log(struct rescue_source *source, const struct raft_snapshot *snapshot)
+{
+    const struct cluster_options options = {.max_learners = CLUSTER_MEMBERS_MAX};
+    const struct history *history = &source->log.history;
+    struct cluster *cluster = cluster_new(&options), *rows = cluster_new(&options);
+    struct cluster_replay replay = {.cluster = cluster, .rows = rows, .logger = &log_discard};
+    bool found = false;
+    struct error *error = cluster_snapshot_read(cluster, snapshot, &found);
+    for (size_t at = history_position(history, snapshot->index + 1); error == NULL && at < history->count;
+         at++) {
+        struct raft_entry entry = history_raft_entry(&history->items[at]);
+        error = cluster_replay_entry(&replay, &entry);
+        blob_unref(entry.data);
+    }
+    bool is_whole = history_reach(history, snapshot->index) >= history_last_index(history);
+    if (error == NULL && found && source->log.has_segments) take_members(source, cluster);
+    if (!is_whole) source->voters = 0; /* lost entries may have changed them */
+    error_free(error);
+    cluster_free(cluster);
+    cluster_free(rows);
+}
+
+static void find_members_in_rows(struct rescue_source *source, const struct state *state)
+{
+    const struct state_rows *rows = &state->buckets[BUCKET_MEMBERS];
+    struct cluster *cluster =
+        cluster_new(&(const struct cluster_options){.max_learners = CLUSTER_MEMBERS_MAX});
+    for (size_t i = 0; i < rows->count; i++) {
+        struct cluster_change change = {0};
+        struct error *error = cluster_member_parse(state_row_value(&rows->items[i]), &change.member);
+        change.kind = change.member.is_learner ? CLUSTER_ADD_LEARNER : CLUSTER_ADD;
+        if (error == NULL && cluster_check_change(cluster, &change) == API_OK)
+            cluster_apply_change(cluster, NULL, &change);
+        error_free(error);
+        cluster_change_deinit(&change);
+    }
+    take_members(source, cluster);
+    cluster_free(cluster);
+}
+
+/* ---- would a member start? ---- */
+
+static uint64_t database_index(const struct rescue_source *source)
+{
+    const struct state_file *database = source->database;
+    return database == NULL || database->state_count == 0 ? 0 : database->states[0].index;
+}
+
+/* Reads the log as a member does. */
+static struct error *check_log(const struct examination *examination, struct raft_snapshot *snapshot)
+{
+    const struct member *member = &examination->member;
+    const struct rescue_source *source = examination->source;
+    struct wal_content content = {.thinning = {.up_to = UINT64_MAX, .is_needed = cluster_replays_entry}};
+    bool found = false;
+    if (!source->log.has_segments) return error_new(ERROR_NOT_FOUND, "there is no log");
+    TRY(member_find_snapshot(member, snapshot, &found));
+    TRY(wal_read(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &content));
+    uint64_t last = snapshot->index + content.entries.count, commit = source->log.history.commit;
+    wal_content_deinit(&content);
+    if (last < database_index(source))
+        return error_new(ERROR_CORRUPT, "it ends at entry %" PRIu64 ", but the database has entry %" PRIu64,
+                         last, database_index(source));
+    if (last < commit)
+        return error_new(ERROR_CORRUPT,
+                         "a member would read it only up to entry %" PRIu64 ", but %" PRIu64 " are committed",
+                         last, commit);
+    return NULL;
+}
+
+static bool is_database_usable(const struct examination *examination, const struct raft_snapshot *snapshot)
+{
+    const struct rescue_source *source = examination->source;
+    if (source->database == NULL || source->database->fault != NULL) return false;
+    return database_index(source) >= snapshot->index || examination->received_index == snapshot->index;
+}
+
+/* Without a checksum, a member notices only damage that keeps it from reading the rows. */
+static bool hides_damage(const struct examination *examination)
+{
+    const struct state_file *database = examination->source->database;
+    const struct backend_options options = {.read_only = true};
+    const struct node_config config = {.tick = 1, .election_ticks = 1, .logger = &log_discard};
+    struct backend *backend;
+    struct node_state *state = NULL;
+    if (database == NULL || database->fault == NULL || database->states[0].has_checksum ||
+        database->content.unreadable > 0)
+        return false;
+    struct error *error = backend_open(examination->fs, database->path, &options, &backend);
+    if (error == NULL) {
+        error = node_state_open(&config, backend, &state);
+        node_state_free(state);
+        error = state_close_backend(backend, error);
+    }
+    error_free(error);
+    return error == NULL;
+}
+
+static void add_log_part(struct examination *examination)
+{
+    struct rescue_source *source = examination->source;
+    const struct history_log *log = &source->log;
+    struct rescue_part part = {
+        .kind = RESCUE_LOG,
+        .path = arena_printf(source->arena, "%s", examination->member.directory.wal),
+        .detail = log->fault != NULL ? log->fault : source->log_refusal,
+        .first_index = log->history.count == 0 ? 0 : log->history.items[0].index,
+        .index = history_last_index(&log->history),
+    };
+    part.condition = !log->has_segments    ? RESCUE_MISSING
+                     : part.detail != NULL ? RESCUE_DAMAGED
+                                           : RESCUE_INTACT;
+    if (!log->has_segments) part.detail = "if the member has a --wal-dir, give it here too";
+    if (log->fault != NULL && source->log_refusal == NULL)
+        part.detail = arena_printf(source->arena, "%s; a start does without that part", log->fault);
+    ARRAY_ADD(&source->parts, part);
+}
+
+static void judge_start(struct examination *examination)
+{
+    struct rescue_source *source = examination->source;
+    struct member *member = &examination->member;
+    struct raft_snapshot snapshot = {0};
+    bool found = false;
+    source->log_refusal = keep_text(source, check_log(examination, &snapshot));
+    source->has_usable_database = is_database_usable(examination, &snapshot);
+    source->hides_damage = hides_damage(examination);
+    if (!source->has_usable_database && source->parts.items[0].condition == RESCUE_INTACT) {
+        source->parts.items[0].condition = RESCUE_DAMAGED;
+        source->parts.items[0].detail = "it is an old copy: the log has a newer snapshot";
+    }
+    if (source->log_refusal != NULL) {
+        raft_snapshot_deinit(&snapshot);
+        snapshot = (struct raft_snapshot){0};
+        error_free(
+            snap_load_newest(&(const struct snap_options){.fs = examination->fs, .logger = &log_discard},
+                             member->directory.snap, NULL, &snapshot, &found));
+    }
+    member->id = source->log.member_id;
+    member->cluster_id = source->log.cluster_id;
+    source->fence = keep_text(source, past_check_fence(member));
+    find_members_in_log(source, &snapshot);
+    raft_snapshot_deinit(&snapshot);
+    error_free(past_read_origin(member, &source->origin));
+    add_log_part(examination);
+}
+
+/* ---- opening ---- */
+
+static struct error *read_directory(struct examination *examination, const char *root, const char *wal)
+{
+    struct rescue_source *source = examination->source;
+    struct datadir *directory = &examination->member.directory;
+    source->is_directory = true;
+    examination->member.wal_options = (struct wal_options){.fs = examination->fs, .logger = &log_discard};
+    datadir_init(directory, root, wal);
+    TRY(read_database(examination));
+    TRY(history_log_read(examination->fs, directory->wal, source->arena, &source->log));
+    if (exists(examination->fs, directory->snap))
+        TRY(read_folder(examination, directory->snap, read_snap_names));
+    judge_start(examination);
+    return NULL;
+}
+
+/* The data directory that `path` is, or is the folder "member" of; NULL if it is neither. */
+static const char *find_root(struct rescue_source *source, struct fs *fs)
+{
+    if (exists(fs, arena_printf(source->arena, "%s/member", source->path))) return source->path;
+    size_t size = strlen(source->path);
+    while (size > 1 && source->path[size - 1] == '/') size--;
+    const char *trimmed = arena_string(source->arena, bytes_of(source->path, size));
+    bool is_member = strcmp(trimmed, "member") == 0 || names_have_suffix(trimmed, "/member");
+    return is_member ? arena_printf(source->arena, "%s/..", trimmed) : NULL;
+}
+
+static struct error *read_source(struct examination *examination, const char *wal)
+{
+    struct rescue_source *source = examination->source;
+    struct state_file *file;
+    bool found = false;
+    TRY(fs_exists(examination->fs, source->path, &found));
+    if (!found) return error_new(ERROR_NOT_FOUND, "%s does not exist", source->path);
+    const char *root = find_root(source, examination->fs);
+    if (root != NULL) return read_directory(examination, root, wal);
+    struct error *error = read_folder(examination, source->path, read_backups);
+    if (error == NULL || error->system != ENOTDIR) return error;
+    error_free(error);
+    return read_snapshot(examination, source->path, &file);
+}
+
+static bool holds_anything(const struct rescue_source *source)
+{
+    for (size_t i = 0; i < source->files.count; i++)
+        if (source->files.items[i]->state_count > 0 || source->files.items[i]->loose.count > 0) return true;
+    return source->is_directory && (source->log.has_segments || source->files.count > 0);
+}
+
+struct error *rescue_source_open(struct fs *fs, const char *path, const char *wal_directory,
+                                 struct rescue_source **result)
+{
+    struct rescue_source *source = mem_zalloc(1, sizeof(*source));
+    struct examination examination = {.source = source, .fs = fs};
+    source->arena = arena_new();
+    source->path = arena_string(source->arena, bytes_from_string(path));
+    struct error *error = read_source(&examination, wal_directory);
+    datadir_deinit(&examination.member.directory);
+    if (error == NULL && !holds_anything(source))
+        error =
+            error_new(ERROR_NOT_FOUND,
+                      "%s holds nothing of etcd: it is no snapshot, has no backups (*.db), and no database "
+                      "or log in a folder \"member\"",
+                      path);
+    for (size_t i = 0; error == NULL && i < source->files.count; i++)
+        for (size_t k = 0; k < source->files.items[i]->state_count; k++)
+            find_members_in_rows(source, &source->files.items[i]->states[k]);
+    if (error != NULL) rescue_source_free(source);
+    *result = error == NULL ? source : NULL;
+    return error;
+}
+
+void rescue_source_free(struct rescue_source *source)
+{
+    if (source == NULL) return;
+    for (size_t i = 0; i < source->files.count; i++) state_file_deinit(source->files.items[i]);
+    free(source->files.items);
+    free(source->parts.items);
+    history_log_deinit(&source->log);
+    arena_free(source->arena);
+    free(source);
+}
+
+bool rescue_source_is_further(const struct rescue_source *a, const struct rescue_source *b)
+{
+    uint64_t first = history_last_term(&a->log.history), second = history_last_term(&b->log.history);
+    if (first != second) return first > second;
+    return history_last_index(&a->log.history) > history_last_index(&b->log.history);
+}

@@ -1,0 +1,66 @@
+/* source: something that data can be rescued from, as it was found: a member's data directory, a snapshot or
+ * database file, or a folder of backups. It may be ours or etcd's, and is never changed.
+ *
+ * While a source is open, its database is locked for reading, so no member can start on it.
+ */
+#ifndef RESCUE_SOURCE_H
+#define RESCUE_SOURCE_H
+
+#include "rescue/history.h"
+#include "rescue/state.h"
+
+enum rescue_part_kind { RESCUE_DATABASE, RESCUE_LOG, RESCUE_SNAP_FILE, RESCUE_SNAPSHOT };
+enum rescue_condition { RESCUE_INTACT, RESCUE_DAMAGED, RESCUE_MISSING };
+
+struct rescue_part {
+    enum rescue_part_kind kind;
+    enum rescue_condition condition;
+    const char *path;
+    const char *detail;          /* what is damaged, or what cannot be told; may be NULL */
+    uint64_t first_index, index; /* the entries that it holds or stands for; 0: unknown */
+    int64_t revision;            /* up to which it reaches; 0: unknown, or it has no keys */
+};
+
+/* Everything in it lasts until it is freed. */
+struct rescue_source {
+    const char *path;
+    bool is_directory; /* of a member */
+    struct {
+        struct rescue_part *items;
+        size_t count;
+    } parts;
+    const char *name, *peer_urls; /* of the member; NULL: unknown */
+    size_t voters;                /* of its cluster; 0: unknown */
+    const char *fence;            /* why it must take no part in its cluster, or NULL */
+    /* Why a member would refuse its log or lose committed entries of it, or NULL. */
+    const char *log_refusal;
+    bool has_usable_database; /* a member would accept it, with that log */
+    bool lacks_volume;        /* the database is a link to a missing file */
+    bool hides_damage;        /* the database is damaged, but a member would start on it */
+    struct history_log log;
+
+    /* The rest is for src/rescue. */
+    struct arena *arena;
+    struct {
+        struct state_file **items;
+        size_t count;
+    } files;
+    const struct state_file *database; /* the member's own, or NULL */
+    int64_t origin;                    /* member/past.h; 0: unknown */
+    uint64_t snap_index;               /* in the name of its newest .snap file */
+};
+
+/* `wal_directory` is that of a member with --wal-dir, or "". Damage is no error. Returns ERROR_LOCKED while a
+ * member runs on it, and ERROR_NOT_FOUND if it holds nothing of etcd. */
+struct error *rescue_source_open(struct fs *fs, const char *path, const char *wal_directory,
+                                 struct rescue_source **source) __attribute__((warn_unused_result));
+/* Accepts NULL. */
+void rescue_source_free(struct rescue_source *source);
+
+/* Whether a is further than b by the rule of raft's elections: by the last term, then by the last index. */
+bool rescue_source_is_further(const struct rescue_source *a, const struct rescue_source *b);
+
+/* The name of the database that a repair has replaced. */
+#define RESCUE_DAMAGED_SUFFIX ".damaged"
+
+#endif

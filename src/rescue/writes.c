@@ -1,0 +1,155 @@
+#include "rescue/writes.h"
+
+#include "api/message.h"
+#include "base/crc32c.h"
+#include "base/list.h"
+#include "rescue/array.h"
+
+#include "raft_internal.pb-c.h"
+
+#include <stdlib.h>
+
+struct writes_put {
+    uint64_t hash; /* of key and value */
+    struct write_span span;
+    UT_hash_handle hh;
+};
+
+struct writes_key {
+    int64_t written_after; /* a guard up to this revision is out of date */
+    UT_hash_handle hh;
+};
+
+static struct writes_key *key_of(struct writes *writes, struct bytes name)
+{
+    struct writes_key *key;
+    HASH_FIND(hh, writes->keys, name.data, name.size, key);
+    if (key != NULL) return key;
+    key = arena_zalloc(writes->arena, sizeof(*key));
+    HASH_ADD_KEYPTR(hh, writes->keys, name.data, name.size, key);
+    return key;
+}
+
+static uint64_t hash_of(struct bytes key, struct bytes value)
+{
+    return (uint64_t)crc32c(0, key.data, key.size) << 32 | crc32c(0, value.data, value.size);
+}
+
+static struct writes_put *find_put(const struct writes *writes, uint64_t hash)
+{
+    struct writes_put *put;
+    HASH_FIND(hh, writes->puts, &hash, sizeof(hash), put);
+    return put;
+}
+
+struct write_span writes_find_put(const struct writes *writes, struct bytes key, struct bytes value)
+{
+    const struct writes_put *put = find_put(writes, hash_of(key, value));
+    return put == NULL ? (struct write_span){0} : put->span;
+}
+
+static void add_put(struct writes *writes, struct write write, const Etcdserverpb__PutRequest *request)
+{
+    write.kind = WRITE_PUT;
+    write.key = message_bytes(request->key);
+    write.value = message_bytes(request->value);
+    write.lease = request->lease;
+    if (request->ignore_value || request->ignore_lease) write.condition = WRITE_IN_PART;
+    ARRAY_ADD(writes, write);
+    if (write.key.size > 0 && write.condition == WRITE_ALWAYS && write.lease == 0)
+        key_of(writes, write.key)->written_after = writes->highest_guard;
+    if (write.guard != 0 && write.condition == WRITE_ON_SUCCESS && write.lease == 0 &&
+        bytes_equal(write.key, write.guard_key) && write.guard > key_of(writes, write.key)->written_after)
+        key_of(writes, write.key)->written_after = write.guard;
+    if (request->ignore_value) return;
+    uint64_t hash = hash_of(write.key, write.value);
+    struct writes_put *put = find_put(writes, hash);
+    if (put == NULL) {
+        put = arena_alloc(writes->arena, sizeof(*put));
+        *put = (struct writes_put){.hash = hash, .span.first = write.index};
+        HASH_ADD(hh, writes->puts, hash, sizeof(hash), put);
+    }
+    put->span.last = write.index;
+}
+
+static void add_delete(struct writes *writes, struct write write,
+                       const Etcdserverpb__DeleteRangeRequest *request)
+{
+    write.kind = WRITE_DELETE;
+    write.key = message_bytes(request->key);
+    write.range_end = message_bytes(request->range_end);
+    ARRAY_ADD(writes, write);
+}
+
+static void add_txn(struct writes *writes, struct write write, const Etcdserverpb__TxnRequest *request);
+
+static void add_branch(struct writes *writes, struct write write, Etcdserverpb__RequestOp *const *operations,
+                       size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const Etcdserverpb__RequestOp *operation = operations[i];
+        if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
+            add_put(writes, write, operation->request_put);
+        if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)
+            add_delete(writes, write, operation->request_delete_range);
+        if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
+            add_txn(writes, write, operation->request_txn);
+    }
+}
+
+static bool is_guard(const Etcdserverpb__Compare *compare)
+{
+    return compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD &&
+           compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION &&
+           compare->result == ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL && compare->mod_revision > 0 &&
+           compare->key.len > 0 && compare->range_end.len == 0;
+}
+
+static void add_txn(struct writes *writes, struct write write, const Etcdserverpb__TxnRequest *request)
+{
+    bool has_failed = false;
+    if (write.condition == WRITE_ALWAYS && request->n_compare == 1 && is_guard(request->compare[0])) {
+        write.guard = request->compare[0]->mod_revision;
+        write.guard_key = message_bytes(request->compare[0]->key);
+        has_failed = write.guard <= key_of(writes, write.guard_key)->written_after;
+        if (write.guard > writes->highest_guard) writes->highest_guard = write.guard;
+    }
+    if (request->n_compare > 0 && write.condition == WRITE_ALWAYS) write.condition = WRITE_ON_SUCCESS;
+    size_t first = writes->count;
+    add_branch(writes, write, request->success, request->n_success);
+    for (size_t i = first; has_failed && i < writes->count; i++) writes->items[i].condition = WRITE_UNLIKELY;
+    write.condition = WRITE_UNLIKELY;
+    if (request->n_compare > 0) add_branch(writes, write, request->failure, request->n_failure);
+}
+
+static void add_entry(struct writes *writes, const struct history_entry *entry)
+{
+    const Etcdserverpb__InternalRaftRequest *request =
+        (const void *)message_unpack(&etcdserverpb__internal_raft_request__descriptor, entry->data,
+                                     writes->arena, NULL);
+    struct write write = {.index = entry->index};
+    if (request == NULL) return;
+    if (request->put != NULL) add_put(writes, write, request->put);
+    if (request->delete_range != NULL) add_delete(writes, write, request->delete_range);
+    if (request->txn != NULL) add_txn(writes, write, request->txn);
+    if (request->lease_grant == NULL && request->lease_revoke == NULL) return;
+    write.kind = request->lease_grant != NULL ? WRITE_GRANT : WRITE_REVOKE;
+    write.lease = request->lease_grant != NULL ? request->lease_grant->id : request->lease_revoke->id;
+    ARRAY_ADD(writes, write);
+}
+
+void writes_init(struct writes *writes, const struct history *history)
+{
+    *writes = (struct writes){.arena = arena_new()};
+    for (size_t i = 0; i < history->count; i++)
+        if (history->items[i].type == RAFT_ENTRY_NORMAL) add_entry(writes, &history->items[i]);
+}
+
+void writes_deinit(struct writes *writes)
+{
+    HASH_CLEAR(hh, writes->puts);
+    HASH_CLEAR(hh, writes->keys);
+    free(writes->items);
+    arena_free(writes->arena);
+    *writes = (struct writes){0};
+}

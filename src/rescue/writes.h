@@ -1,0 +1,49 @@
+/* writes: what the entries of a history ask for. Private to src/rescue.
+ *
+ * Whether an entry had its effect shows only when it is applied to the right state. Where that state is lost,
+ * the requests still tell which keys are concerned, and which entry may have made a row. 
+ */
+#ifndef RESCUE_WRITES_H
+#define RESCUE_WRITES_H
+
+#include "rescue/history.h"
+
+enum write_kind { WRITE_PUT, WRITE_DELETE, WRITE_GRANT, WRITE_REVOKE };
+/* WRITE_UNLIKELY: in the branch for failure, or its guard seems out of date. WRITE_IN_PART: a put that keeps the value or the lease. */
+enum write_condition { WRITE_ALWAYS, WRITE_ON_SUCCESS, WRITE_UNLIKELY, WRITE_IN_PART };
+
+struct write {
+    uint64_t index;
+    enum write_kind kind;
+    enum write_condition condition;
+    struct bytes key;
+    struct bytes value;     /* of a put */
+    struct bytes range_end; /* of a deletion */
+    int64_t lease;
+    /* Not 0: it is in a transaction whose one condition is that guard_key was last written at this revision. */
+    int64_t guard;
+    struct bytes guard_key;
+};
+
+/* The first and the last entry that put a value under a key. */
+struct write_span {
+    uint64_t first, last;
+};
+
+struct writes {
+    struct write *items; /* in the order of the log */
+    size_t count;
+    /* These are private. */
+    struct writes_put *puts;
+    struct writes_key *keys;
+    int64_t highest_guard; /* the cluster had reached this revision */
+    struct arena *arena;
+};
+
+void writes_init(struct writes *writes, const struct history *history);
+/* Accepts a zero-initialised one. */
+void writes_deinit(struct writes *writes);
+/* Both are 0 if there is no such entry. */
+struct write_span writes_find_put(const struct writes *writes, struct bytes key, struct bytes value);
+
+#endif

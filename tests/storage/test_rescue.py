@@ -1,0 +1,238 @@
+"""etcdutl doctor and rescue on real directories, ours and etcd's, and the offline edits. tests/unit/test_rescue.c tries the
+kinds of damage by the thousand."""
+import json
+import os
+import re
+import shlex
+import shutil
+from pathlib import Path
+
+import pytest
+from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OURS, need_root, run
+from stored_state import contents, restore, segments, write_some
+
+PAGE = 4096
+
+
+def utl(*words, **options):
+    return run(OURS.etcdutl, *words, **options)
+
+
+def doctor(*words):
+    done = utl("doctor", *words, "-w", "json", status=None)
+    found = json.loads(done.stdout)
+    assert done.returncode == (0 if all(source["verdict"] == "usable" for source in found["sources"]) else 2)
+    return found
+
+
+def rescue(member, *sources):
+    """Leaves the member on the new directory, and returns the account."""
+    member.data = member.data.with_name(f"{member.data.name}.rescued")
+    return json.loads(utl("rescue", *sources, "--output", member.data, "-w", "json").stdout)
+
+
+def stamps(folder):
+    return {path: (path.stat().st_mtime_ns, path.stat().st_size) for path in folder.rglob("*")}
+
+
+def change_in(path, old, new):
+    content = path.read_bytes()
+    assert old in content
+    path.write_bytes(content.replace(old, new))
+
+
+def zero_pages_with(path, text):
+    content = bytearray(path.read_bytes())
+    pages = {match.start() // PAGE for match in re.finditer(text, content)}
+    assert pages
+    for page in pages:
+        content[page * PAGE:(page + 1) * PAGE] = bytes(PAGE)
+    path.write_bytes(content)
+
+
+def values(member):
+    return {kv.key: kv.value for kv in member.client.everything().kvs}
+
+
+@pytest.fixture(scope="module", params=[pytest.param(OURS, marks=pytest.mark.quick), ETCD34, ETCD35, ETCD36, ETCD37])
+def original(module_sandbox, request):
+    """A stopped member with leases, users, a compaction and changes of the members in its history, and what it had."""
+    member = module_sandbox.member("--snapshot-count=50", release=request.param).start()
+    write_some(member.client, steps=80)
+    learner = member.client.member_add(f"http://127.0.0.1:{module_sandbox.port()}", learner=True).member.ID
+    member.client.member_remove(ID=learner)
+    for command in ("user add root:secret", "user grant-role root root", "auth enable", "--user=root:secret put balance amount=1000",
+                    "--user=root:secret auth disable"):
+        member.ctl(*command.split())
+    write_some(member.client, label=b"later", steps=30, compact=False)
+    before = contents(member.client)
+    member.stop()
+    os.truncate(segments(member)[-1], 1 << 20)  # the rest is zeros, which each test would copy
+    for spare in (member.data / "member/wal").glob("*.tmp"):
+        spare.unlink()
+    return member, before
+
+
+@pytest.fixture
+def copy(original, sandbox):
+    member = sandbox.member(name=original[0].name)
+    member.port, member.peer_port = original[0].port, original[0].peer_port
+    shutil.copytree(original[0].data, member.data)
+    return member
+
+
+def test_an_intact_directory_is_called_so_and_is_not_touched(original, copy):
+    before = stamps(copy.data)
+    found = doctor(copy.data)
+    assert {part["condition"] for part in found["sources"][0]["parts"]} == {"intact"}
+    assert (found["rescue"]["revision"], found["rescue"]["latest"]) == (original[1]["revision"], True)
+    assert "Start the member." in utl("doctor", copy.data / "member").stdout
+    assert stamps(copy.data) == before
+
+
+DAMAGE = {
+    "a zeroed page": lambda member: zero_pages_with(member.db, b"amount=1000"),
+    "a changed value": lambda member: change_in(member.db, b"amount=1000", b"amount=9000"),
+    "no database": lambda member: member.db.unlink(),
+    "no log": lambda member: shutil.rmtree(member.data / "member/wal"),
+    "a changed entry": lambda member: change_in(segments(member)[-1], b"amount=1000", b"amount=9000"),
+}
+
+
+@pytest.mark.parametrize("kind", DAMAGE)
+def test_the_advice_that_is_printed_brings_everything_back(original, copy, kind):
+    DAMAGE[kind](copy)
+    said = utl("doctor", copy.data, status=2).stdout
+    before, damaged = stamps(copy.data), copy.data
+    if command := re.search(r"^    etcdutl (rescue .*)$", said, re.M):
+        if "entry" in kind or "log" in kind:
+            assert f"`etcdutl doctor {copy.data}`" in copy.start_refused()
+            before = stamps(copy.data)
+        copy.data = Path(re.search(r"--data-dir (\S+)", utl(*shlex.split(command[1])).stdout)[1])
+        assert stamps(damaged) == before
+    else:
+        assert "rebuilds its database" in said
+    after = contents(copy.start().client) if kind != "no log" else {"keys": list(copy.start().client.everything().kvs)}
+    assert {**original[1], **after} == original[1]
+    assert copy.ctl("user", "list").stdout == "root\n"
+    assert (copy.client.revision() > 10**9) == (kind == "no log")
+
+
+def test_etcd_takes_a_rescued_directory_back(original, copy):
+    copy.db.unlink()
+    copy.release = original[0].release
+    rescue(copy, copy.data)
+    assert list(copy.start().client.everything().kvs) == original[1]["keys"]
+
+
+def test_the_log_is_printed_without_secrets(copy):
+    text = utl("log", copy.data).stdout
+    assert re.search(r'put {"key":"balance","value":"\(11 bytes\)"} by "root"', text)
+    entries = [json.loads(line) for line in utl("log", copy.data, "--values", "-w", "json").stdout.splitlines()]
+    assert [entry["index"] for entry in entries] == list(range(1, len(entries) + 1))
+    assert {"member_add_learner", "member_remove", "compaction", "lease_grant", "auth_user_add"} <= {e["kind"] for e in entries}
+    assert "unknown" not in {entry["kind"] for entry in entries}
+    assert "amount=1000" in str(entries)
+    assert not re.search(r"secret|JDJh|\$2a", str(entries))
+
+
+@pytest.fixture
+def restored(sandbox, member):
+    """Its log does not reach back to the first keys."""
+    member.client.fill((b"old/%03d" % number, b"%03d-old" % number * 100) for number in range(60))
+    member.ctl("snapshot", "save", sandbox.path("origin.db"))
+    member.stop()
+    second = restore(sandbox.path("origin.db"), sandbox.member()).start()
+    second.client.fill((b"new/%03d" % number, b"%03d-new" % number * 100) for number in range(60))
+    second.before = values(second)
+    second.stop()
+    return second
+
+
+def test_a_page_that_the_log_holds_is_repaired_even_if_the_log_is_short(restored):
+    zero_pages_with(restored.db, b"030-new")
+    assert values(restored.start()) == restored.before
+
+
+def test_a_page_that_nothing_holds_is_listed_and_the_origin_brings_it_back(sandbox, restored):
+    zero_pages_with(restored.db, b"030-old")
+    damaged = restored.data
+    refusal = restored.start_refused()
+    assert '"msg":"the member\'s data is damaged or incomplete"' in refusal
+    assert "discovery failed" not in refusal
+    account = rescue(restored, damaged)["rescue"]
+    found = values(restored.start())
+    assert found.items() < restored.before.items()
+    assert len(found) > 105
+    assert {key["key"].encode() for key in account["doubtfulKeys"]} >= set(found)
+    assert [loss["kind"] for loss in account["losses"] if loss["first"] <= 61]
+    assert "old/000" in (restored.data / "member/rescue-report.txt").read_text()
+    restored.stop()
+    assert rescue(restored, damaged, sandbox.path("origin.db"))["rescue"]["exact"]
+    assert values(restored.start()) == restored.before
+
+
+def test_a_backup_of_another_cluster_is_left_out(sandbox, restored):
+    other = sandbox.member().start()
+    other.client.fill((b"other/%d" % number, b"") for number in range(70))
+    other.ctl("snapshot", "save", sandbox.path("other.db"))
+    restored.db.unlink()
+    account = rescue(restored, restored.data, sandbox.path("other.db"))["rescue"]
+    assert "other.db was left out" in " ".join(account["notes"])
+    assert set(values(restored.start())) == {key for key in restored.before if key.startswith(b"new/")}
+    restored.stop()
+    other.stop()
+    assert "leave one out" in utl("doctor", restored.data, other.data, status=1).stderr
+
+
+def test_members_fill_each_others_gaps(cluster):
+    first, second, _ = cluster
+    first.client.put(b"early", b"first-mark")
+    write_some(first.client, steps=30)
+    first.client.put(b"late", b"second-mark")
+    write_some(first.client, steps=30)
+    cluster.catch_up()
+    before = values(first)
+    cluster.stop()
+    for member, mark in (first, b"first-mark"), (second, b"second-mark"):
+        member.db.unlink()
+        os.truncate(segments(member)[-1], 1 << 20)
+        change_in(segments(member)[-1], mark, mark.upper())
+    assert f"etcdctl member replace {first.name}" in utl("doctor", first.data, status=2).stdout
+    assert not doctor(first.data)["rescue"]["exact"]
+    assert rescue(first, first.data, second.data)["rescue"]["exact"]
+    assert values(first.start()) == before
+    assert len(first.client.member_list_().members) == 1
+
+
+def test_offline_commands_leave_the_files_to_their_owner(member):
+    need_root("give files away")
+    member.ctl("user", "add", "root:old")
+    member.stop()
+    run("chown", "-R", "1234:5678", member.data)
+    utl("auth", "reset-password", "--data-dir", member.data, input="\ufeffnew\r\n")
+    utl("member", "update", "--data-dir", member.data, f"{member.name}=http://127.0.0.1:1")
+    utl("defrag", "--data-dir", member.data)
+    first = member.data
+    rescue(member, first)
+    for path in *first.rglob("*"), member.data, *member.data.rglob("*"):
+        assert (path.stat().st_uid, path.stat().st_gid) == (1234, 5678)
+
+
+def test_offline_commands_refuse_what_would_do_harm(member, sandbox):
+    assert "etcdctl defrag" in utl("defrag", "--data-dir", member.data, "--timeout=1ms", status=1).stderr
+    assert "stop the etcd" in utl("doctor", member.data, "--timeout=1ms", status=1).stderr
+    member.client.put(b"balance", b"amount=1000")
+    member.client.member_add(f"http://127.0.0.1:{sandbox.port()}", learner=True)
+    for command in "user add root:secret", "user grant-role root root", "auth enable":
+        member.ctl(*command.split())
+    member.stop()
+    assert "reset-password" in utl("auth", "disable", "--data-dir", member.data, status=1).stderr
+    assert "no member is called x" in utl("member", "update", "--data-dir", member.data, "x=http://a:1", status=1).stderr
+    assert "not empty" in utl("rescue", member.data, "--output", member.data, status=1).stderr
+    assert "holds nothing of etcd" in utl("doctor", sandbox.folder, status=1).stderr
+    change_in(member.db, b"amount=1000", b"amount=9000")
+    before = member.db.read_bytes()
+    for command in "defrag", "auth disable", "member update m1=http://a:1", "migrate --target-version=3.5":
+        assert "checksum" in utl(*command.split(), "--data-dir", member.data, status=1).stderr
+    assert member.db.read_bytes() == before
