@@ -318,7 +318,11 @@ static int run_del(struct shell *shell, const struct invocation *line)
         shell_call(shell, CLIENT_DELETE_RANGE, &request.base, SHELL_BOUNDED, NULL, &response);
     progress_end(&progress);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
-    return shell_show(shell, &present_del, response, NULL);
+    status = shell_show(shell, &present_del, response, NULL);
+    if (((const Etcdserverpb__DeleteRangeResponse *)response)->deleted == 0 &&
+        strchr(word_string(&line->words, 0), '*') != NULL)
+        shell_note(shell, "there are no patterns; del --prefix deletes all keys that begin alike");
+    return status;
 }
 
 const struct command command_del = {

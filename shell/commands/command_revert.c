@@ -3,6 +3,7 @@
 #include "api/keys.h"
 #include "base/duration.h"
 #include "client/times.h"
+#include "shell/base/at.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/keys.h"
@@ -13,7 +14,7 @@
 
 static const struct flag revert_flags[] = {
     {"prefix", 0, FLAG_BOOL, "false", "all keys that start with the given one", NULL},
-    {"at", 0, FLAG_STRING, "", "as they were at this time: 10m, 14:32 or 2026-01-02T14:32:05Z", NULL},
+    AT_FLAG("at", "as they were at this time"),
     {"rev", 0, FLAG_INT, "0", "as they were at this revision", NULL},
     {"from", 0, FLAG_STRING, "", "take them from this backup, archive or stopped member's directory", NULL},
     {"overwrite", 0, FLAG_BOOL, "false", "also put back keys that have another value now", NULL},

@@ -8,6 +8,7 @@
 #include "shell/base/shell.h"
 #include "shell/transfer/dry_run.h"
 
+#include <stdlib.h>
 #include <strings.h>
 
 const struct flag kv_put_flags[] = {
@@ -89,6 +90,11 @@ bool kv_parse_ttl(const char *text, int64_t *seconds)
 {
     int64_t duration = 0;
     if (text_parse_int64(text, 10, seconds, NULL)) return true;
+    size_t digits = strspn(text, "0123456789");
+    if (digits > 0 && digits < 6 && strcmp(text + digits, "d") == 0) {
+        *seconds = strtoll(text, NULL, 10) * 24 * (HOUR / SECOND);
+        return true;
+    }
     bool good = text_parse_go_duration(text, &duration, NULL) && duration >= SECOND;
     *seconds = duration / SECOND;
     return good;

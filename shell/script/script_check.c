@@ -86,6 +86,8 @@ static bool refuse_name(struct check *check, struct bytes name, struct buf *reas
                    word);
     else if (is_keyword || (line_name_size(name) > 0 && word[line_name_size(name)] == '('))
         buf_append_string(reason, "this belongs to a transaction, but none is open here");
+    else if (check->words.count > 1 && word_string(&check->words, 1)[0] == '=')
+        buf_printf(reason, "a variable is set without blanks: %s=TEXT", word);
     else
         advice_on_command(reason, &command_root, name);
     return refuse(check, SHELL_FAILED, index_of(check, name), buf_string(reason));

@@ -64,10 +64,10 @@ def test_a_transaction_without_its_last_blank_line_is_told_so(server):
 
 @pytest.mark.quick
 def test_leases_need_no_copied_ids(server):
-    server.ctl(input="id=$(lease grant 1h)\nput a 1 --lease=$id\nput b 2 --ttl 10m\nv=$(get b)\ntxn then put c $v --lease=$id end\n")
+    server.ctl(input="id=$(lease grant 1h)\nput a 1 --lease=$id\nput b 2 --ttl 2d\nv=$(get b)\ntxn then put c $v --lease=$id end\n")
     a, b, c = server.client.everything().kvs
     assert (a.lease, c.value) == (c.lease, b"2")
-    assert "granted with TTL(600s)" in server.ctl("lease", "timetolive", f"{b.lease:x}").stdout
+    assert "granted with TTL(172800s)" in server.ctl("lease", "timetolive", f"{b.lease:x}").stdout
     done = server.ctl("--keep-going", input="p=$(get none)\ndel --prefix $p\nput none --ignore-value --ttl=1h\n", status=1)
     assert "$p has no value" in done.stderr
     assert (len(keys(server)), len(server.client.leases())) == (3, 2)

@@ -1,9 +1,11 @@
 """revert: keys come back from the history or from a backup, byte for byte."""
 import re
+import time
 from pathlib import Path
 
 import pytest
 from harness.programs import OURS
+from harness.waiting import wait_for
 
 
 def contents(server):
@@ -55,6 +57,24 @@ def test_a_backup_reaches_past_a_compaction(member, sandbox):
     assert "--from PATH" in member.ctl("revert", "secret", f"--rev={revision}", status=1).stderr
     assert "has ended" in member.ctl("revert", "secret", "--from", backup).stdout
     assert member.client.get(b"secret").kvs[0].value == b"\xff"
+
+
+@pytest.mark.timed
+def test_the_moment_may_be_a_time_also_in_an_archive(sandbox):
+    backups = sandbox.path("backups")
+    member = sandbox.member(f"--backup-dir={backups}").start()
+    wait_for("the archive has begun", lambda: list(backups.glob("archive/*")))
+    member.client.put(b"k", b"then")
+    time.sleep(2.5)
+    moment = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    time.sleep(1.5)
+    member.client.delete(b"k")
+    member.ctl("revert", "k", f"--at={moment}")
+    assert contents(member) == {b"k": b"then"}
+    member.client.delete(b"k")
+    member.client.compact(member.client.put(b"other").header.revision)
+    member.ctl("revert", "k", f"--at={moment}", "--from", backups)
+    assert contents(member)[b"k"] == b"then"
 
 
 def test_the_examples_of_the_guide_run(server, sandbox):

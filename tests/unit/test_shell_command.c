@@ -94,7 +94,7 @@ static void groups_and_help_print_help(void **state)
     assert_true(
         starts(&captured.out,
                "NAME:\n\tget - Reads one key, a range or a prefix\n\nUSAGE:\n\tetcdctl get [options] <key> "
-               "[range_end] [flags]\n\nOPTIONS:\n      --at=\"\"\t\t\t\tas it was at this time"));
+               "[range_end] [flags]\n\nOPTIONS:\n      --consistency=\"l\"\t\t\tl: linearizable"));
     assert_int_equal(RUN("help", "nope"), 0);
     assert_string_equal(buf_string(&captured.err), "Unknown help topic [`nope`]\n");
     assert_true(starts(&captured.out, "NAME:\n\tetcdctl - "));
@@ -164,8 +164,7 @@ static void check_entry(void *context, const struct command_path *path)
     command_flags(path, arena, true, &flags);
     for (size_t i = 0; i < flags.count; i++) {
         assert_true(flags.values[i].flag->help[0] != 0);
-        /* No two flags have the same name or letter, except that a command's own --from hides the global one. */
-        if (flags.values[i].inherited && strcmp(flags.values[i].flag->name, "from") == 0) continue;
+        /* No two flags have the same name or letter. */
         assert_ptr_equal(flag_find(&flags, flags.values[i].flag->name), &flags.values[i]);
         if (flags.values[i].flag->shorthand != 0)
             assert_ptr_equal(flag_find_shorthand(&flags, flags.values[i].flag->shorthand), &flags.values[i]);

@@ -150,6 +150,7 @@ static void a_variable_stays_one_word_and_is_never_missing(void **state)
     REFUSED("dir=/a\ndel --prefix $dri", "line 2, column 14: there is no variable $dri");
     REFUSED("dir=''; del --prefix /a/$dir", "$dir is empty");
     REFUSED("v=--prefix; del /a $v", "begins with a dash");
+    REFUSED("id = 5", "without blanks");
     REFUSED("id=$(lease grant 5", "a ) is missing");
     REFUSED("v=$(get a | wc)", "takes one command");
 }
