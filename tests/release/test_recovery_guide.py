@@ -108,6 +108,19 @@ def test_the_last_copy_is_damaged(member, follow):
     assert member.client.revision() == 2 * KEYS + 1
 
 
+def test_keys_were_deleted(member, follow):
+    secret = b"/registry/secrets/shop/db"
+    member.client.put(secret, b"k8s\0\xff\n")
+    backup = backup_of(member)
+    member.client.delete(secret)
+    fill(member, b"/app")
+    revision = member.client.revision()
+    member.client.compact(revision)
+    member.client.delete(b"/app/", range_end=b"/app0")
+    follow(member, REVISION=revision, BACKUP=backup)
+    assert (count(member), member.client.get(secret).kvs[0].value) == (KEYS + 1, b"k8s\0\xff\n")
+
+
 def test_only_a_backup_is_left(sandbox, member, follow):
     fill(member)
     follow(member, BACKUP=backup_of(member))
