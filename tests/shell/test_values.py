@@ -75,11 +75,7 @@ def test_secrets_are_masked_wherever_values_are_decoded(server):
 def test_the_shell_masks_secrets_in_every_format_until_it_is_told(server, shell):
     for key, value in SECRETS.items():
         put(server, key, value)
-    shell.run("watch --prefix / --prev-kv &")
     put(server, DB, secret("hunter3-made-up"))
-    shell.expect(r"data.password \(masked, 15 bytes\) (→|->) \(masked, 15 bytes\)")
-    shell.prompt()  # drawn again below the event
-    shell.run("\\unwatch 1")
     for line in ("get --prefix /", "export", f"\\history {DB}", "\\history /registry/secrets/shop/odd", "get --prefix / --hex",
                  *(f"get --prefix / -w {form}" for form in ("json", "table", "fields")), "del --prev-kv /json -w json"):
         shell.run(line)
@@ -90,6 +86,10 @@ def test_the_shell_masks_secrets_in_every_format_until_it_is_told(server, shell)
     shell.run("\\secrets on")
     assert tells(shell.run("get /other/prefix"))
     assert tells(shell.run(f"\\history {DB}"))
+    shell.run("\\secrets off")
+    shell.run("watch --prefix / --prev-kv &")
+    put(server, DB, secret())
+    shell.expect(r"data.password \(masked, 15 bytes\) (→|->) \(masked, 15 bytes\)")
 
 
 def test_changes_are_shown_by_field(server, shell):

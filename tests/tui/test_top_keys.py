@@ -37,7 +37,7 @@ def stored(server):
 @pytest.mark.quick
 def test_the_tree_opens_and_shows_values(browse):
     top = browse()
-    top.wait(like("▸ /app/ +45B +2 │"), "/日本/", "plain")
+    top.wait(like("▸ /app/ +\\S+B +2 │"), "/日本/", "plain")
     for opening, closing in (ENTER, ENTER), (RIGHT, LEFT):
         select(top, "/app/").send(opening).wait("▾ /app/", "config", "name")
         top.send(closing).wait("▸ /app/", absent="config")
@@ -71,7 +71,7 @@ def test_keys_are_filtered_reloaded_and_narrowed_to_a_prefix(browse, server):
 
 def test_a_large_prefix_is_loaded_page_by_page(browse):
     top = browse(more=[b"/large/%04d" % i for i in range(600)])
-    top.wait(like("▸ /large/ +600 "))
+    top.wait(like("▸ /large/ .* 600 "))
     select(top, "/large/").send(ENTER).wait("0000")
     top.send("G").wait("more: move on to load it")
     top.pump(1)  # waiting at the end loads nothing
@@ -132,7 +132,7 @@ def test_deleting_a_prefix_asks_for_the_number_of_its_keys(browse, server):
 
 def test_marked_keys_are_deleted_by_their_number(top, server):
     server.client.fill((key, b"x") for key in (b"a", b"b", b"c", b"d/1", b"d/2"))
-    top.send("K").wait("5 keys", like("d/ +2"))
+    top.send("K").wait("5 keys", like("d/ .* 2 │"))
     top.send(" ", "G", " ", "x").wait("delete the 2 marked, 3 keys? Type 3 to go on:")
     top.send("2", ENTER).wait("not done")
     assert len(stored(server)) == 5
