@@ -41,6 +41,7 @@ struct mvcc_store {
     int64_t compact_revision;
 
     bool in_txn;
+    bool has_size_table; /* a usage job has one; there is memory for only one */
     struct mvcc_change *changes;
     size_t change_count;
     size_t change_capacity;

@@ -1,13 +1,31 @@
 #include "mvcc/usage_job.h"
 
+#include "api/keys.h"
 #include "api/message.h"
 #include "api/usage.h"
 #include "base/memory.h"
 #include "mvcc/key_record.h"
+#include "mvcc/store_state.h"
 
 #include <stdlib.h>
 
+/* The size of a version's value. */
+struct size {
+    int64_t main;
+    uint32_t sub, bytes;
+};
+
+/* The sizes of all rows, in the order of their revisions. */
+struct size_table {
+    bool is_used, is_complete;
+    struct size *sizes;
+    size_t count, capacity;
+    struct mvcc_revision next;
+    uint64_t work_end; /* of the current step */
+};
+
 struct usage_job {
+    struct size_table table;
     struct mvcc_store *store;
     struct usage_tally *tally;
     struct buf prefix;
@@ -18,6 +36,18 @@ struct usage_job {
     struct mvcc_revision next;
     struct usage usage;
 };
+
+/* A row that is looked up costs about as much as eight that are read in order. */
+static bool is_worth_a_table(const struct mvcc_store *store, struct bytes prefix)
+{
+    enum { LOOKUP_COST = 8 };
+    struct arena *arena = arena_new();
+    struct bytes end = key_prefix_end(prefix, arena);
+    const struct mvcc_span span = {prefix, end, key_is_open_end(end)};
+    uint64_t keys = mvcc_index_count(store->index, &span, store->revision);
+    arena_free(arena);
+    return prefix.size == 0 || keys * LOOKUP_COST >= mvcc_index_revisions(store->index);
+}
 
 struct usage_job *usage_job_begin(struct mvcc_store *store, const Cetcdpb__UsageRequest *request,
                                   enum api_error *status)
@@ -36,15 +66,61 @@ struct usage_job *usage_job_begin(struct mvcc_store *store, const Cetcdpb__Usage
                               .compacted = compacted};
     buf_append_bytes(&job->prefix, message_bytes(request->prefix));
     buf_append_bytes(&job->key, message_bytes(request->prefix));
+    job->table.is_used = !store->has_size_table && is_worth_a_table(store, buf_bytes(&job->prefix));
+    store->has_size_table |= job->table.is_used;
     mvcc_pin(store, compacted);
     return job;
 }
 
-static struct error *read_value_size(struct mvcc_store *store, struct mvcc_revision revision, size_t *size)
+/* A malformed row is left out. It is reported when it is looked up. */
+static bool note_size(void *context, const struct mvcc_row *row)
 {
+    enum { CAPACITY_FIRST = 1024 };
+    struct usage_job *job = context;
+    struct size_table *table = &job->table;
+    struct mvcc_key_value parsed;
+    if (table->count == table->capacity) {
+        size_t capacity = table->capacity == 0 ? CAPACITY_FIRST : 2 * table->capacity;
+        table->sizes =
+            mem_resize(table->sizes, table->capacity * sizeof(struct size), capacity * sizeof(struct size));
+        table->capacity = capacity;
+    }
+    if (!row->deleted && mvcc_key_value_parse(row->key_value, &parsed))
+        table->sizes[table->count++] =
+            (struct size){row->revision.main, (uint32_t)row->revision.sub, (uint32_t)parsed.value.size};
+    table->next = (struct mvcc_revision){row->revision.main, row->revision.sub + 1};
+    job->work++;
+    return job->work < table->work_end;
+}
+
+static struct error *fill_table(struct usage_job *job, uint64_t work_end)
+{
+    job->table.work_end = work_end;
+    TRY(mvcc_scan(job->store, job->table.next, job->revision, note_size, job));
+    job->table.is_complete = job->work < work_end;
+    return NULL;
+}
+
+static int compare_size(const void *revision, const void *element)
+{
+    const struct size *size = element;
+    return mvcc_revision_compare(*(const struct mvcc_revision *)revision,
+                                 (struct mvcc_revision){size->main, size->sub});
+}
+
+static struct error *read_value_size(const struct usage_job *job, struct mvcc_revision revision, size_t *size)
+{
+    const struct size_table *table = &job->table;
+    const struct size *known =
+        table->count == 0 ? NULL
+                          : bsearch(&revision, table->sizes, table->count, sizeof(*known), compare_size);
+    if (known != NULL) {
+        *size = known->bytes;
+        return NULL;
+    }
     struct bytes row;
     struct mvcc_key_value parsed;
-    TRY(mvcc_read(store, revision, &row));
+    TRY(mvcc_read(job->store, revision, &row));
     if (!mvcc_key_value_parse(row, &parsed))
         return error_new(ERROR_CORRUPT, "the row of revision %lld.%lld is malformed",
                          (long long)revision.main, (long long)revision.sub);
@@ -81,7 +157,7 @@ static struct error *count_versions(struct usage_job *job, const struct key_reco
         size_t value_size = 0;
         job->next = key_moment_revision(&past.moments[i]);
         if (job->work >= work_end) return NULL;
-        if (is_put) TRY(read_value_size(job->store, job->next, &value_size));
+        if (is_put) TRY(read_value_size(job, job->next, &value_size));
         if (is_put && i + 1 == since) job->usage.bytes_before = key_size + value_size;
         if (is_put && i + 1 == end) {
             job->usage.keys = 1;
@@ -101,6 +177,8 @@ struct error *usage_job_step(struct usage_job *job, size_t max_rows, bool *done)
     struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(job->store), buf_bytes(&job->key), false);
     uint64_t work_end = job->work + max_rows;
     *done = false;
+    if (job->table.is_used && !job->table.is_complete) TRY(fill_table(job, work_end));
+    if (job->work >= work_end) return NULL;
     for (;;) {
         const struct key_record *record = mvcc_index_next_record(&cursor);
         if (record == NULL || !bytes_starts_with(key_record_key(record), buf_bytes(&job->prefix))) break;
@@ -141,6 +219,8 @@ void usage_job_finish(struct usage_job *job, const struct kv_header *header, str
     } else {
         usage_tally_free(job->tally);
     }
+    if (job->table.is_used) job->store->has_size_table = false;
+    mem_release(job->table.sizes, job->table.capacity * sizeof(struct size));
     mvcc_unpin(job->store, job->compacted);
     buf_deinit(&job->prefix);
     buf_deinit(&job->key);

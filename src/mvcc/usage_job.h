@@ -3,6 +3,9 @@
  * It goes through the index in key order and looks up the size of every version that is not compacted. No
  * value is copied. The functions work like those for a range in kv.h: writes may go on between steps, and
  * compactions wait.
+ *
+ * In key order, the rows lie all over the file. So a job for a large part of the store first reads the sizes of
+ * all rows in their own order, into a table of 16 bytes a row. Only one job of a store has a table at a time.
  */
 #ifndef MVCC_USAGE_JOB_H
 #define MVCC_USAGE_JOB_H

@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-enum { KEYS = 27, WRITES_MAX = 4000, SEEDS = 30, DELETED = -1 };
+enum { KEYS = 27, WRITES_MAX = 20000, SEEDS = 12, DELETED = -1 };
 
 struct world {
     struct rng rng;
@@ -81,7 +81,11 @@ static void check_job(struct world *world)
     request.directories = (uint32_t)rng_below(&world->rng, 14);
     int64_t revision = mvcc_revision(world->store), compacted = mvcc_compact_revision(world->store);
     enum api_error status;
+    /* While another job has the table of sizes, each row is looked up. */
+    struct usage_job *other =
+        rng_chance(&world->rng, 1, 2) ? usage_job_begin(world->store, &request, &status) : NULL;
     struct usage_job *job = usage_job_begin(world->store, &request, &status);
+    if (other != NULL) usage_job_finish(other, NULL, NULL);
     for (bool done = false; !done; act(world)) {
         uint64_t work = usage_job_work(job), rows = 1 + rng_below(&world->rng, 5);
         must(usage_job_step(job, rows, &done));
