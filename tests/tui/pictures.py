@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""pictures.py FOLDER: creates the pictures for the guide to etcdtop (doc/etcdtop.md) with a temporary cluster of three members.
+"""pictures.py FOLDER: creates the pictures for the guides to etcdtop (doc/etcdtop.md, doc/top.md) with temporary members.
 
 Runs in the build folder. `make pictures` calls it.
 """
@@ -8,6 +8,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from harness.kubernetes import deployment, secret
 from harness.programs import OURS
 from harness.sandbox import Sandbox
 from harness.terminal import DOWN, ENTER
@@ -69,8 +70,37 @@ def take_pictures(sandbox, folder):
     take("triage")
 
 
+def take_pictures_of_values(sandbox, folder):
+    def take(name):
+        top.send(f":picture {folder / name}.svg", ENTER).wait("the picture is in")
+
+    member, web = sandbox.member().start(), b"/registry/deployments/shop/web"
+    member.client.fill([(b"/registry/secrets/billing/archive-%d" % i, secret(padding=50000 + 9000 * i)) for i in range(5)] +
+                       [(b"/registry/events/shop/web.%d" % i, bytes(600)) for i in range(90)] + [(web, deployment())])
+    member.client.compact(member.client.revision())
+    member.client.fill([(b"/registry/leases/kube-system/scheduler", bytes(500))] * 200 + [(b"/registry/secrets/shop/db", secret())])
+    top = sandbox.terminal(OURS.etcdtop, "--endpoints", member.address, width=100, height=24)
+    top.wait("HEALTHY")
+    top.send("K").wait("largest in it")
+    top.send(ENTER).wait("events/")
+    take("keys-sizes")
+    top.send("U").wait("HISTORY")
+    take("sizes")
+    top.send("q", DOWN, ENTER).wait("shop/")
+    top.send(DOWN, ENTER).wait(absent="loading")
+    top.send(DOWN).wait("replicas: 3")
+    take("object")
+    top.send("g", "w").wait("nothing has happened yet", absent="opening")
+    member.client.put(web, deployment(5, generation=2))
+    member.client.put(b"/registry/secrets/shop/db", secret("a-new-made-up-one"))
+    member.client.put(web, deployment(5, "web:2", generation=3))
+    top.wait("web:1 → web:2")
+    take("changes")
+
+
 if __name__ == "__main__":
     target = Path(sys.argv[1]).resolve() if len(sys.argv) == 2 else sys.exit(__doc__)
     target.mkdir(parents=True, exist_ok=True)
     with Sandbox(in_memory=True) as made:
         take_pictures(made, target)
+        take_pictures_of_values(made, target)
