@@ -3,13 +3,16 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "host/postmortem.h"
 #include "net/loop.h"
 #include "shell/commands/txn_grammar.h"
+#include "source/source.h"
 #include "triage/examine.h"
 #include "triage/report.h"
 #include "tui/app/ask.h"
 #include "tui/app/runner.h"
 #include "tui/data/follow.h"
+#include "tui/data/local.h"
 #include "tui/data/recording.h"
 #include "tui/frontend.h"
 #include "tui/once.h"
@@ -42,6 +45,8 @@ struct dashboard {
     struct runner *runner;
     struct follower *follower;
     struct recorder *recorder; /* or NULL */
+    struct local *local;       /* NULL for stored data */
+    char *stored;              /* their title; NULL: a cluster */
     struct loop_timer round_timer, refresh_timer, frame_timer, route_timer;
     struct buf route; /* the endpoints that the clients have; empty: nothing may be sent */
 };
@@ -57,6 +62,7 @@ static struct error *core_open(struct core *core, const struct options *options,
         return error;
     }
     core->model = model_new(options->interval);
+    core->model->program = &options->program;
     for (size_t i = 0; i < options->client.endpoint_count; i++)
         model_add_endpoint(core->model, options->client.endpoints[i]);
     core->collector = collector_new(core->loop, core->client, core->model, handler);
@@ -116,6 +122,10 @@ static void draw(void *context)
     frontend_draw(&dashboard->frontend, &dashboard->frontend.canvas);
     terminal_show(&dashboard->frontend.terminal, &dashboard->frontend.canvas);
     send_requests(dashboard);
+    struct app *app = dashboard->frontend.app;
+    if (dashboard->local != NULL)
+        local_look(dashboard->local, dashboard->core.model,
+                   app_shows(app, &view_log) ? view_log_wanted(app_view(app, &view_log)) : SIZE_MAX);
 }
 
 static void draw_soon(struct dashboard *dashboard)
@@ -160,7 +170,7 @@ static void on_round_timer(struct loop *loop, struct loop_timer *timer)
     loop_timer_set(loop, timer, now + interval);
     int64_t patience = interval / 2 < FRAME_PATIENCE ? interval / 2 : FRAME_PATIENCE;
     loop_timer_set(loop, &dashboard->refresh_timer, now + patience);
-    collector_round(dashboard->core.collector);
+    if (dashboard->stored == NULL) collector_round(dashboard->core.collector);
 }
 
 /* ---- From the collector and the runner ---- */
@@ -176,6 +186,28 @@ static void on_answer(void *context, const struct answer *answer)
     struct dashboard *dashboard = context;
     if (dashboard->recorder != NULL) recorder_answer(dashboard->recorder, answer);
     if (answer->kind == ANSWER_STATUS) route_soon(dashboard);
+}
+
+static void on_account(void *context, uint64_t serial, struct bytes text)
+{
+    struct dashboard *dashboard = context;
+    struct buf account = {0};
+    buf_append_bytes(&account, text);
+    const struct answer answer = {.kind = ANSWER_LOCAL,
+                                  .serial = serial,
+                                  .failure = {MODEL_REFUSED, buf_string(&account)},
+                                  .now = clock_monotonic(),
+                                  .wall = clock_wall()};
+    on_answer(dashboard, &answer);
+    answer_apply(&answer, dashboard->core.model);
+    buf_deinit(&account);
+}
+
+static void on_log(void *context, struct local_log *log)
+{
+    struct dashboard *dashboard = context;
+    view_log_take(app_view(dashboard->frontend.app, &view_log), log);
+    draw_soon(dashboard);
 }
 
 static void on_key_answer(void *context, const struct key_answer *answer)
@@ -224,7 +256,7 @@ static void on_command_end(void *context, int status)
 static void on_stream_news(void *context)
 {
     struct dashboard *dashboard = context;
-    if (app_shows_streams(dashboard->frontend.app) && !loop_timer_is_set(&dashboard->frame_timer))
+    if (app_shows(dashboard->frontend.app, &view_stream) && !loop_timer_is_set(&dashboard->frame_timer))
         loop_timer_set(dashboard->core.loop, &dashboard->frame_timer, clock_monotonic() + STREAM_GATHER);
 }
 
@@ -361,6 +393,36 @@ static void edge_pause(void *context, bool paused)
     }
 }
 
+/* ---- Beginning ---- */
+
+static void begin_with_cluster(struct dashboard *dashboard, const struct shell_found *found)
+{
+    struct app *app = dashboard->frontend.app;
+    dashboard->local = local_new(dashboard->core.loop, getenv(HOST_ROOT_VARIABLE), found->obstacle,
+                                 &(struct local_handler){dashboard, on_account, on_log});
+    view_log_await(app_view(app, &view_log));
+    view_overview_set_origin(app_view(app, &view_overview), found->note);
+}
+
+static void on_stored_leases(void *context, struct client_reply *reply)
+{
+    struct model *model = context;
+    if (reply->error == NULL) model_apply_leases(model, (const void *)reply->response, clock_monotonic());
+}
+
+/* Stored data do not change, and the members that they list are none of our business. So nothing is collected. */
+static void begin_with_stored(struct dashboard *dashboard, const struct options *options)
+{
+    int64_t oldest, newest;
+    source_revisions(options->shell.source, &oldest, &newest);
+    dashboard->stored = mem_printf("%s  revisions %s to %s", endpoint_file(options->client.endpoints[0]),
+                                   units_grouped(oldest).text, units_grouped(newest).text);
+    app_set_stored(dashboard->frontend.app, dashboard->stored);
+    Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
+    client_call(dashboard->core.client, CLIENT_LEASE_LEASES, &request.base, &(struct client_call_options){0},
+                on_stored_leases, dashboard->core.model);
+}
+
 struct error *dashboard_run(struct options *options, int *status)
 {
     struct dashboard dashboard = {.round_timer.run = on_round_timer,
@@ -397,6 +459,10 @@ struct error *dashboard_run(struct options *options, int *status)
     dashboard.runner = runner_new(dashboard.core.loop, options->connection, options->connection_count,
                                   options->environment, options->read_only, &runner);
     dashboard.follower = follower_new(dashboard.core.loop, &options->client, on_stream_news, &dashboard);
+    if (options->shell.source != NULL)
+        begin_with_stored(&dashboard, options);
+    else
+        begin_with_cluster(&dashboard, &options->shell.found);
     refresh_model(&dashboard);
     draw(&dashboard); /* the first frame does not wait for answers */
     on_round_timer(dashboard.core.loop, &dashboard.round_timer);
@@ -407,6 +473,8 @@ struct error *dashboard_run(struct options *options, int *status)
     loop_timer_clear(dashboard.core.loop, &dashboard.frame_timer);
     loop_timer_clear(dashboard.core.loop, &dashboard.route_timer);
     buf_deinit(&dashboard.route);
+    local_free(dashboard.local);
+    free(dashboard.stored);
     runner_free(dashboard.runner);
     follower_free(dashboard.follower);
     frontend_close(&dashboard.frontend);
@@ -428,8 +496,13 @@ struct error *dashboard_once(const struct options *options, int *status)
     struct examination *examination;
     struct error *error = examine_open(&options->client, options->interval, NULL, &examination);
     if (error != NULL) return error;
+    struct postmortem postmortem = {.obstacle = options->shell.found.obstacle};
+    host_init(&postmortem.host, getenv(HOST_ROOT_VARIABLE));
+    examine_set_explainer(examination, postmortem_explain, &postmortem);
     examine_look(examination);
-    const struct model *model = examine_model(examination);
+    host_deinit(&postmortem.host);
+    struct model *model = examine_model(examination);
+    model->program = &options->program;
     struct buf out = {0};
     if (options->json)
         report_json(model, &out);

@@ -3,6 +3,7 @@
 #include "tui/options.h"
 
 #include "base/text.h"
+#include "shell/base/context.h"
 #include "shell/base/environment.h"
 #include "shell/base/help.h"
 #include "tui/app/app.h"
@@ -64,8 +65,10 @@ static bool is_passed_on(const struct options *options, const struct flag *flag)
 {
     /* Secure discovery also sets the name that certificates must have, and no other option does. */
     if (strcmp(flag->name, "discovery-srv") == 0) return options->client.tls.server_name != NULL;
-    return strcmp(flag->name, "user") != 0 && strcmp(flag->name, "password") != 0 &&
-           strcmp(flag->name, "endpoints") != 0;
+    static const char *const others[] = {"user", "password", "endpoints", "from", "context", "local"};
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        if (strcmp(flag->name, others[i]) == 0) return false;
+    return true;
 }
 
 static bool is_variable_passed_on(const struct options *options, const char *variable)
@@ -179,6 +182,38 @@ static void drop_shadowed_variables(const struct flag_set *flags, struct arena *
             unsetenv(environment_name(flags->values[i].flag, arena));
 }
 
+/* What a context or the local member has replaced must not reach commands by its variable. */
+static void drop_replaced_variables(const struct flag_set *flags, struct arena *arena)
+{
+    for (size_t i = 0; i < CONTEXT_OPTIONS; i++)
+        unsetenv(environment_name(flag_find(flags, context_options[i])->flag, arena));
+    if (!flag_changed(flags, "auth-jwt-token")) unsetenv("ETCDCTL_AUTH_JWT_TOKEN");
+}
+
+/* The user has not typed what was found, so the commands in findings must have it. */
+static void keep_program(struct options *options)
+{
+    const struct client_tls_options *tls = &options->client.tls;
+    const char *name =
+        tls->ca_file == NULL ? "etcdctl" : arena_printf(options->arena, "etcdctl --cacert=%s", tls->ca_file);
+    if (tls->certificate_file != NULL)
+        name =
+            arena_printf(options->arena, "%s --cert=%s --key=%s", name, tls->certificate_file, tls->key_file);
+    const char *option = options->shell.found.option;
+    options->program = (struct report_program){.name = option == NULL ? "etcdctl" : name, .option = option};
+}
+
+/* Opening stored data reads all of them. */
+static enum options_outcome announce_stored(struct options *options, const struct flag_set *flags)
+{
+    const char *path = flag_changed(flags, "from") ? flag_string(flags, "from") : getenv("ETCDCTL_FROM");
+    if (path == NULL || path[0] == 0) return OPTIONS_RUN;
+    if (options->once || options->record != NULL || options->replay != NULL)
+        return mistake("--from cannot be combined with --once, --record or --replay");
+    fprintf(stderr, "Reading %s\n", path);
+    return OPTIONS_RUN;
+}
+
 enum options_outcome options_read(struct options *options, int count, char **arguments)
 {
     *options = (struct options){.arena = arena_new()};
@@ -202,12 +237,16 @@ enum options_outcome options_read(struct options *options, int count, char **arg
     else
         outcome = take_values(options, &line.flags);
     buf_deinit(&reason);
-    if (outcome != OPTIONS_RUN) return outcome;
+    if (outcome == OPTIONS_RUN) outcome = announce_stored(options, &line.flags);
+    if (outcome != OPTIONS_RUN || options->replay != NULL) return outcome;
     drop_shadowed_variables(&line.flags, options->arena);
     if (shell_prepare(&options->shell, &line) != SHELL_OK) return OPTIONS_MISTAKE;
     options->client = options->shell.options;
     /* log lines would disturb the screen; the views show who does not answer */
     options->client.logger = NULL;
+    options->read_only |= options->shell.source != NULL;
+    if (options->shell.found.note != NULL) drop_replaced_variables(&line.flags, options->arena);
+    keep_program(options);
     keep_connection(options, &line.flags);
     keep_environment(options);
     return OPTIONS_RUN;

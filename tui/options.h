@@ -4,6 +4,7 @@
 
 #include "client/client.h"
 #include "shell/base/shell.h"
+#include "triage/report.h"
 #include "tui/app/settings.h"
 #include "tui/screen/theme.h"
 
@@ -19,6 +20,7 @@ struct options {
     const char **connection;
     size_t connection_count;
     char **environment;
+    struct report_program program;
     struct shell shell; /* owns the memory */
     struct arena *arena;
 };

@@ -33,6 +33,7 @@ enum command_property {
     COMMAND_HANDLES_SIGNALS = 2, /* cleans up when interrupted; other commands simply end with the process */
     COMMAND_RUNS_DRY = 4,        /* writes only through shell_call or a plan, so a dry run may run it */
     COMMAND_WHOLE_NAME = 8, /* is never abbreviated, so that abbreviations of older commands stay unique */
+    COMMAND_FINDS_CLUSTER = 16, /* without endpoints, it takes the current context or the local member */
 };
 
 /* What a positional word names. Completion offers the existing ones. */

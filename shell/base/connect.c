@@ -1,5 +1,6 @@
 /* Creates the client for a command from the environment, the global options, the endpoints, TLS files and the
  * login. */
+#include "shell/base/context.h"
 #include "shell/base/discovery.h"
 #include "shell/base/environment.h"
 #include "shell/base/shell.h"
@@ -22,6 +23,8 @@ static const char *const watch_variables[] = {"ETCDCTL_WATCH_KEY", "ETCDCTL_WATC
 static const char *const connection_flags[] = {
     "endpoints",
     "from",
+    "context",
+    "local",
     "dial-timeout",
     "keepalive-time",
     "keepalive-timeout",
@@ -314,10 +317,12 @@ static int prepare(struct shell *shell, const struct invocation *line)
     shell->style.hex = flag_bool(flags, "hex");
     shell->command_timeout = flag_int(flags, "command-timeout");
     if (values_prepare(shell, flags) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
+    int status = context_apply(shell, line);
+    if (status != SHELL_OK) return status;
     const char *stored = stored_path(shell, flags);
     if (stored != NULL) return prepare_stored(shell, flags, stored);
     *options = options_from_flags(shell, flags);
-    int status = discover(shell, flags, options);
+    status = discover(shell, flags, options);
     if (status == SHELL_OK) status = check_tls_texts(shell, flags);
     if (status != SHELL_OK) return status;
     read_login(shell, flags, options);

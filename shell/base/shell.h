@@ -99,6 +99,13 @@ typedef struct client_error *shell_call_fn(struct shell *shell, enum client_rpc 
                                            const ProtobufCMessage *request, enum shell_patience patience,
                                            const char *endpoint, ProtobufCMessage **response);
 
+/* How the cluster was found, if no option named it (context.h). */
+struct shell_found {
+    const char *note;     /* one line for the user; NULL: it was not looked for, or nothing was found */
+    const char *option;   /* with which another command finds it: "--local"; or NULL */
+    const char *obstacle; /* the note, if something is missing; else NULL */
+};
+
 /* The state of a shell, for the functions below and for commands. */
 struct shell {
     struct shell_streams streams;
@@ -108,8 +115,9 @@ struct shell {
     bool input_ended;
     bool has_lost_output; /* and has said so */
 
-    bool is_prepared;               /* options and style are set for the current command */
-    struct client_options options;  /* memory in the arena */
+    bool is_prepared;              /* options and style are set for the current command */
+    struct client_options options; /* memory in the arena */
+    struct shell_found found;
     struct blocking_client *client; /* opened when the command asks for it */
     struct source *source;          /* the stored data that it reads; NULL: a cluster */
     bool client_is_own;             /* it is not the session's client */

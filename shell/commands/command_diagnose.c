@@ -2,6 +2,8 @@
  * judge that elsewhere in one archive. */
 #include "base/duration.h"
 #include "base/memory.h"
+#include "host/member_log.h"
+#include "host/postmortem.h"
 #include "shell/base/archive.h"
 #include "shell/base/environment.h"
 #include "shell/base/shell.h"
@@ -36,7 +38,8 @@ static struct report_program program_of(struct shell *shell, const struct invoca
     for (size_t i = 0; i < shell->options.endpoint_count; i++)
         buf_printf(&endpoints, "%s%s", i > 0 ? "," : "", shell->options.endpoints[i]);
     struct report_program program = {.name = arena_string(shell->arena, buf_bytes(&name)),
-                                     .endpoints = arena_string(shell->arena, buf_bytes(&endpoints))};
+                                     .endpoints = arena_string(shell->arena, buf_bytes(&endpoints)),
+                                     .option = shell->found.option};
     buf_deinit(&name);
     buf_deinit(&endpoints);
     return program;
@@ -54,12 +57,23 @@ static int open_examination(struct shell *shell, const struct invocation *line,
     return status;
 }
 
+/* The caller ends the postmortem's host. */
+static void look(struct shell *shell, struct examination *examination, struct postmortem *postmortem)
+{
+    *postmortem = (struct postmortem){.obstacle = shell->found.obstacle};
+    host_init(&postmortem->host, environment_get(shell->environment, HOST_ROOT_VARIABLE));
+    examine_set_explainer(examination, postmortem_explain, postmortem);
+    examine_look(examination);
+}
+
 static int run_diagnose(struct shell *shell, const struct invocation *line)
 {
     struct examination *examination;
     int status = open_examination(shell, line, NULL, &examination);
     if (status != SHELL_OK) return status;
-    examine_look(examination);
+    struct postmortem postmortem;
+    look(shell, examination, &postmortem);
+    host_deinit(&postmortem.host);
     const struct model *model = examine_model(examination);
     const struct report_program program = program_of(shell, line);
     struct buf out = {0};
@@ -84,6 +98,7 @@ const struct command command_diagnose = {
         "see\n"
         "that it worked. Ends with 0 when the cluster is healthy, else with 1. -w json is for scripts.",
     .run = run_diagnose,
+    .properties = COMMAND_FINDS_CLUSTER,
 };
 
 /* ---- bundle ---- */
@@ -141,15 +156,20 @@ static void hide_passwords(struct buf *out, struct bytes page)
     free(text);
 }
 
-/* Each member has a folder. The member chooses its name, so only plain characters of it are used. */
+/* A member chooses its name, so only plain characters of it are used for its folder. */
+static void make_plain(char *name)
+{
+    for (; *name != 0; name++)
+        if (strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_", *name) == NULL)
+            *name = '_';
+}
+
 static void pack_page(void *context, const struct model_member *member, struct bytes page, const char *error)
 {
     const struct packing *packing = context;
     struct model_label label = model_member_label(member);
     char name[100];
-    for (char *at = label.text; *at != 0; at++)
-        if (strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_", *at) == NULL)
-            *at = '_';
+    make_plain(label.text);
     snprintf(name, sizeof(name), "etcd-bundle/%.40s-%llx/%s", label.text, (unsigned long long)member->id,
              packing->page);
     struct buf content = {0};
@@ -179,6 +199,35 @@ static void pack(struct examination *examination, const struct report_program *p
     }
 }
 
+static void pack_local(const struct host *host, const struct host_member *member,
+                       const struct packing *packing)
+{
+    char folder[41], name[100];
+    struct member_log log = {0};
+    struct buf text = {0};
+    snprintf(folder, sizeof(folder), "%s", member->settings[HOST_NAME]);
+    make_plain(folder);
+    member_log_read(&log, host, member);
+    postmortem_write_facts(member, &text);
+    buf_printf(&text, "log: %s\n", log.count > 0 ? log.source : log.problem);
+    snprintf(name, sizeof(name), "etcd-bundle/host/%s/facts.txt", folder);
+    archive_add(packing->archive, name, buf_bytes(&text), packing->now);
+    snprintf(name, sizeof(name), "etcd-bundle/host/%s/log.txt", folder);
+    archive_add(packing->archive, name, buf_bytes(&log.text), packing->now);
+    buf_deinit(&text);
+    member_log_deinit(&log);
+}
+
+static void pack_host(struct host *host, const struct model *model, const struct packing *packing)
+{
+    host_scan(host);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct host_member *member =
+            host_member_at(host, model->members[i]->endpoint, model->members[i]->peer_url);
+        if (member != NULL) pack_local(host, member, packing);
+    }
+}
+
 static int run_bundle(struct shell *shell, const struct invocation *line)
 {
     struct examination *examination;
@@ -193,8 +242,11 @@ static int run_bundle(struct shell *shell, const struct invocation *line)
     struct error *error = archive_open(path, &packing.archive);
     if (error == NULL) {
         const struct report_program program = program_of(shell, line);
-        examine_look(examination);
+        struct postmortem postmortem;
+        look(shell, examination, &postmortem);
         pack(examination, &program, &packing);
+        pack_host(&postmortem.host, examine_model(examination), &packing);
+        host_deinit(&postmortem.host);
         error = archive_close(packing.archive);
     }
     examine_close(examination);
@@ -214,7 +266,10 @@ const struct command command_bundle = {
     .description =
         "The report of diagnose, and for each member its metrics, versions, health and command line, as a "
         ".tar.gz.\n"
+        "For a member on this host also the end of its log, its paths and addresses, and the state of its "
+        "disk.\n"
         "Passwords and values of keys are not in it; names of keys that are written much may be. Prints the "
         "file's name.",
     .run = run_bundle,
+    .properties = COMMAND_FINDS_CLUSTER,
 };

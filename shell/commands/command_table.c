@@ -4,6 +4,10 @@
 
 const struct flag command_global_flags[] = {
     {"endpoints", 0, FLAG_STRINGS, "127.0.0.1:2379", "addresses of the members, comma separated", NULL},
+    {"context", 0, FLAG_STRING, "",
+     "take endpoints and certificates from this context (see the command context)", NULL},
+    {"local", 0, FLAG_BOOL, "false",
+     "find the member on this host, and take its address and client certificate", NULL},
     {"from", 0, FLAG_STRING, "", "read this snapshot, data directory or archive instead of a cluster", NULL},
     {"write-out", 'w', FLAG_STRING, "simple", "how to print results: simple, table, fields, json or protobuf",
      "simple fields json protobuf table"},
@@ -40,25 +44,19 @@ const struct flag command_global_flags[] = {
 };
 
 static const struct command *const root_children[] = {
-    &command_get,         &command_put,
-    &command_del,         &command_txn,
-    &command_compaction,  &command_alarm,
-    &command_defrag,      &command_endpoint,
-    &command_move_leader, &command_watch,
-    &command_version,     &command_lease,
-    &command_member,      &command_snapshot,
-    &command_make_mirror, &command_lock,
-    &command_elect,       &command_auth,
-    &command_user,        &command_role,
-    &command_check,       &command_downgrade,
-    &command_completion,  &command_options,
-    &command_help,        &command_export,
-    &command_import,      &command_diff,
-    &command_cp,          &command_mv,
-    &command_revert,      &command_du,
-    &command_client,      &command_slow_log,
-    &command_diagnose,    &command_backup,
-    &command_bundle,      NULL,
+    &command_get,       &command_put,        &command_del,
+    &command_txn,       &command_compaction, &command_alarm,
+    &command_defrag,    &command_endpoint,   &command_move_leader,
+    &command_watch,     &command_version,    &command_lease,
+    &command_member,    &command_snapshot,   &command_make_mirror,
+    &command_lock,      &command_elect,      &command_auth,
+    &command_user,      &command_role,       &command_check,
+    &command_downgrade, &command_completion, &command_options,
+    &command_help,      &command_export,     &command_import,
+    &command_diff,      &command_cp,         &command_mv,
+    &command_revert,    &command_du,         &command_client,
+    &command_slow_log,  &command_diagnose,   &command_backup,
+    &command_bundle,    &command_context,    NULL,
 };
 
 static const struct flag root_flags[] = {
@@ -79,6 +77,7 @@ const struct command command_root = {
     .flags = root_flags,
     .inherited = command_global_flags,
     .children = root_children,
+    .properties = COMMAND_FINDS_CLUSTER,
 };
 
 static const struct command *const transaction_children[] = {&command_put, &command_get, &command_del, NULL};
@@ -132,6 +131,14 @@ static const struct help_section sections[] = {
      "in '...' and in JSON\n"
      ".TP\n.B \\eundo\ntakes back the last change of keys, and then the one before, except for keys that "
      "somebody has changed since\n"},
+    {"FINDING THE CLUSTER", "Without endpoints or TLS options,\n.BR diagnose ,\n.B bundle\nand the "
+                            "interactive shell use the current context. "
+                            "If there is none, and nothing answers without TLS at the default endpoint, they "
+                            "look for the member on this host: among the processes, "
+                            "the static pods, the files of k3s, the units of systemd and the files in "
+                            "/etc/etcd. One line says what they took. Other commands do this only with\n"
+                            ".B \\-\\-context\nor\n.BR \\-\\-local .\n.B HOST_ROOT\nnames the folder in "
+                            "which the host's files are mounted, as in a debugging container.\n"},
     {"ENVIRONMENT", "Every global option has a variable:\n.B ETCDCTL_\nfollowed by its name in upper case "
                     "with underscores, such as\n"
                     ".BR ETCDCTL_ENDPOINTS .\nGiving both the variable and the option is an error.\n.B "
@@ -144,7 +151,8 @@ static const struct help_section sections[] = {
                     "\n.TP\n.B 5\ninterrupted: snapshot not saved, watch canceled by the server\n.TP\n.B "
                     "128\nbad arguments\n"},
     {"FILES", ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell, except those that may "
-              "contain a password\n"},
+              "contain a password\n.TP\n.I ~/.config/etcdctl/contexts.yaml\nthe contexts; below "
+              "$XDG_CONFIG_HOME if that is set\n"},
     {"SEE ALSO", ".BR etcd (1),\n.BR etcdutl (1),\n.BR etcdtop (1)\n"},
     {0},
 };

@@ -25,6 +25,8 @@ extern const struct command command_cp, command_mv, command_revert;
 extern const struct command command_diagnose, command_bundle;
 /* command_backup.c */
 extern const struct command command_backup;
+/* command_context.c */
+extern const struct command command_context;
 /* command_auth.c */
 extern const struct command command_auth, command_user, command_role;
 /* command_information.c */

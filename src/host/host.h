@@ -16,7 +16,7 @@
 /* The variable that names the folder in which the host's files are mounted, as in a debugging container. */
 #define HOST_ROOT_VARIABLE "HOST_ROOT"
 
-enum { HOST_MEMBERS_MAX = 16 };
+enum { HOST_MEMBERS_MAX = 64 };
 
 /* The options of a member that matter here. host_setting_name gives their flags. */
 enum host_setting {

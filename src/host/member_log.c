@@ -335,6 +335,37 @@ static void read_journal(struct member_log *log, const struct host *host, const 
                                       geteuid() == 0 ? "has no lines" : "needs sudo, or has no lines");
 }
 
+/* The size of the password that begins here, after "://" or "password="; 0: none does. */
+static size_t password_size(struct bytes text, size_t at)
+{
+    static const char *const signs[] = {"://",           "password=", "password\",\"",
+                                        "password\":\"", "PASSWORD=", "PASSWORD\",\"variable-value\":\""};
+    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++) {
+        size_t size = strlen(signs[i]), end = at;
+        if (at < size || text.data[at - 1] != (uint8_t)signs[i][size - 1] ||
+            memcmp(text.data + at - size, signs[i], size) != 0)
+            continue;
+        while (end < text.size && strchr(i == 0 ? "/\" \n" : "\"\n", text.data[end]) == NULL) end++;
+        const uint8_t *sign = i == 0 ? memrchr(text.data + at, '@', end - at) : text.data + end;
+        return sign == NULL ? 0 : (size_t)(sign - text.data) - at;
+    }
+    return 0;
+}
+
+/* etcd logs its command line and its variables. */
+static void hide_passwords(struct buf *text)
+{
+    struct buf hidden = {0};
+    for (size_t at = 0; at < text->size; at++) {
+        size_t size = password_size(buf_bytes(text), at);
+        if (size > 0) buf_append_string(&hidden, "***");
+        at += size;
+        if (at < text->size) buf_append_byte(&hidden, text->data[at]);
+    }
+    buf_deinit(text);
+    *text = hidden;
+}
+
 void member_log_read(struct member_log *log, const struct host *host, const struct host_member *member)
 {
     log->arena = arena_new();
@@ -346,6 +377,7 @@ void member_log_read(struct member_log *log, const struct host *host, const stru
                                     geteuid() == 0 ? "matches no file" : "needs sudo");
     }
     if (log->text.size == 0 && member->unit[0] != 0) read_journal(log, host, member);
+    hide_passwords(&log->text);
     member_log_parse(log, buf_bytes(&log->text));
     if (log->count == 0 && log->problem == NULL)
         log->problem = log->source[0] != 0 ? arena_printf(log->arena, "%s is empty", log->source)

@@ -17,6 +17,7 @@
 enum {
     KERNEL_LOG_MAX = 4 * 1024 * 1024,
     KERNEL_RECORD_MAX = 8192,
+    LINE_SHOWN = 300,
     DISK_FULL_BYTES = 64 * 1000 * 1000, /* the next segment of the log does not fit */
 };
 
@@ -80,7 +81,8 @@ struct inquest {
 static void add_line(struct buf *out, const char *label, const char *text)
 {
     buf_printf(out, "%s: ", label);
-    for (; *text != 0; text++)
+    for (size_t left = LINE_SHOWN; *text != 0 && (left > 0 || ((uint8_t)*text & 0xc0) == 0x80);
+         text++, left -= left > 0)
         buf_append_byte(out, (uint8_t)*text < ' ' || *text == 0x7f ? ' ' : (uint8_t)*text);
     buf_append_byte(out, '\n');
 }
@@ -430,5 +432,21 @@ void postmortem_write(const struct host *host, const struct postmortem_subject *
                  strstr(obstacle, "sudo") != NULL
                      ? "run this again with sudo, or give --endpoints, --cacert, --cert and --key"
                      : "give --endpoints, and for TLS also --cacert, --cert and --key");
+    }
+}
+
+void postmortem_explain(void *context, struct model *model)
+{
+    struct postmortem *postmortem = context;
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct postmortem_subject subject = postmortem_subject_of(model, model->members[i]);
+        if (!subject.is_refused && !subject.is_guess) continue;
+        if (!postmortem->is_scanned) host_scan(&postmortem->host);
+        postmortem->is_scanned = true;
+        struct buf account = {0};
+        if (model->members[i]->local[0] == 0)
+            postmortem_write(&postmortem->host, &subject, postmortem->obstacle, &account);
+        if (account.size > 0) model_apply_local(model, subject.serial, buf_string(&account));
+        buf_deinit(&account);
     }
 }

@@ -23,6 +23,14 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
  * that was not complete, else NULL. It may take seconds. */
 void postmortem_write(const struct host *host, const struct postmortem_subject *subject, const char *obstacle,
                       struct buf *out);
+/* For examine_set_explainer: puts the accounts of all silent members into the model. */
+struct postmortem {
+    struct host host; /* is scanned when that is first needed */
+    bool is_scanned;
+    const char *obstacle;
+};
+void postmortem_explain(void *context, struct model *model);
+
 /* The member's settings, its process, disk and data directory, a line for each. */
 void postmortem_write_facts(const struct host_member *member, struct buf *out);
 

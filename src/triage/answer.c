@@ -41,6 +41,9 @@ static void apply_failure(const struct answer *answer, struct model *model)
     case ANSWER_ADVERTISED:
         model_fail_advertised(model, answer->serial, answer->failure);
         break;
+    case ANSWER_LOCAL:
+        model_apply_local(model, answer->serial, answer->failure.why);
+        break;
     case ANSWER_CONDITIONS:
     case ANSWER_CLIENTS: {
         struct model_member *member = model_member_by_serial(model, answer->serial);

@@ -18,6 +18,7 @@ enum answer_kind {
     ANSWER_CONDITIONS,
     ANSWER_USAGE, /* UsageResponse for all keys */
     ANSWER_CLIENTS,
+    ANSWER_LOCAL, /* always a failure: why the member does not answer, as its host tells */
     ANSWER_KINDS
 };
 

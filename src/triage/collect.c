@@ -5,6 +5,7 @@
 #include "base/list.h"
 #include "client/endpoint.h"
 #include "http/http1.h"
+#include "tls/tls.h"
 #include "triage/failure.h"
 
 #include <assert.h>
@@ -55,9 +56,11 @@ struct scraper {
     uint64_t serial;
     char *endpoint;
     struct http1_client *http;
-    int64_t begun;           /* monotonic */
-    int64_t certificate_end; /* seconds since 1970; 0: no TLS */
-    int64_t asked;           /* monotonic; when the metrics were last requested */
+    bool is_plain;
+    struct http1_client *probe; /* with TLS, to the same port; NULL: none was needed */
+    int64_t begun;              /* monotonic */
+    int64_t certificate_end;    /* seconds since 1970; 0: no TLS */
+    int64_t asked;              /* monotonic; when the metrics were last requested */
     LIST_ENTRY(scraper) all;
 };
 
@@ -75,6 +78,7 @@ struct collector {
     struct traffic traffic;     /* seen by that watch */
     int64_t looked_at; /* the revision at the last look; while it stays, there are no writes to see */
     bool is_logging_in, login_was_slow;
+    struct tls *probe_tls; /* or NULL */
     bool closed;
 };
 
@@ -144,6 +148,7 @@ static void scraper_free(struct scraper *scraper)
 {
     LIST_REMOVE(scraper, all);
     http1_client_free(scraper->http);
+    http1_client_free(scraper->probe);
     free(scraper->endpoint);
     free(scraper);
 }
@@ -159,6 +164,7 @@ void collector_free(struct collector *collector)
 {
     if (collector == NULL) return;
     assert(collector->closed && LIST_EMPTY(&collector->questions));
+    tls_free(collector->probe_tls);
     free(collector);
 }
 
@@ -557,6 +563,60 @@ static void fail_metrics(struct collector *collector, const struct question *que
     if (failure_is_of_connection(failure.trouble)) cancel_status(collector, question->serial, failure);
 }
 
+static struct scraper *find_scraper(const struct collector *collector, uint64_t serial)
+{
+    struct scraper *scraper;
+    LIST_FOREACH (scraper, &collector->scrapers, all)
+        if (scraper->serial == serial) break;
+    return scraper;
+}
+
+static void on_probe_done(struct http1_client_request *request, const struct error *error)
+{
+    struct question *question = http1_client_request_context(request);
+    struct model_failure failure = {question->trouble, buf_string(&question->connection)};
+    if (error == NULL)
+        failure = (struct model_failure){MODEL_TLS, FAILURE_WANTS_TLS};
+    else if (strstr(error->text, "remote error: tls") != NULL)
+        failure = (struct model_failure){MODEL_TLS, FAILURE_WANTS_CERTIFICATE};
+    if (!question->collector->closed) fail_metrics(question->collector, question, failure);
+    question_free(question);
+}
+
+/* A port with TLS just hangs up on a plain request. So the question goes on as a request with TLS, which carries
+ * no certificate and trusts anybody. Returns false if that cannot tell more than the error does. */
+static bool probe_tls(struct collector *collector, struct question *question, const struct error *error)
+{
+    static const struct http1_client_handler handler = {.on_done = on_probe_done};
+    struct scraper *scraper = find_scraper(collector, question->serial);
+    const struct model_member *member = model_member_by_serial(collector->model, question->serial);
+    struct endpoint endpoint;
+    bool has_hung_up = error->kind != ERROR_REFUSED && error->kind != ERROR_TIMEOUT &&
+                       error->kind != ERROR_CANCELED && strstr(error->text, "dial ") == NULL;
+    if (!has_hung_up || member == NULL || member->status.good || scraper == NULL || !scraper->is_plain)
+        return false;
+    if (collector->probe_tls == NULL)
+        error_free(client_tls_new(&(struct client_tls_options){.insecure_skip_verify = true}, NULL,
+                                  &collector->probe_tls));
+    if (collector->probe_tls == NULL || !endpoint_parse(scraper->endpoint, &endpoint)) return false;
+    const struct http1_client_config config = {.address = endpoint.address,
+                                               .security = tls_http1_security(collector->probe_tls),
+                                               .connect_timeout = CONNECT_TIMEOUT};
+    if (scraper->probe == NULL) scraper->probe = http1_client_new(collector->loop, &config);
+    endpoint_deinit(&endpoint);
+    question->trouble = failure_of_request(error);
+    buf_clear(&question->connection);
+    buf_append_string(&question->connection, error->text);
+    http1_client_request(scraper->probe,
+                         &(struct http1_client_options){.method = "GET",
+                                                        .target = "/version",
+                                                        .deadline = clock_monotonic() + CONNECT_TIMEOUT,
+                                                        .gather_limit = METRICS_PAGE_MAX,
+                                                        .handler = &handler,
+                                                        .context = question});
+    return true;
+}
+
 /* Handles an answer that is no metrics page. Only the body, written by Go's HTTP server, shows that the port
  * speaks TLS. */
 static void refuse_page(struct collector *collector, const struct question *question, int status,
@@ -564,8 +624,7 @@ static void refuse_page(struct collector *collector, const struct question *ques
 {
     char why[64];
     if (status == 400 && memmem(body.data, body.size, "HTTPS", 5) != NULL) {
-        fail_metrics(collector, question,
-                     (struct model_failure){MODEL_TLS, "the member speaks HTTPS; use https://"});
+        fail_metrics(collector, question, (struct model_failure){MODEL_TLS, FAILURE_WANTS_TLS});
         return;
     }
     snprintf(why, sizeof(why), "HTTP status %d", status);
@@ -578,6 +637,7 @@ static void on_metrics_done(struct http1_client_request *request, const struct e
     struct collector *collector = question->collector;
     int status = http1_client_request_status(request);
     if (!collector->closed && error != NULL) {
+        if (probe_tls(collector, question, error)) return;
         fail_metrics(collector, question, (struct model_failure){failure_of_request(error), error->text});
     } else if (!collector->closed && status != 200) {
         refuse_page(collector, question, status, http1_client_request_body(request));
@@ -589,14 +649,6 @@ static void on_metrics_done(struct http1_client_request *request, const struct e
         buf_deinit(&page);
     }
     question_free(question);
-}
-
-static struct scraper *find_scraper(const struct collector *collector, uint64_t serial)
-{
-    struct scraper *scraper;
-    LIST_FOREACH (scraper, &collector->scrapers, all)
-        if (scraper->serial == serial) break;
-    return scraper;
 }
 
 /* Adds the certificate's end and the clock's offset to the page, as metrics lines. The Date header is
@@ -640,6 +692,7 @@ static struct scraper *scraper_of(struct collector *collector, const struct mode
                                          .security = client_http1_security(collector->client, endpoint->tls),
                                          .server_name = endpoint->server_name,
                                          .connect_timeout = CONNECT_TIMEOUT};
+    scraper->is_plain = config.security == NULL;
     scraper->http = http1_client_new(collector->loop, &config);
     LIST_INSERT_HEAD(&collector->scrapers, scraper, all);
     return scraper;

@@ -17,6 +17,8 @@ struct examination {
     struct collector *collector;
     int64_t interval;
     struct collect_handler handler;
+    void (*explain)(void *context, struct model *model); /* or NULL */
+    void *explain_context;
 };
 
 static void on_round(void *context)
@@ -65,15 +67,23 @@ void examine_close(struct examination *examination)
     free(examination);
 }
 
-const struct model *examine_model(const struct examination *examination)
+struct model *examine_model(const struct examination *examination)
 {
     return examination->model;
+}
+
+void examine_set_explainer(struct examination *examination,
+                           void (*explain)(void *context, struct model *model), void *context)
+{
+    examination->explain = explain;
+    examination->explain_context = context;
 }
 
 /* This ends because every question has a deadline. */
 static void finish_round(struct examination *examination)
 {
     while (collector_is_busy(examination->collector)) loop_run_once(examination->loop, SECOND);
+    if (examination->explain != NULL) examination->explain(examination->explain_context, examination->model);
     model_refresh(examination->model, clock_monotonic(), clock_wall());
 }
 

@@ -16,9 +16,12 @@ struct error *examine_open(const struct client_options *options, int64_t interva
 /* NULL is allowed. */
 void examine_close(struct examination *examination);
 
+/* Before each refresh of the model, `explain` may add what it knows. */
+void examine_set_explainer(struct examination *examination,
+                           void (*explain)(void *context, struct model *model), void *context);
 void examine_look(struct examination *examination);
 /* Valid until examine_close. */
-const struct model *examine_model(const struct examination *examination) __attribute__((returns_nonnull));
+struct model *examine_model(const struct examination *examination) __attribute__((returns_nonnull));
 
 /* Asks every member that answers for a page of its HTTP server, one after another. error is NULL on
  * success. */

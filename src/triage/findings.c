@@ -26,6 +26,7 @@ static const struct {
     bool can_explain;
 } rules[] = {
     {"two-clusters", rule_two_clusters, RESOURCE(SETTINGS), false},
+    {"local-member", rule_local_member, RESOURCE(PROCESS), true},
     {"login-needed", rule_login_needed, RESOURCE(UNSPECIFIED), false},
     {"login-slow", rule_login_slow, RESOURCE(UNSPECIFIED), false},
     {"certificate-expired", rule_certificate_expired, RESOURCE(CERTIFICATES), false},

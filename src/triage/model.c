@@ -293,6 +293,7 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     }
     member = identify(model, member, status->header->member_id);
     answered(&member->status, now);
+    member->local[0] = 0;
     member->cluster_id = status->header->cluster_id;
     choose_cluster(model);
     set_text(member->version, sizeof(member->version), status->version);
@@ -318,6 +319,12 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
     if (member == NULL) return;
     model_fail(&member->status, failure);
     if (failure.trouble == MODEL_REFUSED) experience_forget(&member->experience);
+}
+
+void model_apply_local(struct model *model, uint64_t serial, const char *account)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member != NULL && !member->status.good) snprintf(member->local, sizeof(member->local), "%s", account);
 }
 
 /* What the last process has counted and caused says nothing about the new one. */

@@ -26,6 +26,8 @@
 #include "rpc.pb-c.h"
 #include "usage.pb-c.h"
 
+struct report_program;
+
 enum {
     MODEL_MEMBERS_MAX = 64, /* one bit each in a uint64_t */
     MODEL_EVENTS_MAX = 256,
@@ -130,6 +132,7 @@ struct model_member {
     struct model_fetch clients;
     const Cetcdpb__ClientListResponse *last_clients; /* in clients_arena; NULL: there has been no answer */
     struct arena *clients_arena;
+    char local[MODEL_TEXT * 16]; /* why it does not answer, if it is on this host (host/postmortem.h) */
 
     struct experience experience;
 
@@ -231,7 +234,8 @@ struct model_episode {
 
 struct model {
     int64_t interval;
-    int64_t now, wall;     /* times of the last refresh */
+    const struct report_program *program; /* with which views print commands; NULL: plain etcdctl */
+    int64_t now, wall;                    /* times of the last refresh */
     int64_t begun;         /* wall; the first refresh at which a member answered; 0: none has */
     uint64_t generation;   /* number of refreshes so far */
     bool is_glance;        /* the model gets only a few refreshes, so rules cannot wait for more samples */
@@ -318,6 +322,7 @@ void model_apply_read(struct model *model, uint64_t serial, struct model_failure
                       int64_t now);
 void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb__ConditionsResponse *response,
                             int64_t now);
+void model_apply_local(struct model *model, uint64_t serial, const char *account);
 /* Reading a key succeeded. */
 void model_apply_access(struct model *model, int64_t now);
 void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now);

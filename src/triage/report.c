@@ -56,10 +56,15 @@ void report_command(const struct model_finding *finding, const struct report_pro
 {
     static const char endpoints[] = "--endpoints=";
     struct buf line = {0};
-    bool says_where = program->endpoints == NULL || getenv("ETCDCTL_ENDPOINTS") != NULL ||
-                      strncmp(finding->command, endpoints, sizeof(endpoints) - 1) == 0;
-    buf_printf(&line, "%s%s%s %s", program->name,
-               says_where ? "" : " --endpoints=", says_where ? "" : program->endpoints, finding->command);
+    static const struct report_program plain = {.name = "etcdctl"};
+    if (program == NULL) program = &plain;
+    bool has_endpoints = strncmp(finding->command, endpoints, sizeof(endpoints) - 1) == 0;
+    bool says_where = program->endpoints == NULL || getenv("ETCDCTL_ENDPOINTS") != NULL || has_endpoints;
+    if (program->option != NULL && (!has_endpoints || strcmp(program->option, "--local") != 0))
+        buf_printf(&line, "etcdctl %s %s", program->option, finding->command);
+    else
+        buf_printf(&line, "%s%s%s %s", program->name,
+                   says_where ? "" : " --endpoints=", says_where ? "" : program->endpoints, finding->command);
     unset_variables(out, buf_string(&line));
     say_text(out, buf_string(&line));
     buf_deinit(&line);

@@ -8,10 +8,11 @@
 struct report_program {
     const char *name;      /* including its options: "etcdctl --user=root" */
     const char *endpoints; /* added to commands that name no endpoints themselves; NULL: none */
+    const char *option;    /* stands for all of these options in such a command: "--local"; NULL: none does */
 };
 
 /* Appends the finding's command as a line for a shell. etcdctl refuses a flag whose variable is set, so the line
- * unsets those of this process's environment. */
+ * unsets those of this process's environment. `program` may be NULL. */
 void report_command(const struct model_finding *finding, const struct report_program *program,
                     struct buf *out);
 /* What cannot be known about this cluster, one sentence for each index; NULL past the end. */

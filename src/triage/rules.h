@@ -85,7 +85,7 @@ struct model_finding *triage_find_slow_watcher(struct triage *triage);
 struct model_finding *triage_find_lease_storm(struct triage *triage);
 
 /* rules_reach.c: which members answer us. */
-rule_fn rule_two_clusters, rule_login_needed, rule_login_slow, rule_certificate_expired,
+rule_fn rule_two_clusters, rule_local_member, rule_login_needed, rule_login_slow, rule_certificate_expired,
     rule_certificate_refused, rule_quorum_lost, rule_nothing_reachable, rule_client_url_wrong, rule_no_leader,
     rule_member_joining, rule_member_unstarted, rule_client_path, rule_member_down, rule_member_hangs,
     rule_member_unreachable, rule_endpoint_dead;

@@ -1,5 +1,6 @@
 /* Rules about which members answer us. */
 #include "base/duration.h"
+#include "triage/failure.h"
 #include "triage/links.h"
 #include "triage/rules.h"
 #include "triage/units.h"
@@ -49,6 +50,41 @@ static void show_all(const struct triage *triage, uint64_t which, struct model_f
 {
     for (size_t i = 0; i < triage->model->member_count; i++)
         if ((which >> i & 1) != 0) show_silence(finding, triage->model->members[i]);
+}
+
+/* ---- The member on this host ---- */
+
+/* Makes a finding of what the host tells about a silent member, if it tells anything. */
+static void tell_local(struct triage *triage, size_t index)
+{
+    const struct model *model = triage->model;
+    const struct model_member *member = model->members[index];
+    if (member->is_up || member->local[0] == 0) return;
+    bool is_grave = model->members_up == 0 || (!member->is_learner && model->verdict.spare <= 0);
+    struct model_finding *finding =
+        triage_add(triage, is_grave ? MODEL_ALERT : MODEL_WARNING, member->serial, "?");
+    finding->id = "local-member";
+    for (const char *line = member->local; *line != 0; line += strspn(line, "\n")) {
+        size_t size = strcspn(line, "\n"), label = strcspn(line, " \n") + 1;
+        int rest = size > label ? (int)(size - label) : 0;
+        if (strncmp(line, "text: ", label) == 0) SAY(finding, text, "%.*s", rest, line + label);
+        if (strncmp(line, "evidence: ", label) == 0) triage_show(finding, "%.*s", rest, line + label);
+        if (strncmp(line, "cause: ", label) == 0) SAY(finding, cause, "%.*s", rest, line + label);
+        if (strncmp(line, "advice: ", label) == 0) SAY(finding, advice, "%.*s", rest, line + label);
+        line += size;
+    }
+    show_silence(finding, member);
+    finding->resource = triage_resource_of(finding->cause);
+    if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(PROCESS);
+    SAY(finding, check, "%s answers", LABEL(member));
+    triage_explain(triage, index);
+}
+
+/* If others answer, they may know better: then rule_quorum_lost or rule_member_down tells this. */
+void rule_local_member(struct triage *triage)
+{
+    for (size_t i = 0; i < triage->model->member_count && triage->model->members_up == 0; i++)
+        tell_local(triage, i);
 }
 
 /* ---- Access ---- */
@@ -193,8 +229,38 @@ void rule_certificate_expired(struct triage *triage)
         "connection, so no restart is needed");
 }
 
+/* Whether all that fail in TLS have failed with these words. */
+static bool all_fail_with(const struct triage *triage, const char *words)
+{
+    uint64_t silent = silent_members(triage, MODEL_TLS);
+    for (size_t i = 0; i < triage->model->member_count; i++)
+        if ((silent >> i & 1) != 0 && strstr(triage->model->members[i]->status.why, words) == NULL)
+            return false;
+    return silent != 0;
+}
+
 void rule_certificate_refused(struct triage *triage)
 {
+    static const struct {
+        const char *words, *text, *advice;
+    } plain[] = {
+        {FAILURE_WANTS_CERTIFICATE, FAILURE_WANTS_CERTIFICATE,
+         "use https://, and give --cacert, --cert and --key"},
+        {FAILURE_WANTS_TLS, FAILURE_WANTS_TLS,
+         "use https://, and give --cacert unless the system trusts its CA"},
+        {"certificate required", "the port wants a TLS client certificate", "give --cert and --key"},
+    };
+    for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++) {
+        if (!all_fail_with(triage, plain[i].words)) continue;
+        report_tls_failure(triage, MODEL_TLS, plain[i].text,
+                           "the member is set up so, and this client is not", plain[i].advice);
+        struct model_finding *finding = &triage->found[triage->count - 1];
+        SAY(finding, advice, "%s. On the member's own host, leave out --endpoints, or give --local",
+            plain[i].advice);
+        SAY(finding, check, "the member answers");
+        finding->command[0] = 0;
+        return;
+    }
     report_tls_failure(
         triage, MODEL_TLS, "the TLS handshake fails",
         "an untrusted CA, a name that is not in the certificate, a missing client certificate, or "
@@ -297,6 +363,7 @@ void rule_quorum_lost(struct triage *triage)
     set_command_for_all(model, finding, "endpoint status -w table");
     SAY(finding, check, "the top line says \"write ok\"");
     triage->explained |= missing;
+    for (size_t i = 0; i < model->member_count && model->members_up > 0; i++) tell_local(triage, i);
 }
 
 void rule_nothing_reachable(struct triage *triage)
@@ -466,6 +533,8 @@ void rule_client_path(struct triage *triage)
 
 void rule_member_down(struct triage *triage)
 {
+    for (size_t i = 0; i < triage->model->member_count; i++)
+        if (!triage_is_explained(triage, i)) tell_local(triage, i);
     uint64_t which = silent_members(triage, MODEL_REFUSED) | hidden_members(triage->model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         const Cetcdpb__Report *last = member->last_report;

@@ -33,7 +33,7 @@ src/http         base net
 src/grpc         base net http
 src/client       base api net tls grpc
 src/source       base api raft fs wal backend watch cluster node member archive net grpc
-src/triage       base api net http client accounting
+src/triage       base api net tls http client accounting
 src/host         base net triage
 server/process   base
 server/log       base net
@@ -70,7 +70,7 @@ tui/data         base api value host fs net client triage shell/present shell/co
 tui/app          base api value host fs net http client triage shell/base shell/commands tui/screen tui/data
 tui/views        base api value host accounting triage shell/present tui/screen tui/data tui/app
 tui/lab          base api raft fs wal mvcc node sim net client shell/base tui/screen tui/app
-tui              base api value host fs net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab
+tui              base api value host source fs net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab
 """
 
 

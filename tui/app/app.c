@@ -46,8 +46,22 @@ struct view *app_view(struct app *app, const struct view_type *type)
     return app->views[index_of(type)];
 }
 
+bool app_can_show(const struct app *app, const struct view_type *type)
+{
+    static const struct view_type *const of_stored[] = {&view_keys,    &view_leases, &view_auth, &view_stream,
+                                                        &view_watches, &view_pager,  &view_help};
+    bool can = app->stored == NULL;
+    for (size_t i = 0; i < sizeof(of_stored) / sizeof(of_stored[0]); i++) can |= of_stored[i] == type;
+    return can;
+}
+
 void app_open(struct app *app, const struct view_type *type)
 {
+    if (!app_can_show(app, type)) {
+        app_message(app, MODEL_NOTE, "the view %s needs a running cluster, and these are stored data",
+                    type->name);
+        return;
+    }
     struct view *view = app_view(app, type);
     if (app_current(app) == view) return;
     /* A view is never in the history twice: opening it again moves it to the top, and leaving it returns to
@@ -69,8 +83,8 @@ void app_leave(struct app *app)
 void app_switch(struct app *app, const struct view_type *type)
 {
     /* Nothing leads back to a command's page once it is replaced. */
-    if (app_current(app)->type == &view_pager) app_stop_command(app);
-    if (app->depth > 1) app->depth--;
+    if (app_can_show(app, type) && app_shows(app, &view_pager)) app_stop_command(app);
+    if (app_can_show(app, type) && app->depth > 1) app->depth--;
     app_open(app, type);
 }
 
@@ -173,9 +187,15 @@ void app_tick(struct app *app)
     if (app_current(app)->type->tick != NULL) app_current(app)->type->tick(app_current(app), app);
 }
 
-bool app_shows_streams(const struct app *app)
+bool app_shows(const struct app *app, const struct view_type *type)
 {
-    return app_current(app)->type == &view_stream;
+    return app_current(app)->type == type;
+}
+
+void app_set_stored(struct app *app, const char *title)
+{
+    app->stored = title;
+    app->stack[0] = app_view(app, &view_keys);
 }
 
 void app_set_place(struct app *app, const char *place, bool is_paused)

@@ -79,8 +79,10 @@ void app_handle(struct app *app, const struct input *input);
 void app_tick(struct app *app);
 /* Lays out and draws a whole frame. The first frame after a refresh marks the values that have changed. */
 void app_draw(struct app *app, struct canvas *canvas, int width, int height);
-/* Whether events of streams are visible. */
-bool app_shows_streams(const struct app *app);
+bool app_shows(const struct app *app, const struct view_type *type);
+/* For stored data instead of a cluster: begins with the keys, shows the title in place of the verdict, and keeps
+ * the views closed that need members. The title is borrowed. */
+void app_set_stored(struct app *app, const char *title);
 /* In a recording: sets the position that the bottom line shows. */
 void app_set_place(struct app *app, const char *place, bool is_paused);
 bool app_next_request(struct app *app, struct key_request *request);

@@ -1,6 +1,8 @@
 /* Draws the frame: the view, and the bottom line with keys, a prompt, a question or a message. */
 #include "tui/app/app_internal.h"
 
+#include "tui/app/names.h"
+
 /* The key that stands for a binding. In a view that takes text, this is a key that is not a character. */
 static struct bytes shown_key(const struct view *view, const struct binding *binding)
 {
@@ -18,6 +20,7 @@ static const char *label_of(const struct app *app, const struct binding *binding
 {
     const struct view *view = app_current(app);
     if ((binding->flags & BINDING_BOTTOM) == 0 || app_is_off(app, binding)) return NULL;
+    if ((binding->flags & BINDING_VIEW) != 0 && !app_can_show(app, view_by_name(binding->label))) return NULL;
     /* A view's own binding of a key overrides the common one. */
     const struct binding *own = app_find_binding(view->bindings, view->binding_count, binding->keys[0]);
     if (own != NULL && own != binding) return NULL;
@@ -111,7 +114,10 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     view->type->layout(view, app->model, app->width, app->height - 1);
     layout_buttons(app);
     view->type->draw(view, app->model, canvas);
-    view_draw_verdict(canvas, app->model);
+    if (app->stored != NULL)
+        view_draw_stored(canvas, app->stored);
+    else
+        view_draw_verdict(canvas, app->model);
     draw_bottom_line(app, canvas);
     if (app->refreshed && app->marks_are_valid) canvas_mark_changes(canvas, &app->before);
     if (app->refreshed || app->before.width != canvas->width || app->before.height != canvas->height)

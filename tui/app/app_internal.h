@@ -39,6 +39,7 @@ struct app {
     char place[96]; /* position in a recording */
     const struct glyphs *glyphs;
     bool read_only;
+    const char *stored; /* the title of stored data; NULL: a cluster */
 
     struct stream_list streams;
     struct stream *saved_stream;    /* the stream for which a file name is being asked; may no longer exist */
@@ -81,6 +82,8 @@ struct app {
 
 /* The visible view. */
 struct view *app_current(const struct app *app);
+
+bool app_can_show(const struct app *app, const struct view_type *type);
 
 /* The bindings that all views share. The first three are listed first in the bottom line. */
 enum { APP_COMMON_FIRST = 3 };

@@ -194,6 +194,16 @@ void view_draw_verdict(struct canvas *canvas, const struct model *model)
     buf_deinit(&text);
 }
 
+void view_draw_stored(struct canvas *canvas, const char *title)
+{
+    int width = canvas_text_width(canvas, bytes_from_string(title)),
+        room = canvas->width - 1 - GAP - title_end(canvas);
+    if (room < canvas->width / 2) room = canvas->width / 2;
+    if (width > room) width = room;
+    canvas_fill(canvas, canvas->width - 1 - width - GAP, 0, width + GAP + 1, STYLE_NORMAL, " ");
+    canvas_middle(canvas, canvas->width - 1 - width, 0, width, STYLE_WARNING, bytes_from_string(title));
+}
+
 struct unit_text view_since(const struct model *model, int64_t wall)
 {
     return model_is_from_start(model, wall) ? (struct unit_text){"at start"} : units_clock(wall);

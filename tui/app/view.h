@@ -17,6 +17,7 @@
 #include "tui/screen/input.h"
 
 struct app;
+struct local_log;
 struct page;
 struct settings;
 struct sheet;
@@ -164,6 +165,11 @@ void view_overview_set_origin(struct view *view, const char *origin);
 /* Sets the member that the member page shows. */
 void view_member_set(struct view *view, uint64_t serial);
 
+/* The log view has no source until view_log_await. Then it wants a log by its number, and takes it (tui/data/local.h). */
+void view_log_await(struct view *view);
+size_t view_log_wanted(const struct view *view);
+void view_log_take(struct view *view, struct local_log *log);
+
 /* Selects this key. */
 void view_keys_show(struct view *view, struct bytes key);
 
@@ -188,6 +194,8 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
  * calls this. */
 void view_draw_verdict(struct canvas *canvas, const struct model *model);
 enum { VIEW_VERDICT_WIDTH = 45 }; /* in its longest form, with the blanks before it */
+/* For stored data, their title stands in that place. */
+void view_draw_stored(struct canvas *canvas, const char *title);
 /* When a finding began: the time, or "at start" if the program has seen nothing else. */
 struct unit_text view_since(const struct model *model, int64_t wall);
 /* The line below a view's header. */

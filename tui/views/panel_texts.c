@@ -2,6 +2,7 @@
 #include "tui/views/panels.h"
 
 #include "triage/findings.h"
+#include "triage/report.h"
 #include "tui/app/view.h"
 #include "tui/screen/bar.h"
 
@@ -27,21 +28,23 @@ static void write_wrapped(struct canvas *canvas, struct panel *area, const char 
 }
 
 /* What to do about the first finding, so that nobody has to know where that stands. */
-static void write_advice(struct canvas *canvas, struct panel *area, const struct model_finding *finding)
+static void write_advice(struct canvas *canvas, struct panel *area, const struct model *model)
 {
-    char next[sizeof(finding->command) + 16] = "";
-    if (finding->command[0] != 0) snprintf(next, sizeof(next), "etcdctl %s", finding->command);
+    const struct model_finding *finding = &model->findings[0];
+    struct buf next = {0};
+    if (finding->command[0] != 0) report_command(finding, model->program, &next);
     struct panel row = panel_take_rows(area, 1);
     if (canvas != NULL) canvas_text(canvas, row.x, row.y, STYLE_HEADING, "what to do first");
     write_wrapped(canvas, area, "likely", STYLE_NORMAL, finding->cause);
     write_wrapped(canvas, area, "do", STYLE_NORMAL, finding->advice);
-    write_wrapped(canvas, area, "next", STYLE_ACCENT, next);
+    write_wrapped(canvas, area, "next", STYLE_ACCENT, buf_string(&next));
+    buf_deinit(&next);
 }
 
 static int advice_height(const struct model *model, int width)
 {
     struct panel area = {.width = width, .height = CANVAS_SIZE_MAX};
-    write_advice(NULL, &area, &model->findings[0]);
+    write_advice(NULL, &area, model);
     return area.y;
 }
 
@@ -153,7 +156,7 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
             canvas_left(canvas, row.x + 2, panel_take_rows(&area, 1).y, row.width - 2,
                         view_severity_style(finding->severity), rest);
     }
-    if (area.height >= 2) write_advice(canvas, &area, &model->findings[0]);
+    if (area.height >= 2) write_advice(canvas, &area, model);
 }
 
 /* ---- Events ---- */

@@ -37,8 +37,8 @@ static void write_finding(struct page *page, const struct model *model, const st
                      view_since(model, finding->since).text);
     }
     if (!is_selected) return;
-    char next[MODEL_TEXT * 2 + 16] = "";
-    if (finding->command[0] != 0) snprintf(next, sizeof(next), "etcdctl %s", finding->command);
+    struct buf next = {0};
+    if (finding->command[0] != 0) report_command(finding, model->program, &next);
     /* The text was cut off above, so it is repeated in full. */
     if (strlen(finding->text) + 14 > (size_t)page->width)
         page_paragraph(page, "", STYLE_NORMAL, finding->text);
@@ -46,7 +46,8 @@ static void write_finding(struct page *page, const struct model *model, const st
         page_paragraph(page, i == 0 ? "evidence" : "", STYLE_NORMAL, finding->evidence[i]);
     page_paragraph(page, "likely", STYLE_NORMAL, finding->cause);
     page_paragraph(page, "do", STYLE_NORMAL, finding->advice);
-    page_paragraph(page, "next", STYLE_ACCENT, next);
+    page_paragraph(page, "next", STYLE_ACCENT, buf_string(&next));
+    buf_deinit(&next);
     page_paragraph(page, "then", STYLE_DIM, finding->check);
 }
 
@@ -253,7 +254,7 @@ static void run_copy(struct view *view, struct app *app)
 {
     (void)view;
     struct buf text = {0};
-    report_text(app_model(app), &(struct report_program){.name = "etcdctl"}, &text);
+    report_text(app_model(app), app_model(app)->program, &text);
     app_copy(app, buf_bytes(&text), "the whole report, for a ticket");
     buf_deinit(&text);
 }

@@ -1,0 +1,311 @@
+#include "shell/base/context.h"
+
+#include "base/memory.h"
+#include "base/text.h"
+#include "base/yaml_document.h"
+#include "fs/replacement.h"
+#include "host/host.h"
+#include "shell/base/environment.h"
+#include "shell/base/shell.h"
+#include "shell/base/text_file.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { FILE_MAX = 1024 * 1024 };
+
+const char *const context_options[CONTEXT_OPTIONS] = {
+    [CONTEXT_ENDPOINTS] = "endpoints",
+    [CONTEXT_CACERT] = "cacert",
+    [CONTEXT_CERT] = "cert",
+    [CONTEXT_KEY] = "key",
+    [CONTEXT_USER] = "user",
+    [CONTEXT_INSECURE_TRANSPORT] = "insecure-transport",
+    [CONTEXT_SKIP_VERIFY] = "insecure-skip-tls-verify",
+    [CONTEXT_DISCOVERY] = "discovery-srv",
+    [CONTEXT_DISCOVERY_NAME] = "discovery-srv-name",
+};
+
+/* ---- The file ---- */
+
+static const char *find_path(struct arena *arena, char **environment)
+{
+    const char *config = environment_get(environment, "XDG_CONFIG_HOME"),
+               *home = environment_get(environment, "HOME");
+    if (config != NULL && config[0] == '/') return arena_printf(arena, "%s/etcdctl/contexts.yaml", config);
+    return home == NULL || home[0] != '/' ? NULL
+                                          : arena_printf(arena, "%s/.config/etcdctl/contexts.yaml", home);
+}
+
+static struct error *read_document(const char *path, struct arena *arena, const struct document_value **root)
+{
+    struct text_file file;
+    struct buf text = {0};
+    struct bytes line = BYTES_EMPTY;
+    TRY(text_file_open(&file, path, BYTES_EMPTY));
+    struct error *error;
+    do {
+        buf_append_bytes(&text, line);
+        error = text.size > FILE_MAX ? error_new(ERROR_LIMIT, "it has more than %d bytes", FILE_MAX)
+                                     : text_file_read_line(&file, &line);
+    } while (error == NULL && line.size > 0);
+    text_file_close(&file);
+    if (error == NULL) error = document_read(arena, buf_bytes(&text), root);
+    buf_deinit(&text);
+    return error;
+}
+
+/* A list becomes its items with commas between them. NULL: it is neither that nor a text. */
+static const char *text_of(const struct document_value *value, struct arena *arena)
+{
+    if (value->kind == DOCUMENT_BLOCK) return NULL;
+    if (value->kind != DOCUMENT_LIST) return value->kind == DOCUMENT_NULL ? "" : value->text;
+    struct buf joined = {0};
+    for (size_t i = 0; i < value->count; i++)
+        buf_printf(&joined, "%s%s", i > 0 ? "," : "",
+                   value->items[i]->text == NULL ? "" : value->items[i]->text);
+    const char *text = arena_string(arena, buf_bytes(&joined));
+    buf_deinit(&joined);
+    return text;
+}
+
+static struct error *read_context(const struct document_entry *entry, struct arena *arena,
+                                  struct context *context)
+{
+    *context = (struct context){.name = entry->key};
+    for (size_t i = 0; entry->value->kind == DOCUMENT_BLOCK && i < entry->value->count; i++) {
+        const struct document_entry *option = &entry->value->entries[i];
+        size_t at = 0;
+        while (at < CONTEXT_OPTIONS && strcmp(context_options[at], option->key) != 0) at++;
+        const char *text = text_of(option->value, arena);
+        if (at == CONTEXT_OPTIONS || text == NULL)
+            return error_new(ERROR_INVALID,
+                             "line %zu: %s is no option of a context, such as endpoints or cacert",
+                             option->line, option->key);
+        bool is_switch =
+            strncmp(option->key, "insecure", strlen("insecure")) == 0 && option->value->kind == DOCUMENT_BOOL;
+        context->values[at] = text[0] == 0 ? NULL : is_switch ? option->value->plain : text;
+    }
+    if (context_names_cluster(context)) return NULL;
+    return error_new(ERROR_INVALID, "line %zu: the context %s has no endpoints", entry->line, entry->key);
+}
+
+static struct error *read_entry(const struct document_entry *entry, struct arena *arena,
+                                struct contexts *contexts)
+{
+    const struct document_value *value = entry->value;
+    const char *text = text_of(value, arena);
+    if (strcmp(entry->key, "version") == 0 && text != NULL)
+        return strcmp(text, "1") == 0 ? NULL
+                                      : error_new(ERROR_INVALID, "version %s needs a newer etcdctl", text);
+    if (strcmp(entry->key, "current") == 0 && text != NULL) {
+        contexts->current = text;
+        return NULL;
+    }
+    if (strcmp(entry->key, "contexts") != 0 ||
+        (value->kind != DOCUMENT_BLOCK && value->kind != DOCUMENT_NULL))
+        return error_new(ERROR_INVALID,
+                         "line %zu: expected version, current, or contexts with their names below it",
+                         entry->line);
+    if (value->count > CONTEXTS_MAX)
+        return error_new(ERROR_LIMIT, "it has more than %d contexts", CONTEXTS_MAX);
+    contexts->items = arena_alloc(arena, (value->count + 1) * sizeof(*contexts->items));
+    for (size_t i = 0; i < value->count; i++)
+        TRY(read_context(&value->entries[i], arena, &contexts->items[contexts->count++]));
+    return NULL;
+}
+
+struct error *contexts_read(struct contexts *contexts, struct arena *arena, char **environment)
+{
+    *contexts = (struct contexts){.path = find_path(arena, environment),
+                                  .current = "",
+                                  .items = arena_alloc(arena, sizeof(*contexts->items))};
+    /* After su, the home may be that of another user. */
+    if (contexts->path == NULL || access(contexts->path, F_OK) != 0) return NULL;
+    const struct document_value *root = NULL;
+    struct error *error = read_document(contexts->path, arena, &root);
+    if (error == NULL && root->kind != DOCUMENT_BLOCK && root->kind != DOCUMENT_NULL)
+        error = error_new(ERROR_INVALID, "it is no file of contexts");
+    for (size_t i = 0; error == NULL && i < root->count; i++)
+        error = read_entry(&root->entries[i], arena, contexts);
+    return error == NULL ? NULL : error_wrap(error, "%s", contexts->path);
+}
+
+static void write_entry(struct buf *out, const char *name, const char *value)
+{
+    buf_printf(out, "%s: ", name);
+    text_json_quote(out, bytes_from_string(value), false);
+    buf_append_byte(out, '\n');
+}
+
+struct error *contexts_write(const struct contexts *contexts)
+{
+    if (contexts->path == NULL) return error_new(ERROR_IO, "there is no HOME to keep contexts in");
+    struct buf text = {0};
+    buf_append_string(&text, "version: 1\n");
+    write_entry(&text, "current", contexts->current);
+    buf_append_string(&text, "contexts:\n");
+    for (size_t i = 0; i < contexts->count; i++) {
+        buf_append_string(&text, "  ");
+        text_json_quote(&text, bytes_from_string(contexts->items[i].name), false);
+        buf_append_string(&text, ":\n");
+        for (size_t k = 0; k < CONTEXT_OPTIONS; k++) {
+            if (contexts->items[i].values[k] == NULL) continue;
+            buf_append_string(&text, "    ");
+            write_entry(&text, context_options[k], contexts->items[i].values[k]);
+        }
+    }
+    replacement_make_folders(contexts->path);
+    struct error *error = replacement_write(contexts->path, REPLACEMENT_PRIVATE, buf_bytes(&text));
+    buf_deinit(&text);
+    return error;
+}
+
+struct context *contexts_find(const struct contexts *contexts, const char *name)
+{
+    for (size_t i = 0; i < contexts->count; i++)
+        if (strcmp(contexts->items[i].name, name) == 0) return &contexts->items[i];
+    return NULL;
+}
+
+struct error *contexts_refuse(const struct contexts *contexts, const char *name)
+{
+    struct buf names = {0};
+    for (size_t i = 0; i < contexts->count; i++)
+        buf_printf(&names, "%s%s", i > 0 ? ", " : "there are ", contexts->items[i].name);
+    if (contexts->count == 0) buf_append_string(&names, "etcdctl context set NAME --endpoints=... makes one");
+    struct error *error = error_new(ERROR_NOT_FOUND, "there is no context %s; %s", name, buf_string(&names));
+    buf_deinit(&names);
+    return error;
+}
+
+bool context_names_cluster(const struct context *context)
+{
+    return context->values[CONTEXT_ENDPOINTS] != NULL || context->values[CONTEXT_DISCOVERY] != NULL;
+}
+
+/* ---- Applying ---- */
+
+static bool is_typed(const struct shell *shell, const struct flag_value *value)
+{
+    const char *variable = environment_get(shell->environment, environment_name(value->flag, shell->arena));
+    return value->changed && (shell->session != NULL || variable == NULL);
+}
+
+/* What the environment or the session has was meant for another cluster, so it gives way. */
+static struct error *set_option(struct shell *shell, struct flag_set *flags, const char *name,
+                                const char *text)
+{
+    struct flag_value *value = flag_find(flags, name);
+    struct buf reason = {0};
+    if (!value->inherited || is_typed(shell, value)) return NULL;
+    value->changed = false;
+    bool is_good = flag_set_assign(flags, value, text != NULL ? text : value->flag->initial, &reason);
+    value->changed = text != NULL;
+    struct error *error = is_good ? NULL : error_new(ERROR_INVALID, "%s: %s", name, buf_string(&reason));
+    buf_deinit(&reason);
+    return error;
+}
+
+static struct error *set_options(struct shell *shell, struct flag_set *flags, const struct context *context)
+{
+    bool has_other_user = flag_string(flags, "user")[0] != 0 && !is_typed(shell, flag_find(flags, "user"));
+    if (has_other_user) TRY(set_option(shell, flags, "password", NULL));
+    TRY(set_option(shell, flags, "auth-jwt-token", NULL));
+    for (size_t i = 0; i < CONTEXT_OPTIONS; i++)
+        TRY(set_option(shell, flags, context_options[i], context->values[i]));
+    return NULL;
+}
+
+/* `name` is NULL for the current one, of which there may be none. */
+static struct error *take_context(struct shell *shell, struct flag_set *flags, const char *name)
+{
+    struct contexts contexts;
+    TRY(contexts_read(&contexts, shell->arena, shell->environment));
+    if (name == NULL && contexts.current[0] == 0) return NULL;
+    const struct context *context = contexts_find(&contexts, name != NULL ? name : contexts.current);
+    if (context == NULL) return contexts_refuse(&contexts, name != NULL ? name : contexts.current);
+    shell->found = (struct shell_found){.note = arena_printf(shell->arena, "context %s", context->name),
+                                        .option = arena_printf(shell->arena, "--context=%s", context->name)};
+    if (name == NULL) shell_print_error(shell, "Using %s\n", shell->found.note);
+    struct error *error = set_options(shell, flags, context);
+    return error == NULL ? NULL : error_wrap(error, "%s: %s", contexts.path, context->name);
+}
+
+static struct error *take_local(struct shell *shell, struct flag_set *flags, bool is_asked)
+{
+    struct host host;
+    struct host_access access;
+    const char *usual = flag_find(flags, "endpoints")->flag->initial;
+    host_init(&host, environment_get(shell->environment, HOST_ROOT_VARIABLE));
+    host_scan(&host);
+    bool is_found = host_choose(&host, usual, is_asked, shell->arena, &access);
+    host_deinit(&host);
+    if (!is_found)
+        return is_asked ? error_new(ERROR_NOT_FOUND, "no member runs on this host, and none is set up")
+                        : NULL;
+    struct buf note = {0};
+    print_visible(&note, bytes_from_string(access.note));
+    shell->found.note = arena_string(shell->arena, buf_bytes(&note));
+    shell->found.option = access.is_complete ? "--local" : NULL;
+    shell->found.obstacle = access.is_complete ? NULL : shell->found.note;
+    buf_deinit(&note);
+    if (is_asked && !access.is_complete) return error_new(ERROR_INVALID, "%s", shell->found.note);
+    shell_print_error(shell, "%s %s\n", access.is_complete ? "Using" : "Warning:", shell->found.note);
+    const char *const taken[][2] = {{"endpoints", access.endpoint},
+                                    {"cacert", access.ca},
+                                    {"cert", access.cert},
+                                    {"key", access.key},
+                                    {"discovery-srv", ""}};
+    for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++)
+        TRY(set_option(shell, flags, taken[i][0], taken[i][1][0] != 0 ? taken[i][1] : NULL));
+    return NULL;
+}
+
+static bool is_any_changed(const struct flag_set *flags, const char *const *names)
+{
+    while (*names != NULL && !flag_changed(flags, *names)) names++;
+    return *names != NULL;
+}
+
+static struct error *apply(struct shell *shell, const struct invocation *line)
+{
+    /* With these, the user has a cluster in mind, if only the one at the default endpoint. */
+    static const char *const deciding[] = {"endpoints",
+                                           "discovery-srv",
+                                           "cacert",
+                                           "cert",
+                                           "key",
+                                           "insecure-transport",
+                                           "insecure-skip-tls-verify",
+                                           NULL};
+    struct flag_set *flags = (struct flag_set *)(uintptr_t)&line->flags;
+    const struct flag_value *context = flag_find(flags, "context"), *local = flag_find(flags, "local");
+    bool names_context = context->inherited && context->changed && context->string[0] != 0;
+    bool wants_local = local->inherited && local->changed && local->boolean;
+    const struct flag_value *from = flag_find(flags, "from");
+    if (from->inherited && from->string[0] != 0) return NULL;
+    bool has_endpoints = is_typed(shell, flag_find(flags, "endpoints"));
+    if (wants_local && is_typed(shell, local) && (has_endpoints || is_typed(shell, context)))
+        return error_new(ERROR_INVALID, "--local cannot be combined with --endpoints or --context");
+    /* The line comes before the environment. */
+    if (names_context && (is_typed(shell, context) || !(has_endpoints || is_typed(shell, local))))
+        return take_context(shell, flags, context->string);
+    if (wants_local && !has_endpoints) return take_local(shell, flags, true);
+    bool finds = (line->command->properties & COMMAND_FINDS_CLUSTER) != 0 && shell->session == NULL &&
+                 shell->streams.manner != SHELL_SCRIPTED;
+    if (!finds || is_any_changed(flags, deciding)) return NULL;
+    TRY(take_context(shell, flags, NULL));
+    return shell->found.note != NULL || local->changed ? NULL : take_local(shell, flags, false);
+}
+
+int context_apply(struct shell *shell, const struct invocation *line)
+{
+    shell->found = (struct shell_found){0};
+    struct error *error = apply(shell, line);
+    int status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
+    error_free(error);
+    return status;
+}

@@ -1,0 +1,72 @@
+/* context: which cluster a command line means if it names no endpoints: a named context, or the member on this
+ * host (host/host.h).
+ *
+ * Contexts are kept in $XDG_CONFIG_HOME/etcdctl/contexts.yaml, or below ~/.config:
+ *
+ *     version: 1
+ *     current: prod
+ *     contexts:
+ *       prod:
+ *         endpoints: https://10.0.0.1:2379,https://10.0.0.2:2379
+ *         cacert: /home/me/prod/ca.crt
+ *
+ * Their entries are global options. Passwords and tokens are never kept. */
+#ifndef SHELL_BASE_CONTEXT_H
+#define SHELL_BASE_CONTEXT_H
+
+#include "base/error.h"
+#include "base/flag.h"
+
+struct shell;
+struct invocation;
+
+enum { CONTEXTS_MAX = 1000 };
+
+/* The global options that a context has. */
+enum context_option {
+    CONTEXT_ENDPOINTS,
+    CONTEXT_CACERT,
+    CONTEXT_CERT,
+    CONTEXT_KEY,
+    CONTEXT_USER,
+    CONTEXT_INSECURE_TRANSPORT,
+    CONTEXT_SKIP_VERIFY,
+    CONTEXT_DISCOVERY,
+    CONTEXT_DISCOVERY_NAME,
+    CONTEXT_OPTIONS,
+};
+
+extern const char *const context_options[CONTEXT_OPTIONS];
+
+struct context {
+    const char *name;
+    const char *values[CONTEXT_OPTIONS]; /* NULL: the default */
+};
+
+/* Whether it has endpoints, or a domain to find them in. */
+bool context_names_cluster(const struct context *context);
+
+/* All memory is in the arena. */
+struct contexts {
+    const char *path;      /* NULL: there is no home */
+    const char *current;   /* "": none */
+    struct context *items; /* has room for one more */
+    size_t count;
+};
+
+/* A file that does not exist has no contexts. */
+struct error *contexts_read(struct contexts *contexts, struct arena *arena, char **environment)
+    __attribute__((warn_unused_result));
+struct error *contexts_write(const struct contexts *contexts) __attribute__((warn_unused_result));
+/* NULL if there is none. */
+struct context *contexts_find(const struct contexts *contexts, const char *name);
+/* Says that there is no such context, and which there are. */
+struct error *contexts_refuse(const struct contexts *contexts, const char *name)
+    __attribute__((returns_nonnull, warn_unused_result));
+
+/* Sets the options that --context or --local stand for. Without these and without endpoints, a command with
+ * COMMAND_FINDS_CLUSTER takes the current context, or else the local member. Options on the line stay. Sets
+ * shell->found. SHELL_OK, or an exit code after the error was printed. */
+int context_apply(struct shell *shell, const struct invocation *line) __attribute__((warn_unused_result));
+
+#endif

@@ -1,0 +1,376 @@
+"""Without endpoints the tools find the member on this host, or take a context.
+
+Most hosts here are folders (hosts.py) that describe one real member. What may touch the default endpoint runs in a network
+of its own."""
+import json
+import os
+import random
+import shlex
+import shutil
+import tarfile
+import time
+from pathlib import Path
+
+import pytest
+from harness.certificates import Authority, Certificates
+from harness.options import scale, seeds
+from harness.programs import OURS, run
+from harness.sandbox import Sandbox
+from harness.terminal import ENTER, TAB, UP, like
+from hosts import Host, as_flags, as_variables, as_yaml
+
+
+@pytest.fixture(scope="module")
+def secure():
+    """A member that wants client certificates. Its own is not good for that."""
+    with Sandbox(in_memory=True) as made:
+        pki = Certificates(made.path("pki"))
+        pki.server = pki.authority.issue("server", names="IP:127.0.0.1", usage=["extendedKeyUsage=serverAuth"])
+        member = made.member(security=pki.security(mutual=True)).start()
+        member.expired = pki.authority.issue("old", start="200101000000Z", end="210101000000Z")
+        member.foreign = Authority(made.path("other"), "other").issue("foreign")
+        yield member
+
+
+@pytest.fixture
+def host(sandbox):
+    return Host(sandbox.path("host"))
+
+
+def install(host, member, folder, client="client", inside=None):
+    """Puts the certificates into a folder of the host, and returns the member's settings."""
+    host.put_pair(member.security.authority, f"{folder}/ca.crt")
+    host.put_pair(member.security.server, f"{folder}/server.crt", f"{folder}/server.key")
+    host.put_pair(member.security.client, f"{folder}/{client}.crt", f"{folder}/{client}.key")
+    inside = inside or folder
+    return {"name": "node-1", "data-dir": "/var/lib/etcd", "listen-client-urls": member.endpoint, "client-cert-auth": "true",
+            "advertise-client-urls": f"https://192.0.2.1:{member.port}", "cert-file": f"{inside}/server.crt",
+            "key-file": f"{inside}/server.key", "trusted-ca-file": f"{inside}/ca.crt"}
+
+
+def assert_is_found(host, member, certificate):
+    done = host.ctl("--local", "member", "list")
+    assert member.peer_url in done.stdout
+    assert done.stderr.startswith(f"Using local member node-1 at {member.endpoint} with {host.root}{certificate} (from ")
+    assert done.stderr.count("\n") == 1
+
+
+# ---- Layouts ----
+
+def test_kubeadm(host, secure):
+    pki = "/etc/kubernetes/pki/etcd"
+    settings = install(host, secure, pki, "healthcheck-client")
+    settings["listen-client-urls"] = f"https://192.0.2.1:{secure.port},{secure.endpoint}"
+    host.manifest("/etc/kubernetes/manifests/etcd.yaml", {"command": ["etcd", *as_flags(settings)]}, {pki: pki})
+    assert_is_found(host, secure, f"{pki}/healthcheck-client.crt")
+
+
+@pytest.mark.parametrize("product", ["k3s", "rke2"])
+def test_rancher_with_a_data_directory_of_its_own(host, secure, product):
+    host.write(f"/etc/rancher/{product}/config.yaml", "data-dir: /data/r\n")
+    config, settings = "/data/r/server/db/etcd/config", install(host, secure, "/data/r/server/tls/etcd")
+    host.write(config, as_yaml(settings))
+    if product == "rke2":
+        files = [config, settings["cert-file"], settings["key-file"], settings["trusted-ca-file"]]
+        host.manifest("/data/r/agent/pod-manifests/etcd.yaml", {"command": ["etcd"], "args": [f"--config-file={config}"]},
+                      {file: file for file in files})
+    assert_is_found(host, secure, "/data/r/server/tls/etcd/client.crt")
+
+
+def describe_somehow(draw, host, member):
+    """Returns the folder of the certificates on the host."""
+    def saved(text):
+        return draw.choice(["", "\ufeff"]) + text.replace("\n", draw.choice(["\n", "\r\n", " \n\n# note\n"]))
+
+    def assignments(items):
+        quotes = (draw.choice("\"'" if " " in item else ['"', "'", ""]) for item in items)
+        return "".join(f"{item.replace('=', '=' + quote, 1)}{quote}\n" for item, quote in zip(items, quotes, strict=True))
+
+    def unit(lines, name="etcd.service", place="/etc/systemd/system"):
+        host.write(f"{place}/{name}", saved(f"[Unit]\nDescription=x\n[Service]\n{lines}\n"))
+
+    kind = draw.choice(["process", "container", "pod", "pod-script", "debian", "redhat", "drop-in", "template", "docker", "yaml", "own"])
+    folder = draw.choice(["/etc/etcd/pki", "/srv/my certs"])
+    inside = "/certs" if kind in ("container", "pod", "pod-script", "docker") else folder
+    settings = install(host, member, folder, inside=inside)
+    settings["listen-client-urls"] = draw.choice(["https://0.0.0.0:{0}", "https://localhost:{0}", "https://[::]:{0}",
+                                                  "https://192.0.2.1:{0},https://127.0.0.1:{0}"]).format(member.port)
+    names = draw.sample(sorted(settings), draw.randrange(len(settings) + 1))
+    variables = as_variables({name: settings[name] for name in settings if name not in names})
+    flags = [word for name in names for word in draw.choice([[f"--{name}={settings[name]}"], [f"-{name}={settings[name]}"],
+                                                             [f"--{name}", *[settings[name]] * (name != "client-cert-auth")]])]
+    line = shlex.join(flags)
+    pod = {"env": [dict(zip(("name", "value"), item.split("=", 1), strict=True)) for item in variables]}
+    host.process(7, ["etcd", "grpc-proxy", "start", "--cert-file=/elsewhere"])
+    unit("ExecStart=/usr/bin/etcdctl snapshot save /backup/etcd", "etcd-backup.service")
+    host.write("/etc/default/etcd", saved(assignments(variables)) if kind in ("debian", "redhat", "drop-in") else "")
+    if kind in ("process", "container"):
+        host.process(812, ["/usr/local/bin/etcd", *flags], variables, mounts={inside: folder} if kind == "container" else None)
+    elif kind.startswith("pod"):
+        command = ["etcd", *flags] if kind == "pod" else ["/bin/sh", "-c", f"set -e\nmkdir -p /x && exec etcd {line} 2>&1"]
+        host.manifest("/etc/kubernetes/manifests/etcd.yaml", {"command": command, **pod}, {"/": "/nowhere", inside: folder})
+    elif kind == "debian":
+        unit("Environment=DAEMON_ARGS=\nEnvironment=ETCD_NAME=%H\nEnvironmentFile=-/etc/default/%p\nEnvironmentFile=-/etc/more\n"
+             "ExecStart=/usr/bin/etcd $DAEMON_ARGS", place="/lib/systemd/system")
+        host.write("/etc/more", f'DAEMON_ARGS="{line}"\n')
+    elif kind == "redhat":
+        unit(f'EnvironmentFile=/etc/default/etcd\nExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd {line}"')
+    elif kind == "drop-in":
+        unit("ExecStart=/usr/bin/etcd --name=wrong", place="/usr/lib/systemd/system")
+        unit("ExecStart=\nExecStart=/usr/bin/etcd --name=earlier", "etcd.service.d/10-a.conf")
+        unit(f"EnvironmentFile=/etc/default/etcd\nExecStart=\nExecStart=/usr/bin/etcd {line}", "etcd.service.d/20-b.conf", "/run/systemd/system")
+    elif kind == "template":
+        unit("ExecStart=/usr/bin/etcd --config-file /opt/%i.yml", "etcd@.service")
+        host.path("/etc/systemd/system/multi-user.target.wants/etcd@main.service").symlink_to("../etcd@.service")
+        host.write("/opt/main.yml", saved(as_yaml(settings)))
+    elif kind == "docker":
+        passed = "".join(f" -e '{item}'" for item in variables)
+        unit(f"ExecStart=/usr/bin/docker run --rm --name etcd -v '{folder}:/certs:ro'{passed} quay.io/coreos/etcd:v3.5.16 etcd {line}")
+    elif kind == "yaml":
+        host.write("/etc/etcd/etcd.conf.yml", saved(as_yaml(settings)))
+    else:
+        continued = "".join(f" \\\n  {shlex.quote(word)}" for word in flags)
+        unit(f"Environment={shlex.join(variables)}\nExecStart=/usr/bin/nice -n -5 /opt/etcd-v3.5/etcd{continued}", "store.service")
+    return folder
+
+
+@pytest.mark.parametrize("seed", seeds([1]))
+def test_a_member_is_found_however_it_is_described(sandbox, secure, seed):
+    for number in range(scale(24, in_soak=400)):
+        host = Host(sandbox.path(f"host-{seed}-{number}"))
+        folder = describe_somehow(random.Random(f"{seed}-{number}"), host, secure)
+        assert_is_found(host, secure, f"{folder}/client.crt")
+
+
+# ---- Only what belongs to it ----
+
+def test_only_a_certificate_is_taken_that_is_made_for_this_and_that_the_member_accepts(host, secure):
+    host.process(812, ["etcd", *as_flags(install(host, secure, "/pki", "alice"))])
+    host.put_pair(secure.foreign, "/pki/healthcheck-client.crt", "/pki/healthcheck-client.key")
+    assert "wants a client certificate: give --cert and --key" in host.ctl("--local", "get", "k", status=2).stderr
+    host.put_pair(secure.expired, "/pki/client.crt", "/pki/client.key")
+    host.put_pair(secure.security.client, "/pki/etcd-client.crt", "/pki/etcd-client.key")
+    assert_is_found(host, secure, "/pki/etcd-client.crt")
+
+
+def test_an_address_of_another_host_is_never_taken(host, secure):
+    settings = install(host, secure, "/pki") | {"listen-client-urls": f"https://192.0.2.1:{secure.port}"}
+    host.write("/etc/etcd/etcd.yml", as_yaml(settings))
+    assert "listens at no address of this host" in host.ctl("--local", "get", "k", status=2).stderr
+
+
+def test_the_loopback_of_a_container_is_not_ours(host, secure):
+    host.process(812, ["etcd", *as_flags(install(host, secure, "/pki"))])
+    host.path("/proc/812/ns/net").symlink_to("net:[1]")
+    assert "has a network of its own: run this after nsenter -n -t 812" in host.ctl("--local", "get", "k", status=2).stderr
+
+
+def test_a_process_gets_no_key_used_that_its_user_could_not_read(host, secure):
+    host.process(812, ["etcd", *as_flags(install(host, secure, "/pki"))], user=os.getuid() + 4242)
+    assert "wants a client certificate" in host.ctl("--local", "get", "k", status=2).stderr
+
+
+def test_of_several_clusters_none_is_guessed(host):
+    for pid, name in (812, "main"), (813, "events"):
+        host.process(pid, ["etcd", f"--name={name}", f"--listen-client-urls=http://127.0.0.1:{pid}"])
+    said = host.ctl("--local", "get", "k", status=2).stderr
+    assert "several members run on this host; choose with --endpoints" in said
+    assert "events at http://127.0.0.1:813" in said
+
+
+def test_a_key_that_needs_sudo_is_named(sandbox, host, secure):
+    host.process(812, ["etcd", *as_flags(install(host, secure, "/pki"))])
+    host.path("/pki/client.key").chmod(0)
+    without_privileges = ["setpriv", "--bounding-set=-all"] if os.getuid() == 0 else []
+    done = run(*without_privileges, OURS.etcdctl, "--local", "get", "k", env=host.env, status=2)
+    assert f"needs sudo to read {host.root}/pki/client.key" in done.stderr
+
+
+# ---- A real host ----
+
+def in_own_host(sandbox, script):
+    """Runs the script with a network, mounts and processes of its own."""
+    command = ["unshare", "-nmpf", "--mount-proc", "--kill-child", "bash", "-ec"]
+    if run(*command, "true", status=None).returncode != 0:
+        pytest.skip("namespaces need root")
+    return run(*command, f"ip link set lo up; cd {sandbox.folder}; {script}",
+               env={"HOST_ROOT": "", "PATH": f"{Path(OURS.etcd).parent}:{os.environ['PATH']}"})
+
+
+def test_bare_tools_find_a_running_member_in_a_container(sandbox, host, secure):
+    settings = install(host, secure, "/pki", inside=f"{sandbox.folder}/inside")
+    settings |= {"data-dir": "data", "listen-client-urls": "https://127.0.0.1:2379", "advertise-client-urls": "https://127.0.0.1:2379"}
+    done = in_own_host(sandbox, f"""
+        mkdir inside
+        unshare -m sh -c 'mount --bind {host.root}/pki inside; exec etcd {" ".join(as_flags(settings))}' 2>log &
+        until etcdctl --local endpoint health 2>/dev/null; do kill -0 $!; sleep 0.1; done >/dev/null
+        etcdtop --once -d 200ms -o json > once.json || true
+        etcdctl bundle b.tar.gz
+        etcdctl get k --command-timeout 200ms --dial-timeout 200ms 2>/dev/null || echo one-shot commands do not look
+        etcdtop --endpoints 127.0.0.1:2379 --once > plain.txt || true""")
+    assert done.stderr.count(f"Using local member node-1 at https://127.0.0.1:2379 with {host.root}/pki/client.crt (from process") == 2
+    assert json.loads(sandbox.path("once.json").read_text())["members_up"] == 1
+    assert "one-shot commands do not look" in done.stdout
+    assert "wants TLS and a client certificate" in sandbox.path("plain.txt").read_text()
+    with tarfile.open(sandbox.path("b.tar.gz")) as bundle:
+        assert b"ready to serve client requests" in bundle.extractfile("etcd-bundle/host/node-1/log.txt").read()
+
+
+def test_a_plain_answer_at_the_default_endpoint_wins(sandbox, host, secure):
+    host.write("/etc/etcd/etcd.yml", as_yaml(install(host, secure, "/pki")))
+    done = in_own_host(sandbox, f"""
+        etcd --name tunnelled 2>log &
+        until etcdctl endpoint health 2>/dev/null; do kill -0 $!; sleep 0.1; done
+        HOST_ROOT={host.root} etcdtop --once -d 200ms || true""")
+    assert "tunnelled" in done.stdout
+    assert done.stderr == ""
+
+
+# ---- A member that is down ----
+
+def stamp(ago=0):
+    return time.strftime("%Y-%m-%dT%H:%M:%S.000000Z", time.gmtime(time.time() - ago))
+
+
+def record(level, message, ago=0, **fields):
+    return json.dumps({"level": level, "ts": stamp(ago), "msg": message, **fields})
+
+
+def set_up(host, address, pod=False):
+    settings = {"name": "node-1", "data-dir": "/var/lib/etcd", "listen-client-urls": f"http://{address}"}
+    if pod:
+        host.manifest("/etc/kubernetes/manifests/etcd.yaml", {"command": ["etcd", *as_flags(settings)]}, {"/var/lib/etcd": "/var/lib/etcd"})
+    else:
+        host.write("/etc/systemd/system/etcd.service", f"[Service]\nExecStart=/usr/bin/etcd {' '.join(as_flags(settings))}\n")
+    host.write("/var/lib/etcd/member/snap/db", "x" * 4096)
+    host.write("/var/lib/etcd/member/wal/0-0.wal", "x")
+
+
+def first_finding(host, address):
+    return json.loads(host.ctl("--endpoints", address, "diagnose", "-w", "json", status=1).stdout)["findings"][0]
+
+
+ENDS = {
+    "its disk was full": [record("fatal", "failed to save Raft hard state and entries", error="write 0.wal: no space left on device")],
+    "its data are damaged": [f"{stamp()[:10]} {stamp()[11:19]}.1 C | etcdmain: walpb: crc mismatch"],
+    "it was told to stop": [record("info", "received signal; shutting down"), record("info", "closed etcd server")],
+    "it stopped with an error": ["panic: something new", "goroutine 1 [running]:"],
+    "it ended without a word": [record("fatal", "an earlier run", error="no space left on device"), record("info", "Running: "),
+                                record("error", "lost a peer", error="permission denied")],
+}
+
+
+@pytest.mark.parametrize("pod", [False, True], ids=["journal", "pod"])
+def test_the_end_of_the_last_run_is_told(sandbox, host, pod):
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address, pod)
+    for reason, lines in ENDS.items():
+        frame = f"{stamp()} stderr F " if pod else f"{stamp()} node-1 etcd[812]: "
+        text = "".join(f"{frame}{line}\n" for line in [record("info", "Running: "), *lines])
+        if pod:
+            host.write("/var/log/pods/kube-system_etcd-node-1_0a1b/etcd/3.log", text)
+        else:
+            host.journal(text)
+        finding = first_finding(host, address)
+        assert finding["text"] == f"node-1 is down on this host: {reason}"
+        assert any("database 4.0K, 1 WAL file" in line for line in finding["evidence"])
+    assert ("kubelet" if pod else "systemctl restart etcd.service") in finding["advice"]
+
+
+def test_the_kernel_is_blamed_only_for_the_last_run(sandbox, host):
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address)
+    host.write("/proc/stat", f"cpu 1\nbtime {int(time.time()) - 1000}\n")
+    host.write("/dev/kmsg", "3,1,900000000,-;Memory cgroup out of memory: Killed process 812 (etcd) total-vm:9kB, anon-rss:524288kB\n"
+                            "3,2,990000000,-;Out of memory: Killed process 9 (java) total-vm:9kB, anon-rss:1kB\n")
+    for ago, reason in (200, "out of memory"), (50, "without a word"):
+        host.journal(f"{stamp(ago)} node-1 etcd[812]: {record('info', 'Running: ', ago)}\n")
+        finding = first_finding(host, address)
+        assert reason in finding["text"]
+        assert ("at 512M: the memory limit of its container" in finding["cause"]) == (ago == 200)
+
+
+def test_a_real_failure_is_explained_and_packed(sandbox, host, member):
+    member.stop()
+    (wal,) = member.data.glob("member/wal/*.wal")
+    with open(wal, "r+b") as log:
+        log.seek(40)
+        log.write(b"\xff" * 8)
+    set_up(host, member.address)
+    host.journal(member.start_refused() + record("info", "fetching", url="https://ann:secret@example.org/x") + "\n")
+    host.ctl("--endpoints", member.address, "bundle", sandbox.path("b.tar.gz"))
+    with tarfile.open(sandbox.path("b.tar.gz")) as bundle:
+        texts = {name: bundle.extractfile(name).read().decode() for name in bundle.getnames()}
+    assert "node-1 is down on this host: its data are damaged" in texts["etcd-bundle/report.txt"]
+    assert "data-dir: " in texts["etcd-bundle/host/node-1/facts.txt"]
+    assert "https://***@example.org/x" in texts["etcd-bundle/host/node-1/log.txt"]
+
+
+def test_a_member_elsewhere_is_not_explained_by_this_host(sandbox, host):
+    set_up(host, f"127.0.0.1:{sandbox.port()}")
+    assert "this host" not in first_finding(host, f"127.0.0.1:{sandbox.port()}")["text"]
+
+
+def test_the_dashboard_shows_the_log_and_records_the_explanation(sandbox, host, terminal):
+    address, recording = f"127.0.0.1:{sandbox.port()}", sandbox.path("recording")
+    set_up(host, address)
+    slow = [record("warn", "apply request took too long", took=f"{i}ms") for i in range(30)]
+    host.journal("\n".join([record("info", "Running: "), *slow, record("fatal", "stop \x1b[31m", error="no space left on device"), ""]))
+    top = terminal(OURS.etcdtop, "--local", "--record", recording, width=100, **host.env)
+    top.wait("local member node-1 at", "node-1 is down on this host: its disk was full")
+    top.send("J").wait("journalctl -u etcd.service", like("warn +30x +apply request took too long +took=29ms"), "stop ·[31m")
+    top.send(UP).wait("the last of 30 since", "held")
+    top.send("I").wait("warnings", absent="Running")
+    top.send("F").wait("took=28ms")
+    assert top.send("q", "q").ended() == 0
+    replay = terminal(OURS.etcdtop, "--replay", recording)
+    replay.send(">").wait("its disk was full")
+    replay.send("J").wait("a recording has no logs")
+
+
+# ---- Contexts ----
+
+@pytest.fixture
+def ctl(sandbox):
+    def call(*words, env=None, **options):
+        return run(OURS.etcdctl, *words, env={"XDG_CONFIG_HOME": str(sandbox.folder), **(env or {})}, **options)
+    return call
+
+
+def test_a_context_keeps_endpoints_and_certificates(sandbox, ctl, secure):
+    shutil.copy(secure.security.authority.certificate, sandbox.path("ca.crt"))
+    ctl("context", "set", "prod", "--endpoints", secure.endpoint, *secure.security.tool_flags()[1:])
+    ctl("context", "set", "prod", "--cacert=ca.crt", cwd=sandbox.folder)
+    other = {"ETCDCTL_ENDPOINTS": f"127.0.0.1:{sandbox.port()}", "ETCDCTL_USER": "ann:secret"}
+    assert secure.peer_url in ctl("--context=prod", "member", "list", env=other).stdout
+    assert secure.peer_url in ctl("member", "list", env={"ETCDCTL_CONTEXT": "prod"}).stdout
+    assert "there is no context prd; there are prod" in ctl("--context=prd", "get", "k", status=2).stderr
+    assert "keeps no password" in ctl("context", "set", "prod", "--user=ann:secret", status=1).stderr
+    ctl("context", "use", "prod")
+    assert ctl("context", "list").stdout.startswith(f"* prod  --endpoints={secure.endpoint} --cacert={sandbox.folder}/ca.crt")
+    done = ctl("diagnose", "-w", "json", status=None)
+    assert (done.stderr, json.loads(done.stdout)["members_up"]) == ("Using context prod\n", 1)
+    ctl("context", "delete", "prod")
+    assert json.loads(ctl("context", "list", "-w", "json").stdout) == []
+
+
+def test_the_dashboard_and_the_shell_take_the_current_context(sandbox, ctl, terminal, secure, member):
+    ctl("context", "set", "prod", "--endpoints", secure.endpoint, *secure.security.tool_flags())
+    ctl("context", "set", "test", "--endpoints", member.address)
+    ctl("context", "use", "prod")
+    shell = terminal(OURS.etcdctl, XDG_CONFIG_HOME=sandbox.folder, width=200)
+    shell.wait("Using context prod", "1 member")
+    shell.send("member list --context test", ENTER).wait(member.peer_url)
+    shell.send("member list", ENTER).wait(secure.peer_url)
+    top = terminal(OURS.etcdtop, "--context=prod", XDG_CONFIG_HOME=sandbox.folder, ETCDCTL_CACERT="/missing", ETCDCTL_CONTEXT="test", width=200)
+    top.wait("context prod", "★ leader")
+    top.send(":member li", TAB, ENTER).wait(secure.peer_url)
+
+
+@pytest.mark.parametrize(("text", "message"), [("version: 2\n", "needs a newer etcdctl"), ("contexts: [a]\n", "line 1: expected"),
+                                               ("contexts:\n  a:\n    endpoint: x\n", "line 3: endpoint is no option")])
+def test_a_mistake_in_the_file_of_contexts_is_named(sandbox, ctl, text, message):
+    sandbox.path("etcdctl").mkdir()
+    sandbox.path("etcdctl/contexts.yaml").write_text(text)
+    assert message in ctl("context", "set", "b", "--endpoints=x", status=1).stderr
+    assert sandbox.path("etcdctl/contexts.yaml").read_text() == text

@@ -1,0 +1,21 @@
+"""etcdtop on stored data instead of a cluster."""
+from harness.programs import OURS, run
+from harness.terminal import ENTER, like
+
+
+def test_a_snapshot_is_browsed_without_its_cluster(sandbox, terminal, member):
+    lease = member.client.grant(600).ID
+    member.client.put(b"k", b"first")
+    member.client.put(b"k", b"second")
+    member.ctl("snapshot", "save", sandbox.path("s.db"))
+    asked = member.metric("grpc_server_started_total", grpc_method="Status")
+    top = terminal(OURS.etcdtop, "--from", sandbox.path("s.db"), width=120)
+    top.wait("keys  all", like(r"s\.db  revisions \d to 3$"), "second", absent=("raft", "edit"))
+    top.send("h").wait("first")
+    top.send("q", "r").wait("the view raft needs a running cluster")
+    top.send("l").wait(f"{lease:016x}")
+    top.send(":get k --rev=2", ENTER).wait(":get k", "first")
+    top.send(":del k", ENTER).wait("--read-only")
+    assert top.send("q", "q", "q").ended() == 0
+    assert member.metric("grpc_server_started_total", grpc_method="Status") == asked
+    assert "--from cannot be combined" in run(OURS.etcdtop, "--from", sandbox.path("s.db"), "--once", status=2).stderr

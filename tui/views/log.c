@@ -1,0 +1,288 @@
+/* The last lines in the log of a member on this host, with repeats folded. The selected one is shown whole. */
+#include "base/memory.h"
+#include "tui/app/app.h"
+#include "tui/data/local.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { HEADER = 2, DETAIL_ROWS = 5, DETAIL_LEAST = 14, X_LEVEL = 11, X_COUNT = 17, X_MESSAGE = 24 };
+
+struct log_view {
+    struct view view;
+    enum { LOG_UNAVAILABLE, LOG_AWAITED, LOG_THERE } state;
+    size_t wanted;
+    struct local_log source;
+    struct member_log shown; /* only its own `lines`: those that pass, whose texts are in the source */
+    struct selection rows;
+    int detail_rows;
+    bool stands_still; /* the user has left the end, so new lines wait */
+    bool is_unfolded, only_trouble;
+};
+
+static struct log_view *log_of(struct view *view)
+{
+    return (struct log_view *)view;
+}
+
+static bool contains(const struct member_log_line *line, const char *text)
+{
+    return strcasestr(line->message, text) != NULL || strcasestr(line->details, text) != NULL;
+}
+
+static void choose_lines(struct log_view *own)
+{
+    const struct member_log *log = &own->source.log;
+    free(own->shown.lines);
+    own->shown = (struct member_log){.lines = mem_alloc(log->count * sizeof(*log->lines))};
+    for (size_t i = 0; i < log->count; i++)
+        if ((!own->only_trouble || log->lines[i].level >= LOG_WARN) &&
+            contains(&log->lines[i], own->view.filter))
+            own->shown.lines[own->shown.count++] = log->lines[i];
+    if (!own->is_unfolded) member_log_fold(&own->shown);
+    own->stands_still = false;
+}
+
+void view_log_await(struct view *view)
+{
+    log_of(view)->state = LOG_AWAITED;
+}
+
+size_t view_log_wanted(const struct view *view)
+{
+    return ((const struct log_view *)view)->wanted;
+}
+
+void view_log_take(struct view *view, struct local_log *log)
+{
+    struct log_view *own = log_of(view);
+    if (own->stands_still) return;
+    member_log_deinit(&own->source.log);
+    own->source = *log;
+    log->log = (struct member_log){0};
+    own->state = LOG_THERE;
+    choose_lines(own);
+}
+
+static void layout(struct view *view, const struct model *model, int width, int height)
+{
+    struct log_view *own = log_of(view);
+    (void)model;
+    (void)width;
+    own->detail_rows = height >= DETAIL_LEAST ? DETAIL_ROWS : 0;
+    if (!own->stands_still) own->rows.selected = SIZE_MAX;
+    int rows = height - HEADER - own->detail_rows;
+    selection_fit(&own->rows, own->shown.count, rows > 0 ? (size_t)rows : 1);
+}
+
+/* ---- Drawing ---- */
+
+static enum model_severity severity_of(const struct member_log_line *line)
+{
+    return line->level >= LOG_ERROR ? MODEL_ALERT : line->level == LOG_WARN ? MODEL_WARNING : MODEL_NOTE;
+}
+
+/* The time of day is enough only for a day. */
+static struct unit_text time_of(const struct model *model, int64_t wall)
+{
+    const int64_t day = INT64_C(86400000000000);
+    struct unit_text text = {""};
+    if (wall != 0 && model->wall - wall < day) return units_clock(wall);
+    if (wall != 0) snprintf(text.text, sizeof(text.text), "%.8s ago", units_age(model->wall - wall).text);
+    return text;
+}
+
+static void draw_line(struct canvas *canvas, int y, const struct model *model,
+                      const struct member_log_line *line)
+{
+    enum style style = view_severity_style(severity_of(line));
+    canvas_text(canvas, 2, y, STYLE_DIM, time_of(model, line->wall).text);
+    canvas_text(canvas, X_LEVEL, y, line->level < LOG_WARN ? STYLE_DIM : style, log_level_name(line->level));
+    if (line->count > 1) canvas_printf(canvas, X_COUNT, y, STYLE_ACCENT, "%5zux", line->count);
+    int x = X_MESSAGE + canvas_text(canvas, X_MESSAGE, y, style, line->message);
+    canvas_text(canvas, x + 2, y, STYLE_DIM, line->details);
+}
+
+/* Returns the next row. The last row takes all that is left. */
+static int draw_wrapped(struct canvas *canvas, int y, int end, enum style style, const char *text)
+{
+    for (; text[0] != 0 && y < end && canvas->width > 4; y++) {
+        size_t size = y + 1 == end ? strlen(text) : canvas_line_size(text, (size_t)canvas->width - 3);
+        canvas_put(canvas, 2, y, canvas->width - 2, style, bytes_of(text, size));
+        text += size + strspn(text + size, " ");
+    }
+    return y;
+}
+
+static void draw_detail(const struct log_view *own, const struct model *model, struct canvas *canvas)
+{
+    const struct member_log_line *line = &own->shown.lines[own->rows.selected];
+    int y = HEADER + (int)own->rows.height, end = y + own->detail_rows;
+    view_draw_rule(canvas, y);
+    if (line->count > 1)
+        canvas_printf(canvas, 1, y, STYLE_ACCENT, " the last of %zu since %s ", line->count,
+                      time_of(model, line->first_wall).text);
+    y = draw_wrapped(canvas, y + 1, end, view_severity_style(severity_of(line)), line->message);
+    draw_wrapped(canvas, y, end, STYLE_NORMAL, line->details);
+}
+
+static const char *why_empty(const struct log_view *own)
+{
+    if (own->state == LOG_UNAVAILABLE) return "a recording has no logs";
+    if (own->state == LOG_AWAITED) return "reading";
+    if (own->source.members == 0)
+        return "no member of this cluster is found on this host; start etcdtop on the host of a member to "
+               "see its log";
+    return own->source.log.count == 0 ? own->source.log.problem : "no line passes the filter";
+}
+
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    const struct log_view *own = (const struct log_view *)view;
+    int x = 3 + canvas_text(canvas, 1, 0, STYLE_TITLE, "log");
+    x += canvas_text(canvas, x, 0, STYLE_ACCENT, own->source.name) + 2;
+    if (view->filter[0] != 0) x += canvas_printf(canvas, x, 0, STYLE_WARNING, "/%s", view->filter) + 2;
+    if (own->only_trouble) x += canvas_text(canvas, x, 0, STYLE_WARNING, "warnings") + 2;
+    if (own->stands_still) canvas_text(canvas, x, 0, STYLE_WARNING, "held: End follows");
+    view_draw_rule(canvas, 1);
+    if (own->shown.count == 0) {
+        draw_wrapped(canvas, HEADER, canvas->height - 1, STYLE_DIM, why_empty(own));
+        return;
+    }
+    canvas_printf(canvas, 1, 1, STYLE_DIM, " %s ", own->source.log.source);
+    for (size_t i = 0; i < own->rows.height && own->rows.top + i < own->shown.count; i++) {
+        int y = HEADER + (int)i;
+        draw_line(canvas, y, model, &own->shown.lines[own->rows.top + i]);
+        if (own->rows.top + i == own->rows.selected)
+            canvas_text(canvas, 0, y, STYLE_ACCENT, canvas->glyphs->cursor);
+    }
+    if (own->detail_rows > 0) draw_detail(own, model, canvas);
+}
+
+/* ---- Keys ---- */
+
+static void move_by(struct view *view, long rows)
+{
+    struct log_view *own = log_of(view);
+    selection_move(&own->rows, rows);
+    own->stands_still = own->rows.selected + 1 < own->rows.count;
+}
+
+static long page_size(const struct view *view)
+{
+    return (long)((const struct log_view *)view)->rows.height;
+}
+
+static void click(struct view *view, struct app *app, int x, int y)
+{
+    const struct selection *rows = &log_of(view)->rows;
+    (void)app;
+    (void)x;
+    if (y >= HEADER && y < HEADER + (int)rows->height)
+        move_by(view, (long)rows->top + y - HEADER - (long)rows->selected);
+}
+
+static void filter(struct view *view, const char *text)
+{
+    view_set_filter(view, text);
+    choose_lines(log_of(view));
+}
+
+static bool find(struct view *view, const struct model *model, const char *text, bool forward)
+{
+    struct log_view *own = log_of(view);
+    size_t count = own->shown.count;
+    (void)model;
+    for (size_t step = 1; step <= count; step++) {
+        size_t at = (own->rows.selected + (forward ? step : count - step)) % count;
+        if (!contains(&own->shown.lines[at], text)) continue;
+        move_by(view, (long)at - (long)own->rows.selected);
+        return true;
+    }
+    return false;
+}
+
+static void run_trouble(struct view *view, struct app *app)
+{
+    (void)app;
+    log_of(view)->only_trouble = !log_of(view)->only_trouble;
+    choose_lines(log_of(view));
+}
+
+static void run_fold(struct view *view, struct app *app)
+{
+    (void)app;
+    log_of(view)->is_unfolded = !log_of(view)->is_unfolded;
+    choose_lines(log_of(view));
+}
+
+static void run_next(struct view *view, struct app *app)
+{
+    (void)app;
+    log_of(view)->wanted++;
+    log_of(view)->stands_still = false;
+}
+
+static void run_copy(struct view *view, struct app *app)
+{
+    const struct log_view *own = log_of(view);
+    if (own->shown.count == 0) return;
+    const struct member_log_line *line = &own->shown.lines[own->rows.selected];
+    struct buf text = {0};
+    buf_printf(&text, "%s  %s", line->message, line->details);
+    app_copy(app, buf_bytes(&text), "the line");
+    buf_deinit(&text);
+}
+
+static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
+{
+    const struct log_view *own = (const struct log_view *)view;
+    (void)model;
+    if ((binding->flags & BINDING_VIEW) != 0) return binding->label;
+    if (binding->run == run_next) return own->source.members > 1 ? "next member" : NULL;
+    if (own->source.log.count == 0) return NULL;
+    if (binding->run == run_trouble && own->only_trouble) return "all";
+    return binding->run == run_fold && !own->is_unfolded ? "unfold" : binding->label;
+}
+
+static const struct binding bindings[] = {
+    {{'I'}, "I", "warnings", "show only warnings and errors; again: all", BINDING_BOTTOM, run_trouble},
+    {{'F'}, "F", "fold", "show each repeat on a line of its own; again: fold them", BINDING_BOTTOM, run_fold},
+    {{INPUT_TAB}, "Tab", "next", "the log of the next member on this host", BINDING_BOTTOM, run_next},
+    {{'y'}, "y", "copy", "copy the selected line", 0, run_copy},
+    VIEW_SIBLINGS,
+    {{INPUT_LEFT}, "Left", "back", "back to the view before", 0, view_leave},
+    {{INPUT_UP, 'k', INPUT_CONTROL('P')}, "Up k", "up", "a line up", 0, view_up},
+    {{INPUT_DOWN, 'j', INPUT_CONTROL('N')}, "Down j", "down", "a line down", 0, view_down},
+    {{INPUT_PAGE_UP, INPUT_CONTROL('B')}, "PgUp ^B", "page up", "a page up", 0, view_page_up},
+    {{INPUT_PAGE_DOWN, INPUT_CONTROL('F')}, "PgDn ^F", "page down", "a page down", 0, view_page_down},
+    {{INPUT_HOME, 'g'}, "Home g", "start", "the oldest line", 0, view_first},
+    {{INPUT_END, 'G'}, "End G", "end", "the newest line, and follow", 0, view_last},
+};
+
+static void deinit(struct view *view)
+{
+    member_log_deinit(&log_of(view)->source.log);
+    free(log_of(view)->shown.lines);
+}
+
+const struct view_type view_log = {
+    .name = "log",
+    .alias = "logs",
+    .keys = {'J'},
+    .shown = "J",
+    .help = "the log or journal of the member on this host",
+    .size = sizeof(struct log_view),
+    VIEW_BINDINGS(bindings),
+    .deinit = deinit,
+    .layout = layout,
+    .draw = draw,
+    .click = click,
+    .hint = hint,
+    .move = move_by,
+    .page = page_size,
+    .wheel_rows = 3,
+    .filter = filter,
+    .filter_text = view_filter_text,
+    .find = find,
+};
