@@ -75,7 +75,7 @@ static const char *text_of(const json_t *object, const char *name)
 
 static void take_fields(struct member_log *log, json_t *fields, struct member_log_line *line)
 {
-    static const char known[] = " level ts msg caller logger stacktrace error ";
+    static const char known[] = " level ts msg caller logger stacktrace error local-member-id ";
     struct buf details = {0}, word = {0};
     const char *name;
     json_t *value;

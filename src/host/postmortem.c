@@ -406,8 +406,10 @@ static void explain(const struct host *host, const struct host_member *member, s
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member)
 {
     bool is_silent = member->status.asked && !member->status.good;
+    bool refuses = member->status.trouble == MODEL_REFUSED ||
+                   (!member->metrics.good && member->metrics.trouble == MODEL_REFUSED);
     struct postmortem_subject subject = {.serial = member->serial,
-                                         .is_refused = is_silent && member->status.trouble == MODEL_REFUSED,
+                                         .is_refused = is_silent && refuses,
                                          .is_guess =
                                              is_silent && member->from_user && model->members_up == 0};
     memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));

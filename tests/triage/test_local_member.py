@@ -306,6 +306,20 @@ def test_a_real_failure_is_explained_and_packed(sandbox, host, member):
     assert "https://***@example.org/x" in texts["etcd-bundle/host/node-1/log.txt"]
 
 
+def test_a_member_that_was_started_by_hand_is_remembered_when_it_dies(host, terminal, cluster):
+    victim = cluster.followers()[0]
+    host.write("/log", record("info", f"{victim.id():x} became follower") + "\n")
+    host.process(812, [*map(str, victim.command()), "--log-outputs=/log"])
+    host.write(f"{victim.data}/member/snap/db", "x")
+    host.write(f"{victim.data}/member/wal/0-0.wal", "x")
+    top = terminal(OURS.etcdtop, "--endpoints", cluster.leader().address, **host.env)
+    top.settle_limit = 0.3
+    top.send("J").wait(f"{victim.name} became follower")
+    shutil.rmtree(host.path("/proc/812"))
+    victim.kill()
+    top.send("t").wait(f"{victim.name} is down on this host: it ended without a word")
+
+
 def test_a_member_elsewhere_is_not_explained_by_this_host(sandbox, host):
     set_up(host, f"127.0.0.1:{sandbox.port()}")
     assert "this host" not in first_finding(host, f"127.0.0.1:{sandbox.port()}")["text"]

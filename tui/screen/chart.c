@@ -48,11 +48,17 @@ static double seconds_at(const struct plot *plot, int column)
 /* The next round number. A scale with such steps stays the same for a while. */
 static double round_up(double value)
 {
-    static const double factors[] = {1, 1.5, 2, 2.5, 3, 4, 5, 6, 8, 10};
+    static const double factors[] = {1, 1.5, 2, 3, 4, 5, 10};
     double step = pow(10, floor(log10(value)));
     size_t i = 0;
     while (i + 1 < sizeof(factors) / sizeof(factors[0]) && factors[i] * step < value * 0.999) i++;
     return factors[i] * step;
+}
+
+/* The rows from one number of the scale to the next. */
+static int scale_step(const struct plot *plot)
+{
+    return plot->area.height > 12 ? 3 : 2;
 }
 
 static int row_of(const struct plot *plot, double value)
@@ -127,7 +133,7 @@ static void name_outlier(const struct plot *plot)
 static void draw_scale(const struct plot *plot)
 {
     const struct glyphs *glyphs = plot->canvas->glyphs;
-    int rows = plot->area.height - 1, every = rows >= 12 ? 4 : 2, x = plot->area.x - 1;
+    int rows = plot->area.height - 1, every = scale_step(plot), x = plot->area.x - 1;
     for (int row = 0; row <= rows; row++) {
         int y = plot->area.y + rows - row;
         canvas_text(plot->canvas, x, y, STYLE_BORDER, row % every == 0 ? glyphs->scale : glyphs->vertical);
@@ -230,8 +236,8 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
         canvas_put(canvas, x < plot.area.x ? plot.area.x : x, plot.area.y + (plot.area.height - 1) / 2,
                    plot.area.width, STYLE_DIM, bytes_from_string(chart->if_empty));
     }
-    int rows = plot.area.height - 1;
-    plot.top = rows * round_up(fmin(fmax(plot.top, chart->floor), 1e18) / rows);
+    double steps = (double)(plot.area.height - 1) / scale_step(&plot);
+    plot.top = steps * round_up(fmin(fmax(plot.top, chart->floor), 1e18) / steps);
     draw_scale(&plot);
     draw_marks(&plot);
     draw_times(&plot);

@@ -92,6 +92,24 @@ static struct unit_text time_of(const struct model *model, int64_t wall)
     return text;
 }
 
+/* Writes the text with the names of members in place of their ids, and returns it. */
+static const char *with_names(const struct model *model, const char *text, struct buf *out)
+{
+    enum { ID_LEAST = 12, ID_MOST = 16 };
+    buf_clear(out);
+    while (*text != 0) {
+        size_t size = strspn(text, "0123456789abcdef");
+        bool is_id = size >= ID_LEAST && size <= ID_MOST;
+        const struct model_member *member =
+            is_id ? model_member_by_id(model, strtoull(text, NULL, 16)) : NULL;
+        if (size == 0) size = 1;
+        buf_append_bytes(out, member != NULL && member->name[0] != 0 ? bytes_from_string(member->name)
+                                                                     : bytes_of(text, size));
+        text += size;
+    }
+    return buf_string(out);
+}
+
 static void draw_line(struct canvas *canvas, int y, const struct model *model,
                       const struct member_log_line *line)
 {
@@ -99,8 +117,10 @@ static void draw_line(struct canvas *canvas, int y, const struct model *model,
     canvas_text(canvas, 2, y, STYLE_DIM, time_of(model, line->wall).text);
     canvas_text(canvas, X_LEVEL, y, line->level < LOG_WARN ? STYLE_DIM : style, log_level_name(line->level));
     if (line->count > 1) canvas_printf(canvas, X_COUNT, y, STYLE_ACCENT, "%5zux", line->count);
-    int x = X_MESSAGE + canvas_text(canvas, X_MESSAGE, y, style, line->message);
-    canvas_text(canvas, x + 2, y, STYLE_DIM, line->details);
+    struct buf text = {0};
+    int x = X_MESSAGE + canvas_text(canvas, X_MESSAGE, y, style, with_names(model, line->message, &text));
+    canvas_text(canvas, x + 2, y, STYLE_DIM, with_names(model, line->details, &text));
+    buf_deinit(&text);
 }
 
 /* Returns the next row. The last row takes all that is left. */

@@ -182,15 +182,16 @@ void panel_draw_events(struct canvas *canvas, struct panel panel, const struct m
 
 /* ---- Keys and space ---- */
 
-void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model)
+void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys)
 {
     enum { NUMBERS = 17 };
     const struct traffic *traffic = &model->traffic;
     const struct traffic_row *top[TRAFFIC_ROWS_MAX];
     struct panel area = panel_inside(panel);
     double seconds = traffic_seconds(traffic);
-    size_t count = traffic_top(traffic->prefixes, traffic->prefix_count, top, TRAFFIC_ROWS_MAX);
-    int x = panel_draw(canvas, panel, STYLE_TITLE, "most written");
+    size_t count = of_keys ? traffic_top(traffic->keys, traffic->key_count, top, TRAFFIC_ROWS_MAX)
+                           : traffic_top(traffic->prefixes, traffic->prefix_count, top, TRAFFIC_ROWS_MAX);
+    int x = panel_draw(canvas, panel, STYLE_TITLE, of_keys ? "most written keys" : "most written prefixes");
     if (count == 0) {
         canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "no writes were seen");
         return;
