@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { GRAPH_WIDTH_MAX = 120, GRAPH_VALUE = 7, PARAGRAPH_X = 14, SPLIT_WIDTH = 150 };
+enum { GRAPH_WIDTH_MAX = 120, GRAPH_VALUE = 7, PARAGRAPH_X = 14 };
 
 static struct sheet *sheet_of(struct view *view)
 {
@@ -53,9 +53,9 @@ void page_say(struct page *page, const char *label, const char *value)
     canvas_live(page->canvas, x + SHEET_LABEL, y, width);
 }
 
-void page_split(struct page *page)
+void page_split(struct page *page, int least)
 {
-    if (page->width < SPLIT_WIDTH) return;
+    if (page->width < least) return;
     page->whole = page->width;
     page->split_at = page->left_end = page->at;
     page->width = page->whole / 2 - 1;

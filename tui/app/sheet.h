@@ -66,10 +66,10 @@ int page_line(struct page *page);
 /* Begins a line that can be selected, and draws the cursor. *is_selected may be NULL. */
 int page_row(struct page *page, bool *is_selected);
 void page_say(struct page *page, const char *label, const char *value);
-/* On a wide terminal, what is written from page_split on stands in the left half, and what is written from
+/* On a terminal of at least `least` columns, what is written from page_split on stands in the left half, and what is written from
  * page_aside on stands beside it, until page_join. Rows that can be selected belong into the left half. On
  * other terminals these functions do nothing. The sheet joins the halves at the end of the page. */
-void page_split(struct page *page);
+void page_split(struct page *page, int least);
 void page_aside(struct page *page);
 void page_join(struct page *page);
 /* Writes a heading, with a blank line before it unless it is the first line. */

@@ -4,6 +4,7 @@
 #include "tui/app/sheet.h"
 #include "tui/data/hash_verdict.h"
 #include "tui/screen/bar.h"
+#include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -206,6 +207,13 @@ static const struct binding bindings[] = {
     SHEET_BINDINGS,
 };
 
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    static const enum panel_chart charts[] = {CHART_COMMIT, CHART_REQUESTS, CHARTS};
+    const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
+    panel_draw_sheet(view, model, canvas, charts, member == NULL ? 0 : member->serial);
+}
+
 const struct view_type view_maintenance = {
     .name = "database",
     .alias = "maintenance",
@@ -217,7 +225,7 @@ const struct view_type view_maintenance = {
     SHEET_FUNCTIONS,
     SHEET_COLUMNS(columns),
     .layout = maintenance_layout,
-    .draw = sheet_draw,
+    .draw = draw,
     .write = write_page,
     .hint = hint,
 };

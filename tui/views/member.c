@@ -1,10 +1,13 @@
 /* One member with everything known about it. */
 #include "triage/units.h"
 #include "tui/app/sheet.h"
+#include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
+
+enum { SPLIT_WIDTH = 110 };
 
 struct member_view {
     struct sheet sheet;
@@ -86,12 +89,13 @@ static void say_all(struct page *page, const struct model *model, const struct m
 {
     const char *none = page->glyphs->none;
     double round_trip = member->is_fresh ? (double)member->round_trip / 1e9 : NAN;
-    page_split(page);
+    page_split(page, SPLIT_WIDTH);
     say_identity(page, member);
     say_status(page, model, member);
     page_aside(page);
     say_metrics(page, model, member);
     page_join(page);
+    if (panel_fits_below(page)) return; /* charts show the rest */
     page_heading(page, "history");
     page_graph(page, "read latency", &member->read_history, 0.001,
                units_seconds(member->experience.read_last).text);
@@ -121,7 +125,8 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     const struct model_member *member = shown_member((const struct sheet *)view, model);
-    sheet_draw(view, model, canvas);
+    static const enum panel_chart charts[] = {CHART_READS, CHART_WRITES, CHART_FSYNC, CHART_COMMIT, CHARTS};
+    panel_draw_sheet(view, model, canvas, charts, ((const struct member_view *)view)->serial);
     if (member == NULL) return;
     const char *state = member->is_up ? "answers" : "does not answer";
     int x = 11 + canvas_text(canvas, 9, 0, STYLE_ACCENT, model_member_label(member).text);

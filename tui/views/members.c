@@ -2,6 +2,7 @@
  * needs confirmation and whose output is shown. */
 #include "triage/units.h"
 #include "tui/app/sheet.h"
+#include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -174,6 +175,13 @@ static const struct binding bindings[] = {
     SHEET_BINDINGS,
 };
 
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    static const enum panel_chart charts[] = {CHART_READS, CHART_WRITES, CHARTS};
+    const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
+    panel_draw_sheet(view, model, canvas, charts, member == NULL ? 0 : member->serial);
+}
+
 const struct view_type view_members = {
     .name = "members",
     .keys = {'m'},
@@ -184,7 +192,7 @@ const struct view_type view_members = {
     SHEET_FUNCTIONS,
     SHEET_COLUMNS(columns),
     .layout = members_layout,
-    .draw = sheet_draw,
+    .draw = draw,
     .write = write_page,
     .choose = sheet_open_member,
     .hint = hint,

@@ -9,7 +9,7 @@
 /* Latencies below this are all alike to a client. */
 #define LATENCY_FLOOR 0.002
 
-enum { RATE_FLOOR = 4, MARKS_MAX = 64 };
+enum { RATE_FLOOR = 4, MARKS_MAX = 64, BELOW_ROWS = 9, BELOW_COLUMNS = 38 };
 
 static const struct kind {
     const char *title, *short_title, *if_empty;
@@ -94,4 +94,31 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
             (struct chart_series){"put", &model->put_history, STYLE_TERM_OPEN + 1, false};
     }
     chart_draw(canvas, panel, &chart);
+}
+
+bool panel_fits_below(const struct page *page)
+{
+    return page->at + BELOW_ROWS <= page->height && page->width >= BELOW_COLUMNS;
+}
+
+void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
+                      const enum panel_chart *charts, uint64_t in_front)
+{
+    const struct sheet *sheet = (const struct sheet *)view;
+    sheet_draw(view, model, canvas);
+    if (!panel_fits_below(
+            &(struct page){.at = sheet->lines, .height = sheet->height, .width = canvas->width}))
+        return;
+    struct panel area = {0, SHEET_HEADER + (int)sheet->lines + 1, canvas->width,
+                         (int)(sheet->height - sheet->lines) - 1};
+    int count = 0, columns = area.width / BELOW_COLUMNS;
+    while (charts[count] != CHARTS) count++;
+    int rows = count > 2 && area.height >= 2 * BELOW_ROWS ? 2 : 1;
+    if (count > rows * columns) count = rows * columns;
+    for (; rows > 0; rows--) {
+        struct panel line = panel_take_rows(&area, area.height / rows);
+        for (int left = count / rows; left > 0; left--, count--)
+            panel_draw_chart(canvas, panel_take_columns(&line, line.width / left), model, *charts++,
+                             in_front);
+    }
 }

@@ -3,7 +3,7 @@
 #ifndef TUI_VIEWS_PANELS_H
 #define TUI_VIEWS_PANELS_H
 
-#include "triage/model.h"
+#include "tui/app/sheet.h"
 #include "tui/screen/panel.h"
 
 /* ---- panel_charts.c ---- */
@@ -24,6 +24,11 @@ enum style panel_member_style(const struct model *model, const struct model_memb
 /* The line of the member with this serial is drawn over the others. */
 void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
                       enum panel_chart which, uint64_t in_front);
+/* Whether a sheet that has been written up to here leaves room for charts. */
+bool panel_fits_below(const struct page *page);
+/* Draws the sheet, and as many of these charts as fit into the rows that it leaves free. The list ends with CHARTS. */
+void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
+                      const enum panel_chart *charts, uint64_t in_front);
 
 /* ---- panel_links.c ---- */
 

@@ -5,6 +5,7 @@
 #include "tui/data/raft_vars.h"
 #include "tui/screen/log_cell.h"
 #include "tui/screen/term_line.h"
+#include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -317,6 +318,8 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     write_commit(page, raft, &layout, model);
     write_terms(page, raft);
     write_log_end(page, raft, model);
+    write_events(page, model);
+    if (panel_fits_below(page)) return; /* charts show the rest */
     page_heading(page, "proposals");
     const char *none = page->glyphs->none;
     page_graph(page, "committed/s", &model->proposal_history, 1, units_count(model->proposal_rate).text);
@@ -324,7 +327,6 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
                isnan(model->fsync_worst) ? none : units_seconds(model->fsync_worst).text);
     page_graph(page, "backend commit p99", &model->commit_history, 0.001,
                isnan(model->commit) ? none : units_seconds(model->commit).text);
-    write_events(page, model);
 }
 
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
@@ -377,6 +379,13 @@ static const struct binding bindings[] = {
     SHEET_BINDINGS,
 };
 
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    static const enum panel_chart charts[] = {CHART_PROPOSALS, CHART_FSYNC, CHART_COMMIT, CHARTS};
+    const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
+    panel_draw_sheet(view, model, canvas, charts, member == NULL ? 0 : member->serial);
+}
+
 const struct view_type view_raft = {
     .name = "raft",
     .keys = {'r'},
@@ -388,7 +397,7 @@ const struct view_type view_raft = {
     SHEET_COLUMNS(columns),
     .note = note,
     .layout = raft_layout,
-    .draw = sheet_draw,
+    .draw = draw,
     .write = write_page,
     .headline = headline,
     .choose = sheet_open_member,

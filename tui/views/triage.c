@@ -204,7 +204,8 @@ static void remember(struct triage_view *view, const struct model *model)
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
 {
     (void)sheet;
-    page_split(page);
+    enum { SPLIT_WIDTH = 150 };
+    page_split(page, SPLIT_WIDTH);
     if (model->finding_count == 0)
         page_note(page, STYLE_GOOD, "%s nothing is wrong that can be seen from here", page->glyphs->good);
     for (size_t i = 0; i < model->finding_count; i++) write_finding(page, model, &model->findings[i]);
