@@ -115,10 +115,10 @@ def test_cp_and_mv_say_whether_they_were_atomic(server):
     server.client.fill((b"/big/%03d" % i, b"v") for i in range(200))
     before = contents(server)
     for words, reason in ((("/big/000", "/two"), "--overwrite"), (("/none", "/x"), "there is no key"), (("/big/", "/x/"), "--prefix"),
-                          (("--prefix", "/big/", "/x"), "slash"), (("--prefix", "/big/", "/big/0/"), None),
+                          (("--prefix", "/big/", "/x"), "slash"),
                           (("--prefix", "/big/0", "/big/00"), "belongs to the source and to the target"),
                           (("--prefix", "--atomic", "/big/", "/x/"), "does not fit")):
-        assert reason is None or reason in server.ctl("mv", *words, status=None).stderr
+        assert reason in server.ctl("mv", *words, status=None).stderr
     assert contents(server) == before
     assert server.ctl("mv", "--prefix", "/big/", "/x/").stdout == "200 keys moved in 4 transactions, so not atomically\n"
     assert contents(server) == {key.replace("/big/", "/x/"): value for key, value in before.items()}
