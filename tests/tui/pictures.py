@@ -9,6 +9,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness.kubernetes import deployment, secret
+from client_pictures import take_client_pictures
 from harness.programs import OURS
 from harness.sandbox import Sandbox
 from harness.terminal import DOWN, ENTER
@@ -103,4 +104,6 @@ if __name__ == "__main__":
     target.mkdir(parents=True, exist_ok=True)
     with Sandbox(in_memory=True) as made:
         take_pictures(made, target)
+    with Sandbox(in_memory=True) as made:
+        take_client_pictures(made, target)
         take_pictures_of_values(made, target)

@@ -1,0 +1,23 @@
+"""The pictures of clients for doc/top.md; pictures.py takes them."""
+from harness.crowd import Crowd
+from harness.programs import OURS
+from harness.terminal import ENTER
+
+
+def take_client_pictures(sandbox, folder):
+    def take(name):
+        top.pump(2)
+        top.send(f":picture {folder / name}.svg", ENTER).wait("the picture is in")
+
+    cluster = sandbox.cluster().start()
+    crowd = Crowd(cluster.members)
+    top = sandbox.terminal(OURS.etcdtop, "--endpoints", cluster[0].address, width=120, height=18)
+    top.wait("★ leader")
+    crowd.misbehave()
+    top.send("W").wait("Watch /events/", "LeaseGrant")
+    top.pump(5)
+    take("clients")
+    top.send("/watcher", ENTER, ENTER).wait("revisions behind")
+    take("client")
+    top.send(":slow", ENTER).wait("steps")
+    take("slowlog")
