@@ -81,6 +81,8 @@ static const struct {
     {"versions-mixed", rule_versions_mixed, RESOURCE(UNSPECIFIED), false},
     {"version-held-back", rule_version_held_back, RESOURCE(UNSPECIFIED), false},
     {"backup-late", rule_backup_late, RESOURCE(UNSPECIFIED), false},
+    {"archive-late", rule_archive_late, RESOURCE(UNSPECIFIED), false},
+    {"archive-gap", rule_archive_gap, RESOURCE(UNSPECIFIED), false},
     {"fragmented", rule_fragmented, RESOURCE(UNSPECIFIED), false},
     {"metrics-unread", rule_metrics_unread, RESOURCE(UNSPECIFIED), false},
     {"members-dropped", rule_members_dropped, RESOURCE(UNSPECIFIED), false},

@@ -97,7 +97,7 @@ rule_fn rule_member_failed, rule_restarts, rule_descriptors_short, rule_memory_s
     rule_settings_differ, rule_errors_reported;
 /* rules_data.c: space, history, and whether all members have the same data. */
 rule_fn rule_corrupt, rule_hashes_differ, rule_no_space, rule_alarm_left, rule_quota_high, rule_disk_full,
-    rule_fragmented, rule_no_compaction, rule_backup_late;
+    rule_fragmented, rule_no_compaction, rule_backup_late, rule_archive_late, rule_archive_gap;
 /* rules_load.c: disks, speed, and the clients that cause load. */
 rule_fn rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_leader_flaps, rule_clock_off,
     rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers, rule_lease_storm;

@@ -18,6 +18,8 @@
 #define HISTORY_LARGE    0.25  /* of the quota */
 #define SPACE_LOW        (256.0 * 1024 * 1024) /* of the disk: four segments of the log */
 #define SPACE_LAST       (64.0 * 1024 * 1024)
+#define ARCHIVE_LAG_MAX  30   /* seconds */
+#define ARCHIVE_GAP_NEWS 3600 /* seconds for which a gap is reported */
 #define BACKUPS_MISSED   2
 #define HORIZON          60 /* predict at most this many times the observed period */
 
@@ -406,4 +408,52 @@ void rule_backup_late(struct triage *triage)
     SAY(finding, advice, "search the members' logs for \"backup\"; meanwhile, make a backup by hand");
     triage_command(triage, finding, "snapshot save backup.db");
     SAY(finding, check, "the maintenance page of etcdtop shows a new backup");
+}
+
+/* Without a leader nothing changes, and other rules say so. As long as one archive is whole, nothing is at risk. */
+void rule_archive_late(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    struct triage_names late = {.count = 0};
+    double least_lag = NAN;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const struct scrape *scrape = model_scrape(member, 0);
+        if (!member->has_metrics || isnan(scrape->archive_lag) || member->leader == 0) continue;
+        least_lag = fmin(least_lag, scrape->archive_lag);
+        if (scrape->archive_failing == 1 || scrape->archive_lag > ARCHIVE_LAG_MAX) triage_name(&late, member);
+    }
+    if (late.count == 0) return;
+    struct model_finding *finding =
+        triage_add(triage, least_lag > ARCHIVE_LAG_MAX ? MODEL_WARNING : MODEL_NOTE, 0,
+                   "the archive of changes is not being written by %s", late.text);
+    triage_show(finding, "the newest moment in any archive is %s old",
+                units_age((int64_t)(least_lag * 1e9)).text);
+    SAY(finding, cause, "--backup-dir is full, is not writable or does not answer");
+    SAY(finding, advice,
+        "search the log for \"archive\" and repair the directory; the member then fills in what "
+        "is not compacted by then");
+    SAY(finding, check, "this finding disappears");
+}
+
+void rule_archive_gap(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const struct scrape *scrape = model_scrape(member, 0);
+        if (!member->has_metrics || !(scrape->archive_gaps > 0) ||
+            (double)model->wall / 1e9 - scrape->archive_since > ARCHIVE_GAP_NEWS)
+            continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_NOTE, 0, "the archive of %s has a gap before %s",
+                       model_member_label(member).text,
+                       units_clock((int64_t)(scrape->archive_since * 1e9)).text);
+        SAY(finding, cause,
+            "files were removed, or changes were compacted while the member or its directory was down");
+        SAY(finding, advice,
+            "`etcdutl snapshot verify` on its --backup-dir names the gap; another member's directory "
+            "may have those moments");
+        SAY(finding, check, "this finding disappears after an hour");
+    }
 }

@@ -58,6 +58,11 @@ struct scrape {
     double backup_at;        /* when the newest backup was made, seconds since 1970; 0: there is none */
     double backup_size;      /* of the last backup since the start, bytes */
     double backup_failed;    /* 1: the last attempt failed */
+    double archive_lag;      /* seconds; NAN: the member writes no archive */
+    double archive_since;    /* every moment since then can be restored, seconds since 1970; 0: none can */
+    double archive_size;     /* bytes */
+    double archive_failing;  /* 1: it cannot be written */
+    double archive_gaps;     /* counter */
     double clock_ahead;      /* of this machine's clock, in seconds; accurate to half a second */
     double certificate_ends; /* when the member's certificate expires; seconds since 1970 */
     int cluster_version;     /* major * 1000 + minor; 0: not reported */

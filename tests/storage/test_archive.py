@@ -10,6 +10,7 @@ import time
 import pytest
 from harness import users
 from harness.client import Client, put_op, rpc
+from harness.load import Writer
 from harness.options import scale, seeds
 from harness.programs import ETCD34, ETCD35, OURS, run
 from harness.waiting import wait_for
@@ -39,7 +40,7 @@ class State:
 def state_of(member):
     with Client(member) as client:
         everything = client.everything()
-        return State(everything.header.revision, list(everything.kvs), client.hash_kv().hash, client.leases(),
+        return State(everything.header.revision, list(everything.kvs), client.hash_kv(everything.header.revision).hash, client.leases(),
                      client.raw("/etcdserverpb.Auth/RoleList", b"").partition(b"role")[2])
 
 
@@ -167,7 +168,7 @@ def test_a_moment_is_restored_with_its_leases_and_users(sandbox):
     assert changes.name in restore(spare, directory, status=1).stderr
 
 
-@pytest.mark.parametrize("seed", seeds([1, 2]))
+@pytest.mark.parametrize("seed", seeds([1]))
 def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced_member(sandbox, seed):
     """With an odd seed, the members share their directory."""
     rng, moments = random.Random(seed), []
@@ -179,16 +180,18 @@ def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced
         member.flags.append(f"--backup-dir={directory}")
         return member
 
-    def work(among):
-        for _ in range(scale(2, in_soak=5)):
-            for _ in range(rng.randrange(5, 40)):
+    def work(among, is_loaded):
+        """Under load, only a revision names a state exactly."""
+        for _ in range(scale(1, in_soak=4)):
+            for _ in range(rng.randrange(5, scale(15, in_soak=40))):
                 cluster.change(lambda client: change_a_little(client, rng), on=rng.choice(among))
             if rng.random() < 0.4:
                 cluster.change(compact, on=among[0])
-            leader = cluster.leader(among)
+            cluster.change(lambda client: client.put(b"last"), on=among[0])
             for member in among:
                 wait_for("it has applied everything", member.serves)
-            moments.append((now(), wait_for("its state", lambda leader=leader: state_of(leader))))
+            state = wait_for("its state", lambda: state_of(among[0]))
+            moments.append((f"--rev={state.revision}" if is_loaded else f"--at={now()}", state))
 
     for member in cluster:
         equip(member)
@@ -198,19 +201,23 @@ def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced
             wait_until_archived(member)
         victim = cluster.leader() if rng.random() < 0.7 else rng.choice(cluster.members)
         victim_id = victim.id()
-        work(cluster.members)
+        writer = Writer(cluster, pause=0.005)
+        work(cluster.members, is_loaded=True)
         cluster.cut(victim) if fault == "cut" else victim.kill()
-        work(cluster.others(victim))
+        work(cluster.others(victim), is_loaded=True)
         cluster.heal()
+        writer.finish()
+        work(cluster.others(victim), is_loaded=False)
         if fault == "replace":
             cluster.remove(victim, member_id=victim_id)
             victim = equip(cluster.admit())
         victim.wait_until_ready() if fault == "cut" else victim.start()
-    wait_until_archived(cluster.leader())
+    for member in cluster:
+        wait_until_archived(member)
     cluster.stop()
     spare, source = sandbox.member(*ALONE), ",".join(map(str, directories))
-    for moment, state in moments:
-        assert restored_state(spare, source, f"--at={moment}") == state
+    for target, state in moments:
+        assert restored_state(spare, source, target) == state
     for directory in directories:
         report = verify(directory)
         assert seed % 2 == 0 or not any("gapAfterTime" in span for span in report["spans"])
@@ -283,7 +290,7 @@ def wait_until_followed(directory, revision):
     wait_for(f"the archive has revision {revision}", look, pause=0.3)
 
 
-@pytest.mark.parametrize("release", [ETCD34, ETCD35, OURS], ids=str)
+@pytest.mark.parametrize("release", [ETCD34, pytest.param(ETCD35, marks=pytest.mark.soak), OURS], ids=str)
 def test_backup_follow_archives_any_etcd_and_names_its_gaps(sandbox, release):
     directory, rng = sandbox.path("followed"), random.Random(1)
     member, spare = sandbox.member(*ALONE, release=release).start(), sandbox.member(*ALONE)

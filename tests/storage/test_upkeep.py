@@ -129,7 +129,7 @@ def test_while_a_member_is_missing_another_makes_the_backups_and_none_defragment
     for member in cluster:
         names, folder = backups(member), backup_folder(member)
         assert len(names) <= 3
-        assert len(list(folder.iterdir())) <= 2 * len(names) + 2
+        assert len(list(folder.iterdir())) <= 2 * len(names) + 3  # an unfinished backup, and the archive
         for name in names:
             run("sha256sum", "--quiet", "-c", f"{name}.sha256", cwd=folder)
             run(OURS.etcdutl, "snapshot", "verify", folder / name)

@@ -96,6 +96,18 @@ def test_backups_fail(sandbox, monkeypatch):
     assert sandbox.path("backup.db").exists()
 
 
+def test_archive_fails(sandbox):
+    folder = sandbox.path("backups") / "archive"
+    member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder.parent}").start()
+    wait_for("an archive", lambda: member.metric("etcd_server_archive_first_timestamp_seconds"))
+    folder.rename(sandbox.path("gone"))
+    folder.write_text("a file takes its place")
+    comes([member], says="the archive of changes is not being written by m1")
+    folder.unlink()
+    comes([member], says="the archive of m1 has a gap")
+    goes("archive-late", [member])
+
+
 @pytest.mark.soak
 def test_fragmented(sandbox, release):
     member = sandbox.member(COMMITS_SOON, release=release).start()

@@ -85,7 +85,7 @@ def test_history_walks_back(browse, server):
     for value in b"second", b"third":
         server.client.put(b"/app/name", value)
     select(top.send(ENTER), "name").wait("third", "version 3")
-    top.send("h").wait("history", "third", "second", "first", "version 1", "(created)")
+    top.send("h").wait("history", "third", "second", "first", like(r"version 1  \d\d:\d\d:\d\d"), "(created)")
     top.send("h").wait("third", absent="second")
     top.send("h").wait("second")
     top.send(ESCAPE).wait(" keys ", "third", absent="second")

@@ -1,6 +1,8 @@
 #include "tui/app/runner.h"
 
 #include "base/memory.h"
+#include "base/moment.h"
+#include "net/loop.h"
 #include "shell/base/command.h"
 #include "shell/base/shell.h"
 #include "shell/commands/txn_grammar.h"
@@ -341,6 +343,21 @@ enum app_place runner_place(const char *line)
     return place;
 }
 
+static bool read_start_time(const struct flag_set *flags, struct stream *stream, struct buf *reason)
+{
+    struct moment moment;
+    struct error *error = flag_changed(flags, "rev")
+                              ? error_new(ERROR_INVALID, "give --at or --rev, not both")
+                              : moment_parse(flag_string(flags, "at"), clock_wall(), &moment);
+    bool is_read = error == NULL;
+    if (is_read)
+        stream->start_time = moment.time;
+    else
+        buf_append_string(reason, error->text);
+    error_free(error);
+    return is_read;
+}
+
 struct stream *runner_read_watch(const char *line, struct buf *reason)
 {
     struct arena *arena = arena_new();
@@ -353,6 +370,11 @@ struct stream *runner_read_watch(const char *line, struct buf *reason)
         buf_append_string(reason, "this is no watch: KEY, or --prefix KEY, or --rev=REVISION KEY");
     else if (watch_request_read(&invocation, NULL, arena, &request, &refusable, reason) == SHELL_OK)
         stream = stream_new(request.options.key, request.options.range_end, request.options.start_revision);
+    if (stream != NULL && flag_changed(&parsed.flags, "at") &&
+        !read_start_time(&parsed.flags, stream, reason)) {
+        stream_free(stream);
+        stream = NULL;
+    }
     arena_free(arena);
     return stream;
 }

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/list.h"
 #include "base/text.h"
+#include "client/times.h"
 #include "fs/replacement.h"
 
 #include <errno.h>
@@ -15,7 +16,8 @@
 enum { EVENTS_IN_WINDOW = 2000, BYTES_IN_WINDOW = 4 * 1024 * 1024 };
 #define WINDOW (100 * MILLISECOND)
 /* How long to wait before a refused watch is retried, for example because there is no leader. */
-#define AGAIN (500 * MILLISECOND)
+#define QUESTION_TIMEOUT (5 * SECOND)
+#define AGAIN            (500 * MILLISECOND)
 
 /* One watch. It outlives its stream until the client has released it. */
 struct followed {
@@ -23,9 +25,16 @@ struct followed {
     struct stream *stream;      /* NULL: dropped */
     struct client_watch *watch; /* NULL: must be started again */
     int64_t compacted;          /* the watch was refused because earlier history was compacted */
+    struct question *question;  /* about times; NULL: none is under way */
     struct loop_timer again;
     FILE *file;
     LIST_ENTRY(followed) all;
+};
+
+/* A call of RevisionTimes. It may outlive the watch. */
+struct question {
+    struct followed *followed; /* NULL: it has gone */
+    uint64_t first;            /* the number of the first event that it is about */
 };
 
 struct follower {
@@ -146,7 +155,8 @@ struct error *follower_save(struct follower *follower, struct stream *stream, co
         if (event->kind == STREAM_GAP)
             write_gap(file, event->revision);
         else
-            write_event(file, &stream->values, is_put, event->revision, event->wall, buf_bytes(&event->key),
+            write_event(file, &stream->values, is_put, event->revision,
+                        event->wall != 0 ? event->wall : event->made, buf_bytes(&event->key),
                         buf_bytes(&event->value), event->value_size);
     }
     if (fflush(file) != 0 || ferror(file)) {
@@ -167,9 +177,70 @@ static void followed_free(struct followed *followed)
 {
     struct follower *follower = followed->follower;
     loop_timer_clear(follower->loop, &followed->again);
+    if (followed->question != NULL) followed->question->followed = NULL;
     close_file(followed);
     LIST_REMOVE(followed, all);
     free(followed);
+}
+
+static void ask(struct followed *followed, const Cetcdpb__RevisionTimesRequest *request, uint64_t first,
+                client_reply_fn *done)
+{
+    const struct client_call_options options = {.deadline = client_deadline_after(QUESTION_TIMEOUT)};
+    followed->question = mem_dup(&(const struct question){followed, first}, sizeof(struct question));
+    client_call(followed->follower->client, CLIENT_REVISION_TIMES, &request->base, &options, done,
+                followed->question);
+}
+
+/* Frees the question. Returns NULL if nobody waits for the answer any more. */
+static struct followed *end_question(struct question *question)
+{
+    struct followed *followed = question->followed;
+    free(question);
+    if (followed != NULL) followed->question = NULL;
+    return followed != NULL && followed->stream != NULL && !followed->follower->closing ? followed : NULL;
+}
+
+static void on_times(void *context, struct client_reply *reply);
+
+/* Events from before the watch began have no time of arrival that would say anything. */
+static void ask_for_times(struct followed *followed)
+{
+    Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
+    int64_t revisions[STREAM_EVENTS_MAX];
+    uint64_t first;
+    if (followed->question != NULL) return;
+    request.revisions = revisions;
+    request.n_revisions = stream_next_times(followed->stream, revisions, &first);
+    if (request.n_revisions > 0) ask(followed, &request, first, on_times);
+}
+
+static void on_times(void *context, struct client_reply *reply)
+{
+    const Cetcdpb__RevisionTimesResponse *response = (const void *)reply->response;
+    uint64_t first = ((const struct question *)context)->first;
+    struct followed *followed = end_question(context);
+    if (followed == NULL || response == NULL) return;
+    for (size_t i = 0; i < response->n_times; i++)
+        stream_time_told(followed->stream, first + i, times_in_response(response, i));
+    ask_for_times(followed);
+    followed->follower->on_news(followed->follower->context);
+}
+
+static void on_start_revision(void *context, struct client_reply *reply)
+{
+    int64_t revision = times_revision_in_response((const void *)reply->response);
+    struct followed *followed = end_question(context);
+    if (followed == NULL) return;
+    if (revision != 0) {
+        followed->stream->start_time = 0;
+        followed->stream->start_revision = revision + 1;
+    }
+    if (revision != 0 || followed->follower->moving)
+        loop_timer_set(followed->follower->loop, &followed->again, clock_monotonic());
+    else
+        stream_end(followed->stream, "the member does not know the revision at that time: use --rev");
+    followed->follower->on_news(followed->follower->context);
 }
 
 static void on_window(struct loop *loop, struct loop_timer *timer)
@@ -242,6 +313,7 @@ static void on_event(void *context, struct client_event *event)
         stream_take(followed->stream, response, wall);
         save_response(followed, response, wall);
         count(followed, response);
+        ask_for_times(followed);
     }
     if (!follower->closing) follower->on_news(follower->context);
 }
@@ -249,6 +321,12 @@ static void on_event(void *context, struct client_event *event)
 static void start(struct followed *followed)
 {
     const struct stream *stream = followed->stream;
+    if (stream->start_time != 0) {
+        Cetcdpb__RevisionTimesRequest request = CETCDPB__REVISION_TIMES_REQUEST__INIT;
+        request.time = stream->start_time;
+        ask(followed, &request, 0, on_start_revision);
+        return;
+    }
     const struct client_watch_options options = {.key = buf_bytes(&stream->key),
                                                  .range_end = buf_bytes(&stream->range_end),
                                                  .start_revision = stream->revision != 0

@@ -1,6 +1,7 @@
 #include "tui/data/key_detail.h"
 
 #include "base/memory.h"
+#include "client/times.h"
 
 #include <stdlib.h>
 
@@ -10,7 +11,8 @@ static void clear_history(struct key_detail *detail)
     detail->history_count = 0;
     detail->history_ended = false;
     detail->history_end = NULL;
-    detail->history_id = 0;
+    detail->history_id = detail->times_id = 0;
+    detail->timed_at = detail->now.time = 0;
 }
 
 void key_detail_deinit(struct key_detail *detail)
@@ -84,10 +86,39 @@ static bool next_history(struct key_detail *detail, struct key_request *request)
     return true;
 }
 
+static struct key_version *version_at(struct key_detail *detail, size_t i)
+{
+    return i == 0 ? &detail->now : &detail->history[i - 1];
+}
+
+static bool next_times(struct key_detail *detail, struct key_request *request)
+{
+    if (!detail->history_ended || detail->times_id != 0) return false;
+    cetcdpb__revision_times_request__init(&detail->times_request);
+    detail->times_request.revisions = detail->revisions;
+    detail->times_request.n_revisions = 1 + detail->history_count;
+    for (size_t i = 0; i <= detail->history_count; i++)
+        detail->revisions[i] = version_at(detail, i)->mod_revision;
+    detail->times_id = ++detail->next_id;
+    *request = (struct key_request){.id = detail->times_id,
+                                    .kind = KEY_REQUEST_CALL,
+                                    .method = API_METHOD_REVISION_TIMES,
+                                    .message = &detail->times_request.base};
+    return true;
+}
+
+static void take_times(struct key_detail *detail, const Cetcdpb__RevisionTimesResponse *response)
+{
+    for (size_t i = 0; i <= detail->history_count; i++)
+        version_at(detail, i)->time = times_in_response(response, i);
+    detail->timed_at = response->now;
+}
+
 bool key_detail_next(struct key_detail *detail, struct key_request *request)
 {
     if (detail->state == KEY_DETAIL_NONE || detail->key.size == 0) return false;
-    if (!detail->is_stale || detail->value_id != 0) return next_history(detail, request);
+    if (!detail->is_stale || detail->value_id != 0)
+        return next_history(detail, request) || next_times(detail, request);
     detail->is_stale = false;
     detail->value_id = ++detail->next_id;
     *request = (struct key_request){.id = detail->value_id,
@@ -147,4 +178,6 @@ void key_detail_answer(struct key_detail *detail, const struct key_answer *answe
         take_value(detail, answer);
     else if (answer->id == detail->history_id)
         take_history(detail, answer);
+    else if (answer->id == detail->times_id && answer->message != NULL)
+        take_times(detail, (const Cetcdpb__RevisionTimesResponse *)answer->message);
 }

@@ -4,10 +4,13 @@
 
 #include "tui/data/key_request.h"
 
+#include "times.pb-c.h"
+
 enum { KEY_DETAIL_HISTORY_MAX = 200 };
 
 struct key_version {
     int64_t create_revision, mod_revision, version, lease;
+    int64_t time; /* when it was made; 0: not known */
     struct buf value;
 };
 
@@ -32,6 +35,11 @@ struct key_detail {
     const char *history_end; /* why there are no earlier versions; a static text */
     struct key_version history[KEY_DETAIL_HISTORY_MAX];
     size_t history_count;
+    /* The times of all versions are asked for once the history has ended. */
+    uint64_t times_id;
+    int64_t timed_at; /* the member's time when it has told them; 0: it has not */
+    Cetcdpb__RevisionTimesRequest times_request;
+    int64_t revisions[1 + KEY_DETAIL_HISTORY_MAX];
 };
 
 void key_detail_deinit(struct key_detail *detail);

@@ -105,6 +105,7 @@ void stream_take(struct stream *stream, const Etcdserverpb__WatchResponse *respo
     int64_t revision = response->header == NULL ? 0 : response->header->revision;
     if (response->created && stream->born_revision == 0) {
         stream->born_revision = revision;
+        stream->born_wall = wall;
         if (stream->start_revision == 0) stream->revision = revision;
     }
     stream->state = STREAM_LIVE;
@@ -171,6 +172,21 @@ const char *stream_kind_name(enum stream_kind kind)
 }
 
 /* ---- Why keys went ---- */
+
+size_t stream_next_times(struct stream *stream, int64_t revisions[STREAM_EVENTS_MAX], uint64_t *first)
+{
+    size_t count = 0;
+    if (stream->timed < stream->first) stream->timed = stream->first;
+    *first = stream->timed;
+    for (; stream->timed < stream->next && stream_at(stream, stream->timed)->wall == 0; stream->timed++)
+        revisions[count++] = stream_at(stream, stream->timed)->revision;
+    return count;
+}
+
+void stream_time_told(struct stream *stream, uint64_t number, int64_t time)
+{
+    if (stream_at(stream, number) != NULL) stream->events[number % STREAM_EVENTS_MAX].made = time;
+}
 
 int64_t stream_next_lease(struct stream *stream)
 {

@@ -34,6 +34,7 @@ enum stream_doubt { STREAM_SURE, STREAM_DOUBTED, STREAM_ASKED };
 struct stream_event {
     enum stream_kind kind;
     int64_t wall;     /* time of arrival; 0: it happened before the stream was created */
+    int64_t made;     /* for those: the time that a member has told; 0: none has */
     int64_t revision; /* revision of the change */
     int64_t version, lease;
     struct buf key, value, before; /* values are cut at STREAM_VALUE_MAX */
@@ -57,14 +58,17 @@ struct stream {
     /* The watched range, set by the creator. */
     struct buf key, range_end;
     int64_t start_revision;      /* 0: from the current revision */
+    int64_t start_time;          /* if not 0, start_revision has yet to be found: the first after this time */
     struct value_options values; /* for summaries and the file */
 
     enum stream_state state;
     char *why;                                     /* for ENDED: the reason */
     int64_t revision;                              /* all events up to this revision have arrived */
     int64_t born_revision;                         /* the cluster's revision when the watch was created */
+    int64_t born_wall;                             /* and the time */
     struct stream_event events[STREAM_EVENTS_MAX]; /* a ring: event n is at n % STREAM_EVENTS_MAX */
     uint64_t first, next;                          /* events first to next - 1 are in memory */
+    uint64_t timed;                                /* the times of earlier events were asked for */
     size_t bytes, doubts; /* doubts: upper bound for the events with an unconfirmed lease */
     uint64_t counted;     /* number of events at the last stream_tick */
     struct ring rates;    /* events per second */
@@ -105,6 +109,10 @@ const struct stream_event *stream_at(const struct stream *stream, uint64_t numbe
 void stream_summarize(struct stream *stream, uint64_t number, const char *arrow);
 /* "PUT", "NEW", "DELETE", "LEASE ENDED" ... */
 const char *stream_kind_name(enum stream_kind kind);
+
+/* Sets the revisions whose times are wanted next, and returns their number. Pass the answers to stream_time_told. */
+size_t stream_next_times(struct stream *stream, int64_t revisions[STREAM_EVENTS_MAX], uint64_t *first);
+void stream_time_told(struct stream *stream, uint64_t number, int64_t time);
 
 /* A lease whose end would explain deletions; 0: none. Pass the answer to stream_lease_told. */
 int64_t stream_next_lease(struct stream *stream);

@@ -1,6 +1,7 @@
 #include "tui/data/value_lines.h"
 
 #include "base/memory.h"
+#include "base/moment.h"
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
 #include "triage/units.h"
@@ -42,13 +43,14 @@ static void append_stored(struct buf *out, struct bytes value)
 
 /* A version that has to be decoded is shown by what it has changed in the `older` one, which may be NULL. */
 static void append_version(struct buf *out, struct bytes key, const struct key_version *version,
-                           const struct key_version *older, const struct value_look *look)
+                           const struct key_version *older, int64_t now, const struct value_look *look)
 {
     struct bytes stored = buf_bytes(&version->value);
     struct value *value = value_decode(key, stored, 0, &look->options);
     struct buf text = {0};
-    buf_printf(out, "rev %s  version %" PRId64 "\n", units_grouped(version->mod_revision).text,
-               version->version);
+    buf_printf(out, "rev %s  version %" PRId64, units_grouped(version->mod_revision).text, version->version);
+    if (version->time != 0) buf_printf(out, "  %s", moment_brief(version->time, now).text);
+    buf_append_byte(out, '\n');
     if (value_is_as_stored(value))
         append_stored(&text, stored);
     else if (older != NULL)
@@ -69,7 +71,7 @@ static void extend_history(struct value_lines *lines, const struct key_detail *d
     for (size_t i = lines->made_of.versions; i <= detail->history_count; i++) {
         lines->last_version_at = out->size;
         append_version(out, buf_bytes(&detail->key), i == 0 ? &detail->now : &detail->history[i - 1],
-                       i < detail->history_count ? &detail->history[i] : NULL, look);
+                       i < detail->history_count ? &detail->history[i] : NULL, detail->timed_at, look);
     }
     buf_printf(out, "(%s)\n", detail->history_ended ? detail->history_end : "older ones are being read");
 }
@@ -96,10 +98,10 @@ void value_lines_make(struct value_lines *lines, const struct key_detail *detail
                       const struct value_look *look)
 {
     bool same_key = bytes_equal(buf_bytes(&lines->made_of.key), buf_bytes(&detail->key));
-    bool same_value = same_key && lines->made_of.state == detail->state &&
-                      looks_alike(&lines->made_of.look, look) &&
-                      lines->made_of.revision == detail->now.mod_revision &&
-                      lines->made_of.versions <= detail->history_count;
+    bool same_value =
+        same_key && lines->made_of.state == detail->state && looks_alike(&lines->made_of.look, look) &&
+        lines->made_of.revision == detail->now.mod_revision && lines->made_of.timed_at == detail->timed_at &&
+        lines->made_of.versions <= detail->history_count;
     if (same_value && lines->made_of.versions == detail->history_count &&
         lines->made_of.ended == detail->history_ended)
         return;
@@ -115,6 +117,7 @@ void value_lines_make(struct value_lines *lines, const struct key_detail *detail
     split_lines(lines);
     lines->made_of.state = detail->state;
     lines->made_of.revision = detail->now.mod_revision;
+    lines->made_of.timed_at = detail->timed_at;
     lines->made_of.look = *look;
     lines->made_of.versions = detail->history_count;
     lines->made_of.ended = detail->history_ended;

@@ -24,7 +24,7 @@ struct value_lines {
     struct buf label;
     bool is_masked;
     struct {
-        int64_t revision;
+        int64_t revision, timed_at;
         struct value_look look;
         size_t versions;
         bool ended;

@@ -1,4 +1,5 @@
 /* Space and alarms, and the commands for them. */
+#include "base/moment.h"
 #include "triage/findings.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
@@ -124,6 +125,26 @@ static void write_backups(struct page *page, const struct model *model)
     if (!any) page_note(page, STYLE_DIM, "No member makes any by itself (--backup-dir).");
 }
 
+static void write_archives(struct page *page, const struct model *model)
+{
+    bool any = false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const struct scrape *scrape = model_scrape(member, 0);
+        if (!member->has_metrics || isnan(scrape->archive_lag)) continue;
+        char text[MODEL_TEXT];
+        struct moment_text since = moment_brief((int64_t)(scrape->archive_since * 1e9), model->wall);
+        snprintf(text, sizeof(text), "%s%s, lag %s, %s%s",
+                 scrape->archive_since > 0 ? "restores since " : "no base yet",
+                 scrape->archive_since > 0 ? since.text : "",
+                 units_age((int64_t)(scrape->archive_lag * 1e9)).text, units_bytes(scrape->archive_size).text,
+                 scrape->archive_failing == 1 ? ", cannot be written" : "");
+        if (!any) page_heading(page, "archive of changes");
+        page_say(page, model_member_label(member).text, text);
+        any = true;
+    }
+}
+
 static void maintenance_layout(struct view *view, const struct model *model, int width, int height)
 {
     sheet_order_members((struct sheet *)view, model, sort_value, model);
@@ -138,6 +159,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
         write_row(page, &layout, model, model->members[sheet->order[i]]);
     write_alarms(page, model);
     write_backups(page, model);
+    write_archives(page, model);
     page_heading(page, "history");
     page_say(page, "revision", units_grouped(model->revision).text);
     page_note(page, STYLE_DIM, "Compaction forgets old revisions; defragmentation gives their pages back.");

@@ -2,6 +2,7 @@
  * for. */
 #include "tui/data/stream.h"
 #include "accounting/summary.h"
+#include "base/moment.h"
 #include "shell/present/difference.h"
 #include "triage/units.h"
 #include "tui/app/app.h"
@@ -260,6 +261,18 @@ static void draw_author(const struct stream_view *own, struct canvas *canvas, in
     buf_deinit(&text);
 }
 
+/* The column has room for a clock or a date. */
+static struct moment_text time_of(const struct stream_event *event, int64_t now)
+{
+    struct moment_text text = {"earlier"};
+    if (event->wall != 0) return moment_brief(event->wall, event->wall);
+    if (event->made != 0) text = moment_brief(event->made, now);
+    if (strchr(text.text, ' ') == NULL) return text;
+    memmove(text.text, text.text + strlen("20"), strlen("26-01-02"));
+    text.text[strlen("26-01-02")] = 0;
+    return text;
+}
+
 static void draw_event(const struct stream_view *own, const struct pane *pane, struct canvas *canvas,
                        const struct table_layout *table, int y, const struct stream_event *event)
 {
@@ -267,8 +280,7 @@ static void draw_event(const struct stream_view *own, const struct pane *pane, s
         int x = pane->x + table->shown[place].x, width = table->shown[place].width;
         switch ((enum column)table->shown[place].column) {
         case COLUMN_TIME:
-            canvas_left(canvas, x, y, width, STYLE_DIM,
-                        event->wall == 0 ? "earlier" : units_clock(event->wall).text);
+            canvas_left(canvas, x, y, width, STYLE_DIM, time_of(event, pane->stream->born_wall).text);
             break;
         case COLUMN_REVISION:
             canvas_right(canvas, x, y, width, STYLE_NORMAL, units_grouped(event->revision).text);

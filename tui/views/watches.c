@@ -262,7 +262,7 @@ static const struct binding bindings[] = {
     {{'a'},
      "a",
      "add",
-     "watch a key or a prefix, also from an older revision: --prefix /app --rev=1200",
+     "watch a key or a prefix, also from the past: --prefix /app --rev=1200, or --at=10m",
      BINDING_BOTTOM,
      run_add},
     {{'x', INPUT_DELETE}, "x Del", "end", "end the selected stream", BINDING_BOTTOM, run_end},
