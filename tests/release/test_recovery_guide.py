@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 from harness.programs import OURS, SOURCE, run
@@ -119,6 +120,29 @@ def test_keys_were_deleted(member, follow):
     member.client.delete(b"/app/", range_end=b"/app0")
     follow(member, REVISION=revision, BACKUP=backup)
     assert (count(member), member.client.get(secret).kvs[0].value) == (KEYS + 1, b"k8s\0\xff\n")
+
+
+def delete_by_mistake(member):
+    """Returns the time before it."""
+    fill(member, b"/key")
+    when = f"@{time.time()}"
+    member.client.delete(b"/", range_end=b"0")
+    return when
+
+
+def test_what_was_there_before(member, follow):
+    assert follow(member, WHEN=delete_by_mistake(member)).count("/key/") == 2 * KEYS
+
+
+def test_back_to_a_moment(sandbox, follow):
+    member = sandbox.member(f"--backup-dir={sandbox.path('backups')}").start()
+    when = delete_by_mistake(member)
+    member.client.compact(member.client.revision())
+    member.stop()
+    follow(member, ARCHIVE=sandbox.path("backups"), WHEN=when)
+    restored = sandbox.member(name="default")
+    restored.data, restored.initial_cluster = member.data.with_suffix(".restored"), ""
+    assert count(restored.start()) == KEYS
 
 
 def test_only_a_backup_is_left(sandbox, member, follow):

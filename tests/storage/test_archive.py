@@ -11,7 +11,7 @@ import pytest
 from harness import users
 from harness.client import Client, put_op, rpc
 from harness.load import Writer
-from harness.options import scale, seeds
+from harness.options import first_seed, scale
 from harness.programs import ETCD34, ETCD35, OURS, run
 from harness.waiting import wait_for
 from stored_state import lease_on
@@ -168,15 +168,14 @@ def test_a_moment_is_restored_with_its_leases_and_users(sandbox):
     assert changes.name in restore(spare, directory, status=1).stderr
 
 
-@pytest.mark.parametrize("seed", seeds([1]))
-def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced_member(sandbox, seed):
-    """With an odd seed, the members share their directory."""
-    rng, moments = random.Random(seed), []
+@pytest.mark.parametrize("is_shared", [True, pytest.param(False, marks=pytest.mark.soak)], ids=["shared", "separate"])
+def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced_member(sandbox, is_shared):
+    rng, moments = random.Random(first_seed()), []
     cluster = sandbox.cluster(3, *FAST, "--snapshot-count=40", "--snapshot-catchup-entries=10", network=sandbox.network())
     directories = set()
 
     def equip(member):
-        directories.add(directory := sandbox.path("backups" if seed % 2 else f"{member}.backups"))
+        directories.add(directory := sandbox.path("backups" if is_shared else f"{member}.backups"))
         member.flags.append(f"--backup-dir={directory}")
         return member
 
@@ -220,7 +219,7 @@ def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced
         assert restored_state(spare, source, target) == state
     for directory in directories:
         report = verify(directory)
-        assert seed % 2 == 0 or not any("gapAfterTime" in span for span in report["spans"])
+        assert not is_shared or not any("gapAfterTime" in span for span in report["spans"])
 
 
 def test_a_killed_member_fills_in_what_it_had_not_written_and_a_restored_one_begins_anew(sandbox):
