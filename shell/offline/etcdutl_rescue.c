@@ -2,11 +2,11 @@
 #include "base/shell_word.h"
 #include "fs/replacement.h"
 #include "member/restore.h"
+#include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/rescue_report.h"
 #include "shell/offline/snapshot_input.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -24,6 +24,11 @@ enum {
     {                                                                                                        \
         "wal-dir", 0, FLAG_STRINGS, "",                                                                      \
             "For members with a --wal-dir: these, in the order of the directories", NULL                     \
+    }
+
+#define PROGRESS_BY_DEFAULT_FLAG                                                                             \
+    {                                                                                                        \
+        "progress", 0, FLAG_BOOL, "true", "On a terminal, show that the work goes on", NULL                  \
     }
 
 /* ---- the sources ---- */
@@ -149,8 +154,8 @@ static struct error *try_rescue(const struct examination *examination, struct re
     const struct rescue_options options = {.fs = fs_real(), .node = etcdutl_node_config(), .is_trial = true};
     struct error *error = rescue_build(&options, sources, count,
                                        arena_printf(arena, "%s/db", examination->folder), &finding->outcome);
-    if (error_is(error, ERROR_NO_SPACE))
-        return error_wrap(error, "no room for a trial of the rescue (TMPDIR chooses the folder)");
+    if (error != NULL && error->system != 0)
+        return error_wrap(error, "the trial of the rescue has failed (TMPDIR chooses its folder)");
     if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
     if (error != NULL) finding->hopeless = arena_printf(arena, "%s", error->text);
     error_free(error);
@@ -261,9 +266,12 @@ static void advise(struct buf *out, const struct examination *examination)
     const struct sources *sources = &examination->sources;
     const struct rescue_source *furthest = furthest_of(sources);
     const struct finding *overall = examination->overall, *best = NULL;
-    for (size_t i = 0; i < sources->count; i++)
+    size_t directories = 0;
+    for (size_t i = 0; i < sources->count; i++) {
         if (sources->items[i] == furthest) best = &examination->findings[i];
-    if (furthest != NULL && sources->count > 1)
+        directories += sources->items[i]->is_directory;
+    }
+    if (furthest != NULL && directories > 1)
         rescue_report_paragraph(out, "",
                                 "%s is furthest: its log reaches entry %" PRIu64 " of term %" PRIu64 ".",
                                 furthest->path, history_last_index(&furthest->log.history),
@@ -279,12 +287,14 @@ static void advise(struct buf *out, const struct examination *examination)
     } else if (overall->hopeless != NULL) {
         rescue_report_paragraph(out, "", "%s%s.", out->size > before ? "Otherwise: " : "", overall->hopeless);
     } else {
-        rescue_report_paragraph(
-            out, "", "%s a new cluster from these files%s:", out->size > before ? "Otherwise make" : "Make",
-            overall->outcome.is_exact ? "" : ", and name backups and other members' directories too");
+        rescue_report_paragraph(out, "", "%s a new cluster from these files:",
+                                out->size > before ? "Otherwise make" : "Make");
         say_rescue_command(out, sources);
         say_result(out, "It will have", &overall->outcome);
         rescue_report_losses(out, &overall->outcome, SHOWN);
+        if (!overall->outcome.is_exact)
+            rescue_report_paragraph(
+                out, "", "Backups and the directories of other members may fill the gaps: name them too.");
     }
 }
 
@@ -344,11 +354,13 @@ static int run_doctor(struct shell *shell, const struct invocation *line)
         .findings = arena_zalloc(shell->arena, (line->words.count + 1) * sizeof(struct finding)),
         .folder = folder,
     };
+    struct progress progress;
+    progress_begin(&progress, shell, line, "examining", PROGRESS_BYTES);
     struct error *error = open_sources(&examination.sources, shell, line);
-    bool has_folder = error == NULL && mkdtemp(folder) != NULL;
-    if (error == NULL && !has_folder)
-        error = error_system(errno, "create %s (TMPDIR chooses the folder)", folder);
+    bool has_folder = mkdtemp(folder) != NULL;
+    if (!has_folder) examination.folder = "/dev/null"; /* most intact directories need none */
     if (error == NULL) error = examine(&examination);
+    progress_end(&progress);
     if (has_folder) error_free(fs_remove_tree(fs_real(), folder));
     if (error == NULL)
         error =
@@ -361,7 +373,7 @@ static int run_doctor(struct shell *shell, const struct invocation *line)
     return error == NULL ? status : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 
-static const struct flag doctor_flags[] = {WAL_FLAG, {0}};
+static const struct flag doctor_flags[] = {PROGRESS_BY_DEFAULT_FLAG, WAL_FLAG, {0}};
 
 const struct command etcdutl_doctor = {
     .name = "doctor",
@@ -387,6 +399,7 @@ static const struct flag rescue_flags[] = {
     {"name", 0, FLAG_STRING, "", "Name of the new member (empty: that of the old one)", NULL},
     {"output", 'o', FLAG_STRING, "", "Data directory to create (required)", NULL},
     {"output-wal-dir", 0, FLAG_STRING, "", "Separate directory for the new member's log", NULL},
+    PROGRESS_BY_DEFAULT_FLAG,
     WAL_FLAG,
     {0},
 };
@@ -517,10 +530,13 @@ static int run_rescue(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = etcdutl_require(shell, line, (const char *const[]){"output", NULL});
     if (status != SHELL_OK) return status;
     if (flag_string(&line->flags, "output")[0] == 0) return etcdutl_misuse(shell, line, "--output is empty");
+    struct progress progress;
+    progress_begin(&progress, shell, line, "rescuing", PROGRESS_BYTES);
     struct error *error = open_sources(&rescuing.sources, shell, line);
     if (error == NULL) plan_member(&rescuing, shell->arena);
     if (error == NULL) error = member_restore(&rescuing.restore);
     if (error == NULL) error = finish_directory(&rescuing, shell->arena);
+    progress_end(&progress);
     if (error == NULL) error = show_rescue(shell, &rescuing);
     rescue_outcome_deinit(&rescuing.outcome);
     close_sources(&rescuing.sources);

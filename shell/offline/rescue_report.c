@@ -91,7 +91,8 @@ static void report_part(struct buf *out, const struct rescue_part *part, const s
     else if (part->index != 0)
         buf_printf(&reach, "up to entry %" PRIu64, part->index);
     if (revision != 0) buf_printf(&reach, "%srevision %" PRId64, reach.size > 0 ? ", " : "", revision);
-    if (part->kind == RESCUE_SNAPSHOT || part->condition != RESCUE_INTACT)
+    if (part->kind == RESCUE_SNAPSHOT || part->condition == RESCUE_MISSING ||
+        (part->kind == RESCUE_SNAP_FILE && part->condition == RESCUE_DAMAGED))
         buf_printf(&reach, "%s(%s)", reach.size > 0 ? " " : "",
                    part->condition == RESCUE_MISSING || name == NULL ? part->path : name + 1);
     buf_printf(out, "  %-11s %-8s %s\n", part_names[part->kind],
@@ -109,6 +110,11 @@ void rescue_report_source(struct buf *out, const struct rescue_source *source,
 {
     report_identity(out, source);
     for (size_t i = 0; i < source->parts.count; i++) report_part(out, &source->parts.items[i], outcome);
+    if (source->has_v2_keys)
+        rescue_report_paragraph(
+            out, "  ",
+            "It has keys of the v2 API. A rescue leaves them out, and this server starts "
+            "on them only with --v2-deprecation=write-only-skip-check, which drops them.");
 }
 
 /* ---- losses ---- */

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 enum {
-    NEIGHBOURS = 4,         /* rows that are compared with the log on each side of a hole */
+    NEIGHBOURS = 4,         /* rows that are compared with the log after a hole */
     VISITS_MAX = 200000000, /* of keys, for deletions of ranges and revocations */
 };
 
@@ -40,6 +40,9 @@ struct guessing {
         size_t count;
     } watched;
     uint64_t visits;
+    int64_t logged_after;  /* the log has the entries of all later revisions; 0: unknown */
+    size_t next_row;       /* the first one after the beginning of the last hole */
+    uint64_t passed_index; /* of the entry that made the last row before it */
 };
 
 static struct key *key_of(struct guessing *guessing, struct bytes name)
@@ -78,6 +81,9 @@ static void read_keys(struct guessing *guessing)
     for (size_t i = 0; i < rows->count; i++) {
         struct bytes name = state_row_change(&rows->items[i]).key_value.key;
         if (name.size > 0) key_of(guessing, name)->newest = &rows->items[i];
+        if (guessing->logged_after == 0 &&
+            span_of(guessing, &rows->items[i]).first >= guessing->mending->unbroken_from)
+            guessing->logged_after = state_row_change(&rows->items[i]).revision.main;
     }
     for (struct key *key = guessing->keys; key != NULL; key = key->hh.next) {
         if (key->newest->lender == 0) continue;
@@ -87,25 +93,27 @@ static void read_keys(struct guessing *guessing)
     }
 }
 
-/* *at is the position of a row before the hole, and becomes that of the first one after it. */
-static struct stretch find_stretch(const struct guessing *guessing, struct state_hole hole, size_t *at)
+/* Holes come in the order of their revisions. */
+static struct stretch find_stretch(struct guessing *guessing, struct state_hole hole)
 {
     const struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY];
-    struct stretch stretch = {.last = guessing->state->index,
+    for (; guessing->next_row < rows->count; guessing->next_row++) {
+        const struct state_row *row = &rows->items[guessing->next_row];
+        if (mvcc_revision_compare(state_row_change(row).revision, hole.after) > 0) break;
+        uint64_t first = span_of(guessing, row).first;
+        /* A later entry may have put the same value again. */
+        if (first > guessing->passed_index || (first != 0 && span_of(guessing, row).last == first))
+            guessing->passed_index = first;
+    }
+    struct stretch stretch = {.first = guessing->passed_index,
+                              .last = guessing->state->index,
                               .before = hole.before,
                               .is_compacted = hole.before.main <= guessing->state->compacted};
-    while (*at < rows->count &&
-           mvcc_revision_compare(state_row_change(&rows->items[*at]).revision, hole.after) <= 0)
-        ++*at;
-    for (size_t i = *at, puts = 0; i > 0 && puts < NEIGHBOURS; i--) {
-        struct write_span span = span_of(guessing, &rows->items[i - 1]);
-        puts += rows->items[i - 1].key_size == MVCC_REVISION_SIZE;
-        if (span.first > stretch.first) stretch.first = span.first;
-    }
-    while (*at < rows->count &&
-           mvcc_revision_compare(state_row_change(&rows->items[*at]).revision, hole.before) < 0)
-        ++*at;
-    for (size_t i = *at, found = 0, tried = 0; i < rows->count && found < NEIGHBOURS; i++) {
+    size_t after = guessing->next_row;
+    while (after < rows->count &&
+           mvcc_revision_compare(state_row_change(&rows->items[after]).revision, hole.before) < 0)
+        after++;
+    for (size_t i = after, found = 0, tried = 0; i < rows->count && found < NEIGHBOURS; i++) {
         struct write_span span = span_of(guessing, &rows->items[i]);
         found += span.last != 0;
         if (span.last != 0 && span.last < stretch.last) stretch.last = span.last;
@@ -139,6 +147,15 @@ static bool is_believed(const struct guessing *guessing, const struct write *wri
     return write->condition == WRITE_ALWAYS || (write->condition == WRITE_ON_SUCCESS && guessing->is_located);
 }
 
+/* Whether the key's row should be in the log but is not, and could be this put with damaged bytes. */
+static bool is_altered(const struct guessing *guessing, const struct key *key, const struct write *write)
+{
+    const struct state_change newest = newest_of(key);
+    return guessing->logged_after != 0 && newest.revision.main > guessing->logged_after &&
+           !newest.is_deletion && key->newest->lender == 0 && write->condition != WRITE_UNLIKELY &&
+           newest.key_value.value.size == write->value.size && span_of(guessing, key->newest).last == 0;
+}
+
 static void take_put(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
 {
     if (write->key.size == 0) return;
@@ -146,7 +163,8 @@ static void take_put(struct guessing *guessing, const struct write *write, const
     const struct state_change newest = newest_of(key);
     if (!newest.is_deletion && bytes_equal(newest.key_value.value, write->value)) {
         key->guess = NULL;
-    } else if (may_be_lost(key, stretch) && is_believed(guessing, write)) {
+    } else if (is_altered(guessing, key, write) ||
+               (may_be_lost(key, stretch) && is_believed(guessing, write))) {
         key->guess = write;
         watch(guessing, key, write->index - 1);
     } else if (may_be_lost(key, stretch) && guessing->is_located) {
@@ -230,11 +248,10 @@ void mend_guess(const struct mending *mending, const struct state_holes *holes, 
 {
     struct guessing guessing = {.mending = mending, .state = mended, .is_located = is_located};
     struct stretch *stretches = arena_alloc(mending->arena, (holes->count + 1) * sizeof(*stretches));
-    size_t at = 0;
     read_keys(&guessing);
     for (size_t i = 0; i < holes->count; i++) {
         const struct state_hole hole = holes->items[i];
-        stretches[i] = find_stretch(&guessing, hole, &at);
+        stretches[i] = find_stretch(&guessing, hole);
         bool is_logged = stretches[i].first > 0 && stretches[i].first <= stretches[i].last;
         if (is_located && !is_logged && hole.before.main > mended->compacted)
             mending->doubts->outdated_before = hole.before.main;

@@ -206,7 +206,7 @@ static bool find_moment(struct rebuild *rebuild, const struct state *state, stru
 static struct error *build_rewound(struct rebuild *rebuild, const struct state *damaged)
 {
     struct state moment = {0};
-    if (!find_moment(rebuild, damaged, &moment)) return NULL;
+    if (damaged->caveat != NULL || !find_moment(rebuild, damaged, &moment)) return NULL;
     struct state_rows *rows = &moment.buckets[BUCKET_KEY];
     *rows = damaged->buckets[BUCKET_KEY];
     while (rows->count > 0 && state_row_change(&rows->items[rows->count - 1]).revision.main > moment.revision)
@@ -275,8 +275,12 @@ static struct error *write_mended(struct rebuild *rebuild, const struct state *d
     rebuild->outcome->base = damaged->path;
     rebuild->outcome->is_exact = mended.proof == STATE_PROVEN;
     *replay = (struct replay){.index = mended.index};
-    struct error *error = mended.proof == STATE_PROVEN ? replay_exactly(rebuild, &mended, replay)
-                                                       : write_state(rebuild, &mended);
+    if (damaged->caveat != NULL) doubts_note(&rebuild->doubts, "%s", damaged->caveat);
+    struct error *error = NULL;
+    if (mended.proof == STATE_PROVEN)
+        error = replay_exactly(rebuild, &mended, replay);
+    else if (!rebuild->options->is_repair)
+        error = write_state(rebuild, &mended);
     state_deinit(&mended);
     return error;
 }
@@ -301,11 +305,15 @@ static struct error *add_later_rows(struct rebuild *rebuild, const struct state 
     struct state damaged = *base;
     const struct state_rows *rows = &base->buckets[BUCKET_KEY];
     if (rows->count > 0) end.after = state_row_change(&rows->items[rows->count - 1]).revision;
-    uint64_t index = selection_find_newest_put(&rebuild->selection, later).first;
+
     damaged.holes = (struct state_holes){&end, 1};
     damaged.has_checksum = false;
     damaged.path = rebuild->outcome->base;
-    if (index > damaged.index) damaged.index = index;
+    for (size_t i = 0; i < later->count; i++) {
+        const struct mvcc_key_value row = state_row_change(&later->items[i]).key_value;
+        uint64_t index = writes_find_put(selection_writes(&rebuild->selection), row.key, row.value).first;
+        if (index > damaged.index) damaged.index = index;
+    }
     doubts_note(&rebuild->doubts,
                 "Keys after revision %" PRId64
                 " are from single pages. Leases and users from that time may be "
@@ -389,6 +397,7 @@ static struct error *build(struct rebuild *rebuild)
     take_results(outcome, &replay);
     state_file_deinit(&rebuild->reference); /* it may lock the file */
     if (replay.index < last && replay.index < rebuild->until) outcome->is_exact = false;
+    if (!outcome->is_exact && options->is_repair) return NULL;
     if (!outcome->is_exact) {
         replay = replay_of(rebuild, last);
         replay.writes = selection_writes(&rebuild->selection);

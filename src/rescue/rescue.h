@@ -76,7 +76,9 @@ struct rescue_options {
     struct node_config node; /* that of the member, or rescue_node_config() */
     uint64_t map_size;       /* address space for a database; 0: the backend's default */
     bool is_trial;           /* only the outcome is wanted */
-    bool is_repair; /* the member goes on with its log: only committed entries count, and alarms stay */
+    /* The member goes on with its log: only committed entries count, alarms stay, and a result that is not exact
+     * is not finished. */
+    bool is_repair;
 };
 /* Accepts the entries of every cluster. The caller adds hash_password. */
 struct node_config rescue_node_config(void);

@@ -15,17 +15,6 @@ const struct writes *selection_writes(struct selection *selection)
     return &selection->writes;
 }
 
-struct write_span selection_find_newest_put(struct selection *selection, const struct state_rows *rows)
-{
-    struct state_change newest = {0};
-    for (size_t i = 0; i < rows->count; i++) {
-        const struct state_row *row = &rows->items[rows->count - 1 - i];
-        if (row->key_size == MVCC_REVISION_SIZE && (int64_t)be64_get(row->data) > newest.revision.main)
-            newest = state_row_change(row);
-    }
-    return writes_find_put(selection_writes(selection), newest.key_value.key, newest.key_value.value);
-}
-
 /* ---- logs ---- */
 
 static int64_t revision_of(const struct rescue_source *source)
@@ -128,12 +117,53 @@ static bool is_origin(struct selection *selection, const struct state *state)
            has_put(selection, state->index);
 }
 
+/* A restore may have raised the revision of such a state to the origin. Only another state's checksum can prove it. */
+static struct state raise_to_origin(const struct selection *selection, const struct state *state,
+                                    struct arena *arena)
+{
+    const struct state_rows *rows = &state->buckets[BUCKET_KEY];
+    const struct state_change mark = {.revision.main = selection->leading->origin};
+    struct state raised = *state;
+    struct state_row *items = arena_alloc(arena, (rows->count + 1) * sizeof(*items));
+    struct state_hole *hole = arena_alloc(arena, sizeof(*hole));
+    if (rows->count > 0) memcpy(items, rows->items, rows->count * sizeof(*items));
+    items[rows->count] = state_row_of(&mark, 0, arena);
+    *hole = (struct state_hole){.after = {state->revision + 1, 0}, .before = mark.revision};
+    raised.buckets[BUCKET_KEY] = (struct state_rows){items, rows->count + 1};
+    raised.holes = (struct state_holes){hole, 1};
+    raised.index = selection->history.restored_index;
+    raised.term = CLUSTER_FIRST_TERM;
+    raised.revision = mark.revision.main;
+    raised.compacted = 0;
+    raised.has_checksum = false;
+    raised.proof = STATE_UNCHECKED;
+    raised.fault = "it is older than the last restore";
+    raised.caveat = arena_printf(
+        arena,
+        "%s is older than the last restore. If the cluster was restored from this very file, with a "
+        "raised revision, the revisions that are called lost never existed.",
+        state->path);
+    return raised;
+}
+
+/* The entries that may have made the newest put of a state. */
+static struct write_span find_newest_put(struct selection *selection, const struct state *state)
+{
+    const struct state_rows *rows = &state->buckets[BUCKET_KEY];
+    for (size_t i = rows->count; i > 0; i--) {
+        const struct state_change change = state_row_change(&rows->items[i - 1]);
+        if (!change.is_deletion && change.key_value.key.size > 0)
+            return writes_find_put(selection_writes(selection), change.key_value.key, change.key_value.value);
+    }
+    return (struct write_span){0};
+}
+
 /* Why the state is not from the history of the leading source; NULL if it is. */
 static const char *find_misfit(struct selection *selection, const struct state *state)
 {
     const struct history *history = &selection->history;
     const struct history_entry *entry = history_find(history, state->index);
-    struct write_span span = selection_find_newest_put(selection, &state->buckets[BUCKET_KEY]);
+    struct write_span span = find_newest_put(selection, state);
     bool is_logged = span.first != 0 && span.first <= state->index;
     bool is_all_logged = selection->begins_empty && history_reach(history, 0) >= state->index;
     if (has_other_rows(selection, state)) return "it has other changes at the same revisions";
@@ -152,6 +182,12 @@ static void add_file(struct selection *selection, const struct state_file *file,
         if (!is_own && i == 0 && is_origin(selection, &state) && !has_other_rows(selection, &state)) {
             state.index = selection->history.restored_index;
             state.term = CLUSTER_FIRST_TERM;
+            ARRAY_ADD(&selection->states, state);
+            return;
+        }
+        if (!is_own && i == 0 && selection->history.restored_index > 0 && state_is_whole(&state) &&
+            state.revision + 1 < selection->leading->origin && !has_other_rows(selection, &state)) {
+            state = raise_to_origin(selection, &state, doubts->outcome->arena);
             ARRAY_ADD(&selection->states, state);
             return;
         }

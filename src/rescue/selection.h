@@ -32,7 +32,5 @@ struct error *selection_init(struct selection *selection, struct rescue_source *
 void selection_deinit(struct selection *selection);
 /* Decodes the history at the first call. */
 const struct writes *selection_writes(struct selection *selection);
-/* The entries that may have made the newest put of these rows. */
-struct write_span selection_find_newest_put(struct selection *selection, const struct state_rows *rows);
 
 #endif

@@ -1,6 +1,7 @@
 #include "rescue/source.h"
 
 #include "member/member.h"
+#include "member/membership.h"
 #include "member/past.h"
 #include "rescue/array.h"
 #include "wal/names.h"
@@ -229,13 +230,15 @@ static uint64_t database_index(const struct rescue_source *source)
 static struct error *check_log(const struct examination *examination, struct raft_snapshot *snapshot)
 {
     const struct member *member = &examination->member;
-    const struct rescue_source *source = examination->source;
+    struct rescue_source *source = examination->source;
     struct wal_content content = {.thinning = {.up_to = UINT64_MAX, .is_needed = cluster_replays_entry}};
     bool found = false;
     if (!source->log.has_segments) return error_new(ERROR_NOT_FOUND, "there is no log");
     TRY(member_find_snapshot(member, snapshot, &found));
     TRY(wal_read(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &content));
     uint64_t last = snapshot->index + content.entries.count, commit = source->log.history.commit;
+    const struct membership_sources v2 = {.snapshot = snapshot, .entries = &content.entries};
+    source->has_v2_keys = keep_text(source, membership_check_v2_keys(&v2, commit, false)) != NULL;
     wal_content_deinit(&content);
     if (last < database_index(source))
         return error_new(ERROR_CORRUPT, "it ends at entry %" PRIu64 ", but the database has entry %" PRIu64,

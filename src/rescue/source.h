@@ -32,6 +32,7 @@ struct rescue_source {
     const char *name, *peer_urls; /* of the member; NULL: unknown */
     size_t voters;                /* of its cluster; 0: unknown */
     const char *fence;            /* why it must take no part in its cluster, or NULL */
+    bool has_v2_keys;             /* a member refuses them, and a rescue leaves them out */
     /* Why a member would refuse its log or lose committed entries of it, or NULL. */
     const char *log_refusal;
     bool has_usable_database; /* a member would accept it, with that log */

@@ -46,7 +46,8 @@ struct state {
     uint32_t checksum; /* what the rows should add up to */
     bool is_current;   /* the one that a member would open */
     const char *path;
-    const char *fault; /* the first that was found, or NULL */
+    const char *fault;  /* the first that was found, or NULL */
+    const char *caveat; /* for the user, if the result is built on it; may be NULL */
     uint64_t index, term;
     int64_t revision;
     int64_t compacted;  /* rows up to here may have been removed; 0: none */

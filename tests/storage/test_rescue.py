@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OURS, need_root, run
+from harness.waiting import wait_for
 from stored_state import contents, restore, segments, write_some
 
 PAGE = 4096
@@ -137,12 +138,12 @@ def test_the_log_is_printed_without_secrets(copy):
 
 
 @pytest.fixture
-def restored(sandbox, member):
-    """Its log does not reach back to the first keys."""
+def restored(sandbox, member, request):
+    """Its log does not reach back to the first keys. The parameter has options for the restore."""
     member.client.fill((b"old/%03d" % number, b"%03d-old" % number * 100) for number in range(60))
     member.ctl("snapshot", "save", sandbox.path("origin.db"))
     member.stop()
-    second = restore(sandbox.path("origin.db"), sandbox.member()).start()
+    second = restore(sandbox.path("origin.db"), sandbox.member(), *getattr(request, "param", ())).start()
     second.client.fill((b"new/%03d" % number, b"%03d-new" % number * 100) for number in range(60))
     second.before = values(second)
     second.stop()
@@ -170,6 +171,41 @@ def test_a_page_that_nothing_holds_is_listed_and_the_origin_brings_it_back(sandb
     restored.stop()
     assert rescue(restored, damaged, sandbox.path("origin.db"))["rescue"]["exact"]
     assert values(restored.start()) == restored.before
+
+
+@pytest.mark.parametrize("restored", [["--bump-revision=1000", "--mark-compacted"]], indirect=True, ids=["raised"])
+def test_the_origin_helps_although_its_revision_was_raised(sandbox, restored):
+    damaged, database = restored.data, restored.db
+    zero_pages_with(database, b"030-old")
+    assert doctor(damaged, sandbox.path("origin.db"))["rescue"]["exact"]
+    database.unlink()
+    assert "never existed" in " ".join(rescue(restored, damaged, sandbox.path("origin.db"))["rescue"]["notes"])
+    assert values(restored.start()) == restored.before
+
+
+def test_a_learner_can_be_forced_and_a_removed_member_rescued(sandbox):
+    cluster = sandbox.cluster(2).start()
+    first, removed = cluster
+    first.client.put(b"key", b"value")
+    learner = cluster.join(learner=True)
+    wait_for("the learner has the key", lambda: learner.client.get(b"key", serializable=True).count)
+    cluster.move_leader(removed)
+    cluster.remove(removed, on=removed)
+    cluster.stop()
+    assert learner.start("--force-new-cluster").client.put(b"more")
+    assert f"etcdutl rescue {removed.data}" in removed.start_refused("--force-new-cluster")
+    assert doctor(removed.data)["sources"][0]["verdict"] == "fenced"
+    rescue(removed, removed.data)
+    assert values(removed.start()) == {b"key": b"value"}
+
+
+def test_a_refused_start_is_titled_by_its_cause(sandbox, member):
+    second = sandbox.member()
+    second.port = member.port
+    assert '"msg":"an address cannot be listened on"' in second.start_refused()
+    joining = sandbox.member("--initial-cluster-state=existing")
+    joining.initial_cluster = f"{joining.name}={joining.peer_url},{member.name}={member.peer_url}"
+    assert '"msg":"discovery failed"' in joining.start_refused()
 
 
 def test_a_backup_of_another_cluster_is_left_out(sandbox, restored):

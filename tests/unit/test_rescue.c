@@ -5,7 +5,8 @@
  * or twice. Then
  *
  *   - files that were not touched must be called intact, and nothing may be changed;
- *   - a member that is said to start or to repair itself must do so, and serve a state that the cluster had;
+ *   - a member that is said to start or to repair itself must do so, also after a power failure in the repair,
+ *     and serve a state that the cluster had;
  *   - the rescued member must serve; each key must be right or listed, and an exact result right in every field;
  *   - a key's last value must be there if a page of the database or a record of the log with it is untouched.
  *     The exception is a key whose last request had a condition that can no longer be decided; these are counted.
@@ -24,6 +25,7 @@
 #include "wal/names.h"
 #include "wal/wal_record.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -726,6 +728,11 @@ static struct error *make_database(void *context, const char *path)
 static void check_rescued(struct draw *draw, const struct rescue_outcome *outcome, const struct moment *found)
 {
     const struct moment *last = last_moment(draw->past);
+    buf_printf(&story, "; rescued up to entry %" PRIu64 " of %" PRIu64 ", %" PRIu64 " applied",
+               outcome->index, last->index, outcome->replayed);
+    for (size_t i = 0; i < outcome->losses.count; i++)
+        buf_printf(&story, ", loss of kind %d from %" PRIu64 " to %" PRIu64, outcome->losses.items[i].kind,
+                   outcome->losses.items[i].first, outcome->losses.items[i].last);
     bool is_log_enough = draw->past->style == WHOLE_LOG && !draw->is_log_touched;
     if (is_log_enough && !(outcome->is_exact && outcome->is_latest))
         fail("the log is whole, but the result is not");
@@ -781,7 +788,7 @@ static void check_rescue(struct draw *draw, const struct rescue_outcome *promise
 }
 
 /* Does what the server does. Returns whether the member runs. */
-static bool start_or_repair(struct draw *draw)
+static bool start_or_repair(struct draw *draw, bool may_lose_power)
 {
     const struct member_options member = {.data_directory = DIRECTORY,
                                           .wal_directory = "",
@@ -793,7 +800,15 @@ static bool start_or_repair(struct draw *draw)
     if (error == NULL) return true;
     if (!rescue_may_help(error)) fail("the refusal would not name the doctor: %s", error->text);
     error_free(error);
+    if (may_lose_power) {
+        fs_sim_crash(draw->client.disk, FS_SIM_KEEP_ALL);
+        fs_sim_cut_power_after(draw->client.disk, rng_below(&draw->rng, 24));
+    }
     error_free(rescue_repair(&member, &node, MAP_SIZE, &is_repaired));
+    if (may_lose_power) {
+        fs_sim_crash(draw->client.disk, FS_SIM_RANDOM);
+        return start_or_repair(draw, false);
+    }
     if (is_repaired) must(sim_member_start(draw->client.member, 0));
     return is_repaired;
 }
@@ -801,7 +816,7 @@ static bool start_or_repair(struct draw *draw)
 static void check_start(struct draw *draw, enum rescue_verdict verdict, const struct rescue_outcome *promised)
 {
     struct moment found;
-    bool runs = start_or_repair(draw);
+    bool runs = start_or_repair(draw, rng_chance(&draw->rng, 1, 2));
     if (verdict == RESCUE_NEEDED) return; /* damage that a start does not notice is still damage */
     if (!runs) fail("the member does not start");
     serve(&draw->client, &found);
@@ -883,6 +898,27 @@ static void make_draw(const struct past *past)
     files_deinit(&draw.files);
 }
 
+/* The disk fails to read the file as a whole, and then both meta pages. */
+static void check_unreadable_blocks(const struct past *past)
+{
+    struct draw draw = {.past = past, .files = past->files};
+    struct rescue_source *source;
+    struct rescue_outcome outcome;
+    install(&draw);
+    const struct rescue_options options = options_for(&draw, true);
+    fs_sim_add_fault(draw.client.disk,
+                     &(const struct fs_sim_fault){FS_SIM_READ, DATABASE, .times = 3, .system = EIO});
+    must(rescue_source_open(options.fs, DIRECTORY, "", &source));
+    must(rescue_build(&options, &source, 1, "/trial", &outcome));
+    if (strstr(source->parts.items[0].detail, "cannot read 8192 bytes") == NULL)
+        fail("%s", source->parts.items[0].detail);
+    if (!outcome.is_exact || outcome.revision != last_moment(past)->revision)
+        fail("unreadable blocks cost keys");
+    rescue_outcome_deinit(&outcome);
+    rescue_source_free(source);
+    client_deinit(&draw.client);
+}
+
 int main(int count, char **arguments)
 {
     uint64_t draws = count > 1 ? strtoull(arguments[1], NULL, 10) : DEFAULT_DRAWS;
@@ -892,6 +928,7 @@ int main(int count, char **arguments)
         buf_clear(&story);
         if (draw_number == first || draw_number % DRAWS_PER_HISTORY == 0)
             past_init(&past, draw_number / DRAWS_PER_HISTORY);
+        if (draw_number == 0) check_unreadable_blocks(&past);
         make_draw(&past);
         if (draw_number + 1 == first + draws || (draw_number + 1) % DRAWS_PER_HISTORY == 0)
             past_deinit(&past);
