@@ -56,6 +56,7 @@ struct row {
 struct largest {
     struct heap rows;
     size_t limit;
+    bool prefers_later; /* of equal rows */
 };
 
 static struct row *take_smallest(struct largest *largest)
@@ -65,12 +66,12 @@ static struct row *take_smallest(struct largest *largest)
     return (struct row *)node;
 }
 
-/* Of equal rows the older one goes. So a directory outlasts those in it, which were complete before it. */
 static void offer(struct largest *largest, struct bytes path, const struct usage *usage)
 {
     int64_t size = (int64_t)usage_size(usage);
     bool is_full = largest->rows.count == largest->limit;
-    if (is_full && (largest->limit == 0 || size < heap_first(&largest->rows)->key)) return;
+    if (is_full && (largest->limit == 0 || size + largest->prefers_later <= heap_first(&largest->rows)->key))
+        return;
     if (is_full) free(take_smallest(largest));
     if (path.size > USAGE_PATH_MAX) path.size = USAGE_PATH_MAX;
     struct row *row = mem_alloc(sizeof(*row) + path.size);
@@ -127,6 +128,8 @@ struct usage_tally *usage_tally_new(const Cetcdpb__UsageRequest *request)
     tally->separator = request->separator == 0 ? '/' : (uint8_t)request->separator;
     tally->own_keys = request->own_keys;
     tally->directories.limit = at_most(request->directories, USAGE_ROWS_MAX);
+    /* So a directory outlasts those in it, which are complete before it. */
+    tally->directories.prefers_later = true;
     tally->keys.limit = at_most(request->keys, USAGE_ROWS_MAX);
     return tally;
 }
