@@ -268,7 +268,7 @@ const struct command command_bundle = {
         ".tar.gz.\n"
         "For a member on this host also the end of its log, its paths and addresses, and the state of its "
         "disk.\n"
-        "Passwords and values of keys are not in it; names of keys that are written much may be. Prints the "
+        "Passwords and values of keys are not in it; names of keys that are busy or large may be. Prints the "
         "file's name.",
     .run = run_bundle,
     .properties = COMMAND_FINDS_CLUSTER,
