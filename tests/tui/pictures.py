@@ -23,6 +23,17 @@ def fill(client):
             client.put(b"/services/%s/%d" % (service, i), b'{"host":"10.0.0.%d","port":80%d0}' % (i + 10, i))
 
 
+def host_of(sandbox, member):
+    """A host on which only this member is set up."""
+    root = sandbox.path("host")
+    (root / "etc/etcd").mkdir(parents=True)
+    (root / "data").symlink_to(member.data)
+    (root / "etcd.log").symlink_to(member.log_path)
+    (root / "etc/etcd/etcd.yml").write_text(f"name: {member.name}\ndata-dir: /data\nlisten-client-urls: {member.endpoint}\n"
+                                            "log-outputs: [/etcd.log]\n")
+    return root
+
+
 def take_pictures(sandbox, folder):
     def take(name):
         top.send(f":picture {folder / name}.svg", ENTER).wait("the picture is in")
@@ -35,11 +46,15 @@ def take_pictures(sandbox, folder):
     cluster = sandbox.cluster().start()
     client = cluster[0].client
     fill(client)
-    top = sandbox.terminal(OURS.etcdtop, "--endpoints", ",".join(member.address for member in cluster), "-d", "200ms",
-                           width=100, height=26)
+    top = sandbox.terminal(OURS.etcdtop, "--endpoints", ",".join(member.address for member in cluster), "-d", "400ms",
+                           width=120, height=36, HOST_ROOT=host_of(sandbox, cluster[2]))
+    top.settle_limit = 0.1  # a busy cluster never rests
     top.wait("● HEALTHY", "★ leader")
     keep_busy(b'{"rps":%d,"burst":50}' % (500 + i % 7) for i in range(40))
+    cluster.move_leader(cluster.followers()[0])
+    keep_busy(b'{"rps":%d,"burst":50}' % (500 + i % 7) for i in range(40))
     take("overview")
+    top.resize(100, 26)
     top.send("K").wait("/config/")
     top.send(ENTER).wait("limits")
     top.send(DOWN, DOWN).wait('"burst": 50')
@@ -69,6 +84,8 @@ def take_pictures(sandbox, folder):
     top.send(":triage", ENTER).wait("m3")
     top.pump(3)
     take("triage")
+    top.send("J").wait("log  m3", "etcd.log")
+    take("log")
 
 
 def take_pictures_of_values(sandbox, folder):

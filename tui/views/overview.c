@@ -32,7 +32,7 @@ struct overview {
     size_t shown_count;
     uint64_t selected;  /* serial of the selected member */
     const char *origin; /* or NULL */
-    struct panel table, findings, links, charts[CHARTS], events, writers, space, hot_keys;
+    struct panel table, findings, links, charts[CHARTS], events, writers, space, busiest;
 };
 
 /* ---- Drawing ---- */
@@ -152,7 +152,11 @@ static void overview_draw(const struct view *view, const struct model *model, st
             panel_draw_chart(canvas, overview->charts[i], model, i, overview->selected);
     if (overview->events.height > 0) panel_draw_events(canvas, overview->events, model);
     if (overview->writers.height > 0) panel_draw_writers(canvas, overview->writers, model, false);
-    if (overview->hot_keys.height > 0) panel_draw_writers(canvas, overview->hot_keys, model, true);
+    /* Only our members tell who their clients are. */
+    if (overview->busiest.height > 0 && model->clients.now != NULL)
+        panel_draw_clients(canvas, overview->busiest, model);
+    if (overview->busiest.height > 0 && model->clients.now == NULL)
+        panel_draw_writers(canvas, overview->busiest, model, true);
     if (overview->space.height > 0) panel_draw_space(canvas, overview->space, model);
 }
 
@@ -215,7 +219,7 @@ static void arrange_charts(struct overview *overview, struct panel area)
 /* The events are among them unless they have a place already. */
 static void arrange_lists(struct overview *overview, struct panel line)
 {
-    struct panel *lists[] = {&overview->events, &overview->writers, &overview->space, &overview->hot_keys};
+    struct panel *lists[] = {&overview->events, &overview->writers, &overview->busiest, &overview->space};
     int count = (int)(sizeof(lists) / sizeof(lists[0]));
     int first = overview->events.height > 0, end = least(first + most(line.width / LIST_WIDTH, 1), count);
     for (int i = first; i < count; i++) *lists[i] = panel_take_columns(&line, line.width / most(end - i, 1));

@@ -1,7 +1,9 @@
-/* The panels of the overview that are lists: findings, events, the most written prefixes, and space. */
+/* The panels of the overview that are lists: findings, events, the most written keys, clients, and space. */
 #include "tui/views/panels.h"
 
+#include "accounting/summary.h"
 #include "triage/findings.h"
+#include "triage/load_text.h"
 #include "triage/report.h"
 #include "tui/app/view.h"
 #include "tui/screen/bar.h"
@@ -205,6 +207,26 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
         canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s",
                       units_count(top[i]->writes / seconds).text, units_bytes(top[i]->bytes / seconds).text);
     }
+}
+
+void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model)
+{
+    enum { NUMBERS = 33 };
+    const Cetcdpb__ClientListResponse *list = model->clients.now;
+    struct panel area = panel_inside(panel);
+    struct buf name = {0};
+    panel_draw(canvas, panel, STYLE_TITLE, "busiest clients");
+    for (size_t i = 0; list != NULL && i < list->n_clients && area.height > 0 && area.width > NUMBERS; i++) {
+        const Cetcdpb__Load *load = list->clients[i]->load;
+        struct panel row = panel_take_rows(&area, 1);
+        buf_clear(&name);
+        summary_write_caller(&name, list->clients[i]->caller);
+        canvas_put(canvas, row.x, row.y, row.width - NUMBERS, STYLE_ACCENT, buf_bytes(&name));
+        canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s out %6s node",
+                      load_text(load, MEASURE_CALLS).text, load_text(load, MEASURE_OUT).text,
+                      load_text(load, MEASURE_TIME).text);
+    }
+    buf_deinit(&name);
 }
 
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model)

@@ -43,6 +43,7 @@ int panel_findings_height(const struct model *model, int width);
 void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_events(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys);
+void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
 /* One row of these panels, for use without a frame. */
 void panel_draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
