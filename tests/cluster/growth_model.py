@@ -26,7 +26,8 @@ class Peer(Member):
     def is_up(self):
         return self.up_since is not None
 
-    def connect(self, timeout=3):
+    def connect(self, timeout=5):
+        """As patient as etcdctl: a refusal for a silent member comes after 2.5 s and an election timeout."""
         return super().connect(timeout=timeout)
 
 
