@@ -229,14 +229,32 @@ static void write_base64(struct buf *out, struct bytes bytes)
     buf_append_byte(out, '"');
 }
 
+/* Nearly all keys and names are ASCII that needs no escape, and are then only copied. */
+static bool is_plain(struct bytes text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if ((uint8_t)(text.data[i] - ' ') > '~' - ' ' || text.data[i] == '"' || text.data[i] == '\\')
+            return false;
+    return true;
+}
+
+static void write_plain(struct buf *out, struct bytes text)
+{
+    buf_append_byte(out, '"');
+    buf_append_bytes(out, text);
+    buf_append_byte(out, '"');
+}
+
 /* `"name":"text"`, or `"name_base64":"…"` if the bytes are no text. */
 static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
 {
-    bool is_text = text_is_utf8(bytes);
+    bool needs_no_escape = is_plain(bytes), is_text = needs_no_escape || text_is_utf8(bytes);
     buf_append_byte(out, '"');
     buf_append_string(out, name);
     buf_append_string(out, is_text ? "\":" : "_base64\":");
-    if (is_text)
+    if (needs_no_escape)
+        write_plain(out, bytes);
+    else if (is_text)
         text_json_quote(out, bytes, false);
     else
         write_base64(out, bytes);
@@ -254,10 +272,12 @@ static bool has_room(struct audit *audit, size_t size)
 /* Bytes that are no text go into the list after `list`. */
 static void list_key(struct audit *audit, enum list list, struct bytes key)
 {
-    bool is_text = text_is_utf8(key);
+    bool needs_no_escape = is_plain(key), is_text = needs_no_escape || text_is_utf8(key);
     struct buf *out = &audit->lists[is_text ? list : list + 1];
     buf_append_byte(out, ',');
-    if (is_text)
+    if (needs_no_escape)
+        write_plain(out, key);
+    else if (is_text)
         text_json_quote(out, key, false);
     else
         write_base64(out, key);

@@ -25,7 +25,7 @@ def test_among_200_clients_the_three_that_misbehave_are_named(member, same_agent
     assert about_load(look([member])) == {}
     crowd.misbehave()
     found = wait_for("all three are found", lambda: len(found := about_load(look([member]))) == len(RULES) and found)
-    for rule, caller in zip(RULES, (crowd.reader, crowd.watcher, crowd.leaser)):
+    for rule, caller in zip(RULES, (crowd.reader, crowd.watcher, crowd.leaser), strict=True):
         assert f"the client is {caller.address} ({caller.agent.decode()})" in found[rule]["text"]
         words = shlex.split(found[rule]["next"])
         assert caller.address in member.ctl(*words[words.index("client"):]).stdout
