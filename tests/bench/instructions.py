@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """instructions.py PROGRAM [FLAG...]: counts the instructions that a server spends on a put and on a get, in all its
-threads and without the kernel. Unlike a rate, that hardly depends on what else the machine does, so it shows costs of
-a percent. With $KEEP set, callgrind's profiles are left in that folder, for callgrind_annotate.
+threads and without the kernel. On a busy machine the sums include the traces of slow requests; the counts of single
+functions do not change. With $KEEP set, callgrind's profiles are left in that folder, for callgrind_annotate.
 """
 import os
 import re
