@@ -8,8 +8,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from harness.kubernetes import deployment, secret
 from client_pictures import take_client_pictures
+from harness.kubernetes import deployment, secret
 from harness.programs import OURS
 from harness.sandbox import Sandbox
 from harness.terminal import DOWN, ENTER
