@@ -134,6 +134,15 @@ def test_what_was_there_before(member, follow):
     assert follow(member, WHEN=delete_by_mistake(member)).count("/key/") == 2 * KEYS
 
 
+def test_look_inside(member, follow):
+    fill(member)
+    backup = backup_of(member)
+    member.client.delete(b"key/7")
+    member.kill()
+    said = follow(member, BACKUP=backup)
+    assert f'"Count" : {KEYS}' in said and "- key/7" in said
+
+
 def test_back_to_a_moment(sandbox, follow):
     member = sandbox.member(f"--backup-dir={sandbox.path('backups')}").start()
     when = delete_by_mistake(member)
