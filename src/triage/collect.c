@@ -575,7 +575,7 @@ static void on_probe_done(struct http1_client_request *request, const struct err
 {
     struct question *question = http1_client_request_context(request);
     struct model_failure failure = {question->trouble, buf_string(&question->connection)};
-    if (error == NULL)
+    if (error == NULL || strstr(error->text, "protocol version") != NULL)
         failure = (struct model_failure){MODEL_TLS, FAILURE_WANTS_TLS};
     else if (strstr(error->text, "remote error: tls") != NULL)
         failure = (struct model_failure){MODEL_TLS, FAILURE_WANTS_CERTIFICATE};
@@ -595,9 +595,9 @@ static bool probe_tls(struct collector *collector, struct question *question, co
                        error->kind != ERROR_CANCELED && strstr(error->text, "dial ") == NULL;
     if (!has_hung_up || member == NULL || member->status.good || scraper == NULL || !scraper->is_plain)
         return false;
-    if (collector->probe_tls == NULL)
-        error_free(client_tls_new(&(struct client_tls_options){.insecure_skip_verify = true}, NULL,
-                                  &collector->probe_tls));
+    /* With TLS 1.3 a missing certificate is refused after the handshake, and that alert is often lost. */
+    const struct tls_config trusting = {.role = TLS_CLIENT, .skip_verify = true, .maximum = TLS_VERSION_1_2};
+    if (collector->probe_tls == NULL) error_free(tls_new(&trusting, &collector->probe_tls));
     if (collector->probe_tls == NULL || !endpoint_parse(scraper->endpoint, &endpoint)) return false;
     const struct http1_client_config config = {.address = endpoint.address,
                                                .security = tls_http1_security(collector->probe_tls),

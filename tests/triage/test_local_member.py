@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from harness.certificates import Authority, Certificates
 from harness.options import scale, seeds
-from harness.programs import OURS, run
+from harness.programs import ETCD35, OURS, run
 from harness.sandbox import Sandbox
 from harness.terminal import ENTER, TAB, UP, like
 from hosts import Host, as_flags, as_variables, as_yaml
@@ -224,6 +224,14 @@ def test_a_plain_answer_at_the_default_endpoint_wins(sandbox, host, secure):
         HOST_ROOT={host.root} etcdtop --once -d 200ms || true""")
     assert "tunnelled" in done.stdout
     assert done.stderr == ""
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35], ids=["ours", "etcd"])
+@pytest.mark.parametrize("mutual", [False, True])
+def test_a_port_that_wants_tls_is_recognised(sandbox, host, certificates, release, mutual):
+    member = sandbox.member(release=release, security=certificates.security(mutual=mutual)).start()
+    wanted = "the port wants TLS and a client certificate" if mutual else "the port wants TLS"
+    assert first_finding(host, member.address)["text"] == f"{wanted}: {member.address}"
 
 
 # ---- A member that is down ----
