@@ -362,4 +362,5 @@ const struct command command_slow_log = {
         "Each member keeps the eight slowest of every ten seconds, if they took a millisecond or more.",
     .flags = slow_log_flags,
     .run = run_slow_log,
+    .properties = COMMAND_WHOLE_NAME,
 };

@@ -390,4 +390,5 @@ const struct command command_member_replace = {
     .flags = replace_flags,
     .run = run_replace,
     .takes = {WORD_MEMBER},
+    .properties = COMMAND_WHOLE_NAME,
 };

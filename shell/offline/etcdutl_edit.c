@@ -203,4 +203,5 @@ const struct command etcdutl_member = {
     .usage = "<subcommand>",
     .summary = "Changes the members that a stopped member knows (not in etcd)",
     .children = member_children,
+    .properties = COMMAND_WHOLE_NAME,
 };

@@ -384,6 +384,7 @@ const struct command etcdutl_doctor = {
         "exit status is 2 if one of them cannot be used as it is.",
     .flags = doctor_flags,
     .run = run_doctor,
+    .properties = COMMAND_WHOLE_NAME,
 };
 
 /* ---- rescue ---- */
