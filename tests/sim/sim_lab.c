@@ -8,7 +8,7 @@
  */
 #include "base/duration.h"
 #include "tui/lab/lab.h"
-#include "tui/lab/stage.h"
+#include "tui/lab/stage/stage.h"
 #include "world.h"
 
 #include <ctype.h>

@@ -69,7 +69,13 @@ tui/screen       base net triage
 tui/data         base api value host fs net client triage shell/present shell/commands tui/screen
 tui/app          base api value host fs net http client triage shell/base shell/commands tui/screen tui/data
 tui/views        base api value host accounting triage shell/present tui/screen tui/data tui/app
-tui/lab          base api raft fs wal mvcc node sim net client shell/base tui/screen tui/app
+tui/lab/words    base
+tui/lab/frame    base api raft tui/screen tui/lab/words
+tui/lab/stage    base api raft mvcc cluster node sim tui/lab/words tui/lab/frame
+tui/lab/live     base api wal net client tui/lab/words tui/lab/frame
+tui/lab/picture  base tui/screen tui/lab/frame
+tui/lab/session  base tui/screen tui/lab/words tui/lab/frame tui/lab/stage tui/lab/live tui/lab/picture
+tui/lab          base fs net tui/screen tui/app tui/lab/words tui/lab/frame tui/lab/live tui/lab/picture tui/lab/session
 tui              base api value host source fs net client triage shell/base shell/commands tui/screen tui/data tui/app tui/views tui/lab
 """
 

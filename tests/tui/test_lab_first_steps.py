@@ -25,7 +25,7 @@ def test_who_has_read_the_help_gets_along(lab):
     lesson = lab("--lesson", "1")
     lesson.wait("Leader election 1/", "event 0")
     lesson.send(RIGHT, RIGHT, RIGHT).wait(like("event [1-9]"))
-    lesson.send("c").wait("✗S2 S3", "╳")
+    lesson.send("c").wait("╳ network cut", "S1 | S2 S3 S4")
     lesson.send("h").wait(absent="╳")
     lesson.send(LEFT, LEFT, LEFT).wait("event 0")
     assert lesson.send("q").ended() == 0
@@ -33,8 +33,8 @@ def test_who_has_read_the_help_gets_along(lab):
 
 def test_a_page_tells_the_result_after_its_scene(lab):
     lesson = lab("--lesson", "1")
-    lesson.send(ENTER + ENTER + " ").wait("Leader election 2/", "Watch what happens", absent="is a candidate now")
-    lesson.send(ENTER).wait("is a candidate now")
+    lesson.send("2" + ENTER + " ").wait("Leader election 2/", "Watch what happens", absent="is a candidate.")
+    lesson.send(ENTER).wait("is a candidate.")
 
 
 def test_lessons_open_by_their_number(lab):
@@ -53,6 +53,7 @@ def test_time_runs_and_stands(lab):
 
 def test_the_mouse_does_what_keys_do(lab):
     session = lab()
+    session.send("P").wait("match")
     session.mouse(0, 40, 3)
     session.mouse(0, session.wait("▸S2").split("\n")[23].index("next change"), 23)
     session.wait("hears no leader")
@@ -70,20 +71,20 @@ def test_commands_are_entered_and_explained(lab):
     session.send(":until leader and settled", ENTER).wait("LEADER")
     session.send(":put colour=red", ENTER, ":until answered OK", ENTER).wait("client of", "put colour=red: OK", "colour=red")
     session.send(":cras", TAB, "S9", ENTER).wait('"S9" is no member')
-    session.send("?").wait("the laboratory: keys and commands", "crash MEMBER")
+    session.send("?").wait("the laboratory: keys and commands", "until CONDITION")
     session.send(ESCAPE).wait(absent="the laboratory: keys and commands")
-    session.send(TAB, DOWN).wait(like("▸★?S2"))
+    session.send("P", TAB, DOWN).wait(like("▸★?S2"))
 
 
 def test_a_session_is_saved_and_opened(lab, sandbox):
     saved, other = sandbox.path("session"), sandbox.path("notes")
     other.write_text("Dear diary\n")
     session = lab("--seed", "6", "--members", "5", width=120, height=40)
-    session.send(":until leader", ENTER, "k", ":run 2s", ENTER).wait("S1 down")
+    session.send("P:until leader", ENTER, "k", ":run 2s", ENTER).wait("S1 down")
     session.send(f":save {saved}", ENTER).wait("saved")
     before = session.send("1").wait("S1 down", absent="saved")
     session.send(f":save {other}", ENTER).wait("is there, and is no session")
-    assert lab(saved, width=120, height=40).wait("S1 down").split("\n")[2:30] == before.split("\n")[2:30]
+    assert lab(saved, width=120, height=40).send("P").wait("S1 down").split("\n")[2:30] == before.split("\n")[2:30]
 
 
 def test_a_film_and_a_story_are_written(tmp_path):
@@ -148,8 +149,9 @@ def test_a_program_without_its_lessons_says_so(tmp_path):
 
 def test_ascii_and_one_colour_are_enough_for_a_lesson(lab):
     lesson = lab("--ascii", "--lesson", "3", TERM="vt100")
-    lesson.wait("*S", "LEADER", "-> step", "<- back")
-    lesson.send(":message", ENTER, DOWN).wait("sec.5")
+    lesson.wait("S1 LEADER", "-> step", "<- back")
+    lesson.send("1p", RIGHT).wait("put x=1", "sec.5")
+    lesson.send("P").wait("*S1 LEADER", "append 2")
     assert lesson.raw.isascii()
     assert not re.search(rb"\x1b\[[0-9;]*3[0-7]m", lesson.raw)
 
@@ -158,7 +160,8 @@ def test_long_keys_do_not_hide_a_cut(lab):
     session = lab()
     for line in "until leader", "put a-long-key=a-long-value", "put other-key=other-value", "run 1s", "cut S2":
         session.send(f":{line}", ENTER)
-    session.wait(like("a-long-key.*✗"))
+    session.wait("network cut", "S1 S3 | S2")
+    session.send("P").wait(like("a-long-key.*✗"))
 
 
 @pytest.mark.parametrize(("arguments", "reason"), [

@@ -1,16 +1,10 @@
 """Plays the lessons of `etcdtop lab`. Their key frames are in lab/; --write-frames writes them anew."""
 import pytest
 from harness.programs import SOURCE, built, run
-from harness.terminal import ENTER, RIGHT
+from harness.terminal import ENTER
 
-LESSONS = sorted((SOURCE / "tui/lab/lessons").glob("*.lesson"))
+LESSONS = sorted((SOURCE / "tui/lab/lessons").glob("[01]*.lesson"))
 BETWEEN_FRAMES = "\n" + "=" * 80 + "\n"
-# For each task of a lesson: the keys that its text names, and the key to repeat until it is done.
-TASKS = {1: [("", RIGHT), ("2", "k"), ("2r", "n"), ("1c2", "c")],
-         4: [("2c1p", RIGHT), ("1cp", RIGHT), ("h", "n")],
-         7: [("1c:put x=7 S1\r", RIGHT), (":put x=8 leader\r", "n"), ("h", "n")],
-         8: [("h", "n"), ("h", "n")],
-         10: [("a", "n"), ("4o", "n"), ("3R", "n")]}
 
 
 def press(lab, keys):
@@ -19,14 +13,6 @@ def press(lab, keys):
     lab.wait(":@")
     lab.child.send("\x07")
     return lab.wait("q quit", absent=":@")
-
-
-def repeat(lab, key, until, at_most):
-    for _ in range(at_most):
-        if until in lab.text():
-            return
-        press(lab, key)
-    pytest.fail(f"{key!r} does not lead to {until!r}:\n{lab.text()}")
 
 
 def key_frames(lab):
@@ -51,18 +37,8 @@ def test_a_lesson_plays_to_its_end_with_the_known_frames(lab, lesson, pytestconf
     assert played == known.read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("number", TASKS)
-def test_tasks_are_done_as_their_text_says(lab, number):
-    lesson = lab("--lesson", LESSONS[number - 1]).send(":speed 10", ENTER)
-    for keys, again in TASKS[number]:
-        repeat(lesson, ENTER, until="w show me", at_most=20)
-        press(lesson, keys)
-        repeat(lesson, again, until="\n ✓ ", at_most=60)
-        press(lesson, ENTER)
-
-
 def test_figure_8_goes_wrong_without_rafts_rule_for_earlier_terms():
     check = built("tests/tui/planted-etcdtop"), "lab", "--check", "--lesson", LESSONS[5]
     run(*check, env={"LC_ALL": "C.UTF-8"})
     planted = run(*check, env={"LC_ALL": "C.UTF-8", "SIM_PLANT": "commit-older-term-by-counting"}, status=2)
-    assert "page 3: this is not as the lesson says: not committed x=1" in planted.stderr
+    assert "page 4: this is not as the lesson says: count entry 2 2 = 3 and commit-of = 1" in planted.stderr

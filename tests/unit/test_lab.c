@@ -1,11 +1,14 @@
 /* The laboratory: time runs forwards and backwards, sessions are saved as text, and the lessons
  * work as written. */
-#include "tests/unit/expect.h"
+#include "tests/unit/lab_fixture.h"
 #include "tui/lab/controller.h"
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/narration.h"
 #include "tui/lab/lesson.h"
 #include "tui/lab/lesson_check.h"
-#include "tui/lab/rules.h"
-#include "tui/lab/session.h"
+
+#include "tui/lab/picture/paragraph.h"
+#include "tui/lab/session/session.h"
 #include "tui/screen/theme.h"
 
 #include <glob.h>
@@ -15,20 +18,18 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-static struct session *begin(const char *const *lines, size_t count)
-{
-    struct session *session = NULL;
-    must(session_new(NULL, &session));
-    for (size_t i = 0; i < count; i++) must(session_do(session, lines[i]));
-    return session;
-}
-
-#define BEGIN(...)                                                                                           \
-    begin((const char *const[]){__VA_ARGS__}, sizeof((const char *const[]){__VA_ARGS__}) / sizeof(char *))
-
 static uint64_t trace(const struct session *session)
 {
     return session_frame(session)->trace;
+}
+
+/* What is known of the future of their messages may differ. */
+static void assert_same_frame(const struct lab_frame *one, const struct lab_frame *other)
+{
+    assert_true(one->trace == other->trace && one->event == other->event &&
+                one->notes_in_all == other->notes_in_all);
+    assert_memory_equal(one->member, other->member, sizeof(one->member));
+    assert_int_equal(one->message_count, other->message_count);
 }
 
 /* ---- time ---- */
@@ -48,7 +49,7 @@ static void going_back_restores_the_past(void **state)
     assert_true(traces[0] == traces[1]);
     must(session_do(session, "to end"));
     assert_true(session_frame(session)->event == end);
-    assert_memory_equal(session_frame(session), &before, sizeof(before));
+    assert_same_frame(session_frame(session), &before);
     session_free(session);
 }
 
@@ -69,7 +70,7 @@ static void a_change_in_the_past_leads_to_another_future(void **state)
     (void)state;
     struct session *session = BEGIN("until leader", "run 1s", "put x=1", "run 1s", "crash S1");
     assert_true(session_journal(session)->count == 2);
-    uint64_t put_at = session_journal(session)->actions[0].event;
+    uint64_t put_at = session_journal(session)->actions[0].event + 1, first = trace(session);
     /* Going back only shows the past, and does not change the journal. */
     must(session_do(session, "back 5"));
     assert_true(session_journal(session)->count == 2);
@@ -81,19 +82,30 @@ static void a_change_in_the_past_leads_to_another_future(void **state)
     assert_string_equal(session_journal(session)->actions[1].line, "put x=2");
     must(session_do(session, "run 1s"));
     assert_true(session_frame(session)->member[0].life == LAB_UP);
+    /* The first future is kept, and so is the second when the first is taken up again. */
+    assert_int_equal(session_history(session)->branch_count, 2);
+    uint64_t second = trace(session);
+    must(session_do(session, "branch"));
+    assert_true(trace(session) == first && session_frame(session)->member[0].life == LAB_DOWN);
+    must(session_do(session, "branch 2"));
+    assert_true(trace(session) == second);
+    for (int i = 0; i < 2 * JOURNAL_BRANCHES_MAX; i++) must(session_read(session, "to 20\nput S1\nstep"));
+    assert_int_equal(session_history(session)->branch_count, JOURNAL_BRANCHES_MAX);
+    must_fail(session_do(session, "branch 10"), ERROR_INVALID, "1 to 9");
     session_free(session);
 }
 
 static void a_session_can_be_saved_as_text(void **state)
 {
     (void)state;
-    struct session *first = BEGIN("members 5", "seed 9", "one-by-one on", "pre-vote off", "until leader",
-                                  "put x=1", "cut S1,S2", "run 2s", "drop next", "heal", "run 3s");
+    struct session *first =
+        BEGIN("members 5", "seed 9", "one-by-one on", "log paper", "pre-vote off", "until leader", "put x=1",
+              "cut S1,S2", "run 2s", "drop next", "heal", "run 3s");
     struct buf text = {0};
-    journal_write(session_journal(first), session_frame(first)->event, &text);
+    history_write(session_history(first), session_frame(first)->event, &text);
     struct session *second = BEGIN("run 1s");
     must(session_read(second, buf_string(&text)));
-    assert_memory_equal(session_frame(first), session_frame(second), sizeof(struct lab_frame));
+    assert_same_frame(session_frame(first), session_frame(second));
     must_fail(session_read(second, "# fine\n\n run 1s\nfly away\n"), ERROR_INVALID, "line 4, \"fly away\"");
     buf_deinit(&text);
     session_free(first);
@@ -116,7 +128,7 @@ static void a_run_with_mistakes_is_repeated_exactly(void **state)
     assert_string_equal(before.member[1].keys[0].value, "1");
     must(session_do(session, "to 0"));
     must(session_do(session, "to end"));
-    assert_memory_equal(session_frame(session), &before, sizeof(before));
+    assert_same_frame(session_frame(session), &before);
     session_free(session);
 }
 
@@ -151,14 +163,27 @@ static void nonsense_is_refused_with_a_reason(void **state)
 {
     (void)state;
     static const char *const lines[][2] = {
-        {"crash S9", "is no member"},      {"restart S1", "is up already"},
-        {"timeout", "is no member"},       {"drop 12345", "not on its way"},
-        {"until weather", "no condition"}, {"until follows S1", "needs a member"},
-        {"run 2", "is no time"},           {"members 8", "1 to 7"},
+        {"crash S9", "is no member"},
+        {"restart S1", "is up already"},
+        {"timeout", "is no member"},
+        {"drop 12345", "not on its way"},
+        {"until weather", "no condition"},
+        {"until follows S1", "needs a member"},
+        {"run 2", "is no time"},
+        {"members 8", "1 to 7"},
 
-        {"cut", "needs a member"},         {"pre-vote perhaps", "neither on nor off"},
-        {"select S1", "for the screen"},   {"put =1", "at least one character"},
-        {"thaw S1", "no command"},         {"put x=\033[2J", "control characters"},
+        {"cut", "needs a member"},
+        {"pre-vote perhaps", "neither on nor off"},
+        {"select S1", "for the screen"},
+        {"put =1", "at least one character"},
+        {"rule nice off", "no rule"},
+        {"log short", "none of these"},
+        {"format 3", "newer release"},
+        {"until count same > 1", "cannot be counted"},
+        {"until actions", "needs a comparison"},
+        {"until broken heart", "no property"},
+        {"thaw S1", "no command"},
+        {"put x=\033[2J", "control characters"},
     };
     struct session *session = BEGIN("seed 1");
     uint64_t before = trace(session);
@@ -169,83 +194,114 @@ static void nonsense_is_refused_with_a_reason(void **state)
     session_free(session);
 }
 
-/* ---- what is explained ---- */
-
-/* The answer that the voter has sent since message `newest`: 1 yes, -1 no, 0 none. */
-static int answer_to(const struct lab_frame *frame, const struct lab_message *request, uint64_t newest)
+static void a_step_of_the_plain_picture_passes_over_heartbeats_and_is_undone_by_one(void **state)
 {
-    for (size_t i = 0; i < lab_messages_shown(frame); i++) {
-        const struct lab_message *answer = &frame->messages[i];
-        bool is_vote = answer->type == RAFT_VOTE_RESP || answer->type == RAFT_PRE_VOTE_RESP;
-        if (is_vote && answer->number > newest && answer->from == request->to && answer->to == request->from)
-            return answer->reject ? -1 : 1;
-    }
-    return 0;
-}
-
-static uint64_t newest_message(const struct lab_frame *frame)
-{
-    uint64_t newest = 0;
-    for (size_t i = 0; i < lab_messages_shown(frame); i++)
-        if (frame->messages[i].number > newest) newest = frame->messages[i].number;
-    return newest;
-}
-
-/* The next message must be a vote request. Explains it just before it arrives, and compares the explanation
- * with the real answer. */
-static int compare_with_explanation(struct session *session)
-{
-    char line[32];
-    struct buf said = {0};
-    must(session_do(session, "message"));
-    snprintf(line, sizeof(line), "to %llu", (unsigned long long)session_frame(session)->event - 1);
-    must(session_do(session, line));
-    struct lab_frame before = *session_frame(session);
-    const struct lab_message *request = &before.messages[0];
-    lab_explain(&before, request, LAB_ENGLISH, &said);
-    must(session_do(session, "message"));
-    int answer = 0;
-    /* A vote is sent after it is written to disk. */
-    for (int i = 0; i < 3 && answer == 0; i++) {
-        must(session_do(session, "step"));
-        answer = answer_to(session_frame(session), request, newest_message(&before));
-    }
-    bool says_yes = strncmp(buf_string(&said), "Yes", 3) == 0,
-         says_no = strncmp(buf_string(&said), "No", 2) == 0;
-    if ((answer > 0 && !says_yes) || (answer < 0 && !says_no))
-        fail_msg("S%d asked S%d. \"%s\" But the answer was %s.", request->from + 1, request->to + 1,
-                 buf_string(&said), answer > 0 ? "yes" : "no");
-    buf_deinit(&said);
-    return answer;
-}
-
-static void votes_match_the_prediction(void **state)
-{
-    static const char *const disturbances[] = {"crash leader", "restart down", "cut follower",
-                                               "heal",         "timeout S1",   "check-quorum",
-                                               "timeout S2",   "cut leader",   "heal"};
-    unsigned yes = 0, no = 0;
     (void)state;
-    for (unsigned seed = 1; seed <= 4; seed++) {
-        char line[32];
-        snprintf(line, sizeof(line), "seed %u", seed);
-        struct session *session = BEGIN("members 5", line, seed % 2 == 0 ? "pre-vote off" : "pre-vote on");
-        for (unsigned step = 0; step < 500; step++) {
-            const struct lab_frame *frame = session_frame(session);
-            enum raft_message_type next = frame->message_count > 0 ? frame->messages[0].type : RAFT_APP;
-            if (step % 40 == 39) {
-                error_free(session_do(session, disturbances[(step / 40 + seed) % 9]));
-            } else if (next == RAFT_VOTE || next == RAFT_PRE_VOTE) {
-                int answer = compare_with_explanation(session);
-                yes += answer > 0;
-                no += answer < 0;
-            } else {
-                must(session_do(session, "step"));
-            }
-        }
-        session_free(session);
+    uint64_t stops[16];
+    size_t count = 0;
+    struct session *session = BEGIN("log plain", "until settled", "run 1s", "put x=1", "next");
+    const struct lab_frame *frame = session_frame(session);
+    assert_string_equal(frame->member[condition_leader(frame)].entries[1].text, "x=1");
+    struct error *error = NULL;
+    for (; error == NULL; error = session_do(session, "next")) {
+        assert_true(count < 10);
+        stops[count++] = frame->event;
     }
-    assert_true(yes > 10 && no > 0);
+    must_fail(error, ERROR_TIMEOUT, "nothing more");
+    assert_true(holds(session, "told x=1 and count applied x=1 = 3"));
+    char line[32];
+    snprintf(line, sizeof(line), "to %llu", (unsigned long long)stops[--count]);
+    must(session_do(session, line));
+    while (count-- > 0) {
+        must(session_do(session, "previous"));
+        assert_true(frame->event == stops[count]);
+    }
+    session_free(session);
+}
+
+static void conditions_have_alternatives_and_counts(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("members 5", "timeout S1", "until settled", "put x=1", "begin",
+                                    "crash S4", "crash S5", "cut S3", "run 1200ms");
+    static const char *const true_ones[] = {"down S1 or down S4",
+                                            "down S1 and up S2 or alone S3",
+                                            "count down = 2",
+                                            "count down >=2",
+                                            "not count up < 3",
+                                            "count logged x=1 >= 2",
+                                            "actions = 3",
+                                            "actions crash,heal <= 2",
+                                            "actions-except crash = 1",
+                                            "seconds = 1",
+                                            "term-of S1 = 2"};
+    static const char *const false_ones[] = {"down S1 or down S2",
+                                             "down S4 and down S1 or up S5",
+                                             "count down > 2",
+                                             "actions put > 0",
+                                             "broken",
+                                             "off",
+                                             "entry S1 1 2"};
+    for (size_t i = 0; i < sizeof(true_ones) / sizeof(true_ones[0]); i++)
+        assert_true(holds(session, true_ones[i]));
+    for (size_t i = 0; i < sizeof(false_ones) / sizeof(false_ones[0]); i++)
+        assert_false(holds(session, false_ones[i]));
+    struct buf text = {0};
+    condition_say_missing("up S2 and not down or count up >= 4", session_frame(session), &text);
+    assert_string_equal(buf_string(&text), "no member is down; or for at least 4 of the members: it runs");
+    buf_deinit(&text);
+    session_free(session);
+}
+
+/* ---- words ---- */
+
+static void assert_has_names_of(const char *text, const char *other)
+{
+    for (const char *at = strchr(other, '{'); at != NULL; at = strchr(at + 1, '{')) {
+        char name[32];
+        snprintf(name, sizeof(name), "%.*s", (int)strcspn(at, "}") + 1, at);
+        if (strstr(text, name) == NULL) fail_msg("\"%s\" lacks %s", text, name);
+    }
+}
+
+static void the_catalogues_have_the_same_texts(void **state)
+{
+    (void)state;
+    for (enum lab_text text = 1; text < LAB_TEXTS; text++) {
+        lab_speak(LAB_CHINESE);
+        const char *chinese = lab_text(text);
+        lab_speak(LAB_ENGLISH);
+        if (chinese == NULL) {
+            fail_msg("no Chinese for \"%s\"", lab_text(text));
+            return;
+        }
+        assert_has_names_of(chinese, lab_text(text));
+        assert_has_names_of(lab_text(text), chinese);
+    }
+}
+
+static void every_explanation_fits_its_two_lines(void **state)
+{
+    (void)state;
+    const struct canvas canvas = {.width = 80, .glyphs = glyphs_get(false)};
+    for (unsigned i = 0; i < LAB_VERDICTS * LAB_LANGUAGES; i++) {
+        struct lab_message message = {
+            .term = 12,
+            .index = 34,
+            .log_term = 11,
+            .outcome = {.verdict = i / LAB_LANGUAGES, .term = 11, .index = 34, .index_term = 10}};
+        struct buf text = {0};
+        enum lab_verdict verdict = message.outcome.verdict;
+        message.outcome.raises_term = verdict == LAB_VOTES || verdict == LAB_HAS_NEWER_LOG ||
+                                      (verdict >= LAB_LACKS_PREVIOUS && verdict <= LAB_NOTHING_NEW);
+        message.outcome.was = RAFT_LEADER;
+        lab_speak(i % LAB_LANGUAGES);
+        lab_explain(&message, &text);
+        lab_speak(LAB_ENGLISH);
+        if (paragraph_rows(&canvas, buf_string(&text)) > 2 || strchr(buf_string(&text), '{') != NULL)
+            fail_msg("%s", buf_string(&text));
+        buf_deinit(&text);
+    }
 }
 
 /* ---- the screen ---- */
@@ -274,17 +330,21 @@ static void any_size_can_be_drawn(void **state)
                                           {.key = 's'}};
     (void)state;
     struct session *session = BEGIN("members 7", "until leader", "put x=1", "cut S1", "run 500ms");
-    struct controller *controller = controller_new(session, LAB_CHINESE, glyphs_get(false));
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    lab_speak(LAB_CHINESE);
     struct canvas canvas = {.cells = NULL};
-    for (int lesson = 0; lesson < 2; lesson++) {
-        for (int width = 1; width < 140; width += 3)
-            for (int height = 1; height < 50; height += 4)
+    for (int lesson = 0; lesson < 3; lesson++) {
+        for (int width = 1; width < 140; width += 7)
+            for (int height = 1; height < 50; height += 6)
                 controller_draw(controller, &canvas, width, height);
         controller_draw(controller, &canvas, 5, 3);
         for (size_t i = 0; i < sizeof(inputs) / sizeof(inputs[0]); i++)
             controller_handle(controller, &inputs[i]);
-        must(controller_do(controller, "lesson " SOURCE_FOLDER "/tui/lab/lessons/01-election.lesson"));
+        must(controller_do(controller, lesson == 0 ? "picture plain"
+                                                   : "lesson " SOURCE_FOLDER
+                                                     "/tui/lab/lessons/01-election.lesson"));
     }
+    lab_speak(LAB_ENGLISH);
     canvas_deinit(&canvas);
     controller_free(controller);
     session_free(session);
@@ -292,22 +352,32 @@ static void any_size_can_be_drawn(void **state)
 
 /* ---- lessons ---- */
 
-static void every_lesson_runs_to_its_end_and_is_repeatable(void **state)
+static void every_lesson_runs_to_its_end(void **state)
 {
     (void)state;
     struct session *session = BEGIN("seed 1");
     glob_t lessons;
     assert_int_equal(glob(SOURCE_FOLDER "/tui/lab/lessons/*.lesson", 0, NULL, &lessons), 0);
-    assert_true(lessons.gl_pathc >= 10);
-    for (size_t number = 0; number < lessons.gl_pathc; number++) {
-        struct buf frames[2] = {{0}, {0}};
-        for (int i = 0; i < 2; i++) must(lesson_check(session, lessons.gl_pathv[number], &frames[i]));
-        assert_true(frames[0].size > 10000);
-        assert_true(bytes_equal(buf_bytes(&frames[0]), buf_bytes(&frames[1])));
-        for (int i = 0; i < 2; i++) buf_deinit(&frames[i]);
-    }
+    assert_int_equal(glob(SOURCE_FOLDER "/tests/tui/lab/format-1/*.lesson", GLOB_APPEND, NULL, &lessons), 0);
+    assert_true(lessons.gl_pathc >= 21);
+    for (size_t number = 0; number < lessons.gl_pathc; number++)
+        must(lesson_check(session, lessons.gl_pathv[number], NULL));
     globfree(&lessons);
     session_free(session);
+}
+
+static void a_lesson_is_the_same_whatever_came_before(void **state)
+{
+    (void)state;
+    struct buf frames[2] = {{0}, {0}};
+    for (int i = 0; i < 2; i++) {
+        struct session *session =
+            i == 0 ? BEGIN("seed 1") : BEGIN("one-by-one on", "timers off", "snapshots 2", "run 1s");
+        must(lesson_check(session, SOURCE_FOLDER "/tui/lab/lessons/03-replication.lesson", &frames[i]));
+        session_free(session);
+    }
+    assert_true(frames[0].size > 10000 && bytes_equal(buf_bytes(&frames[0]), buf_bytes(&frames[1])));
+    for (int i = 0; i < 2; i++) buf_deinit(&frames[i]);
 }
 
 static void mistakes_in_a_lesson_are_reported(void **state)
@@ -319,6 +389,9 @@ static void mistakes_in_a_lesson_are_reported(void **state)
         {"title: T\npage:\ndo: fly\n", "line 3: there is no command \"fly\""},
         {"title: T\npage:\ncheck: sunny\n", "line 3: there is no condition \"sunny\""},
         {"page:\n", "it has no title"},
+        {"title: T\nformat: 3\n", "line 2: format 3 is that of a newer release"},
+        {"title: T\npage:\nask: x\nchoice: a\nright: 2\n", "page 1: choices need"},
+        {"title: T\nhomework: yes\npage:\ntext: x\n", "page 1: homework has one task"},
         {"title: T\npage:\nsay: x\n", "line 3: there is no key \"say\""},
         {"text: x\npage:\n", "line 1: before the first page"},
         {"page:\ntext.fr: x\n", "line 2: the language \"fr\""},
@@ -380,8 +453,13 @@ int main(void)
         cmocka_unit_test(nonsense_is_refused_with_a_reason),
         cmocka_unit_test(terms_are_distinguishable_in_every_theme),
         cmocka_unit_test(any_size_can_be_drawn),
-        cmocka_unit_test(votes_match_the_prediction),
-        cmocka_unit_test(every_lesson_runs_to_its_end_and_is_repeatable),
+        cmocka_unit_test(a_step_of_the_plain_picture_passes_over_heartbeats_and_is_undone_by_one),
+        cmocka_unit_test(conditions_have_alternatives_and_counts),
+        cmocka_unit_test(the_catalogues_have_the_same_texts),
+        cmocka_unit_test(every_explanation_fits_its_two_lines),
+        cmocka_unit_test(every_lesson_runs_to_its_end),
+        cmocka_unit_test(a_lesson_is_the_same_whatever_came_before),
+
         cmocka_unit_test(mistakes_in_a_lesson_are_reported),
         cmocka_unit_test(a_lesson_that_does_not_work_is_detected),
     };

@@ -2,24 +2,26 @@
 #include "fs/replacement.h"
 #include "tui/app/plain_text.h"
 #include "tui/app/view.h"
-#include "tui/lab/condition.h"
 #include "tui/lab/controller_internal.h"
-#include "tui/lab/words.h"
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/narration.h"
+#include "tui/lab/session/search.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* In the plain picture, time slows down while a message travels. */
+#define SLOW_MOTION 0.1
 
 static const double speeds[] = {0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10};
 
 enum { SPEEDS = sizeof(speeds) / sizeof(speeds[0]) };
 
-struct controller *controller_new(struct session *session, enum lab_language language,
-                                  const struct glyphs *glyphs)
+struct controller *controller_new(struct session *session, const struct glyphs *glyphs)
 {
     struct controller *controller = mem_zalloc(1, sizeof(*controller));
     controller->session = session;
-    controller->language = language;
+
     controller->glyphs = glyphs;
     controller->speed = 0.2;
     controller->plays = session_frame(session)->is_live;
@@ -30,22 +32,27 @@ void controller_free(struct controller *controller)
 {
     if (controller == NULL) return;
     lesson_free(controller->lesson);
-    for (size_t i = 0; i < TEXTS; i++) buf_deinit(&controller->texts[i]);
+    buf_deinit(&controller->title);
+    for (size_t i = 0; i < LAB_PARAGRAPHS_MAX; i++) buf_deinit(&controller->texts[i]);
     prompt_deinit(&controller->prompt);
     prompt_history_deinit(&controller->history);
     view_free(controller->help);
     free(controller);
 }
 
-void controller_tell(struct controller *controller, bool is_bad, const char *text)
+void controller_tell_list(struct controller *controller, enum lab_text text, const char *const *values)
 {
-    snprintf(controller->said, sizeof(controller->said), "%s", text);
-    controller->said_is_bad = is_bad;
+    struct buf said = {0};
+    lab_say_list(&said, text, values);
+    snprintf(controller->said, sizeof(controller->said), "%s", buf_string(&said));
+    controller->said_is_bad = false;
+    buf_deinit(&said);
 }
 
 void controller_warn(struct controller *controller, const char *text)
 {
-    controller_tell(controller, true, text);
+    snprintf(controller->said, sizeof(controller->said), "%s", text);
+    controller->said_is_bad = true;
 }
 
 const char *controller_mistake(const struct controller *controller)
@@ -53,9 +60,18 @@ const char *controller_mistake(const struct controller *controller)
     return controller->said[0] != 0 && controller->said_is_bad ? controller->said : NULL;
 }
 
-enum lab_language controller_language(const struct controller *controller)
+static struct lab_picture choice_of_messages(const struct controller *controller)
 {
-    return controller->language;
+    return (struct lab_picture){.frame = session_frame(controller->session),
+                                .message = controller->message,
+                                .is_plain = controller->is_plain,
+                                .shows_heartbeats = controller->shows_heartbeats};
+}
+
+const struct lab_message *controller_explained(const struct controller *controller)
+{
+    const struct lab_picture picture = choice_of_messages(controller);
+    return lab_explained(&picture);
 }
 
 bool controller_plays(const struct controller *controller)
@@ -90,14 +106,13 @@ static struct error *run_speed(struct controller *controller, const struct lab_w
         char *end;
         double speed = strtod(text, &end);
         if (*end != 0 || !(speed >= speeds[0] && speed <= speeds[SPEEDS - 1]))
-            return lab_error(ERROR_INVALID, "\"%s\" is no speed from 0.02 to 10",
-                             "\"%s\" 不是 0.02 到 10 之间的速度", text);
+            return lab_error(ERROR_INVALID, SAY_NO_SPEED, text);
         controller->speed = speed;
         return NULL;
     }
     char said[64];
-    snprintf(said, sizeof(said), "%g s / s", controller->speed);
-    controller_tell(controller, false, said);
+    snprintf(said, sizeof(said), "%g", controller->speed);
+    controller_tell(controller, SAY_SPEED, said);
     return NULL;
 }
 
@@ -107,34 +122,49 @@ static struct error *run_select(struct controller *controller, const struct lab_
     const char *name = words->count > 0 ? words->items[0] : "next";
     int member = strcmp(name, "next") == 0 ? (controller->member + 1) % (int)frame->members
                                            : condition_member(name, frame);
-    if (member == LAB_NOBODY)
-        return lab_error(ERROR_INVALID, "there is no member \"%s\"", "没有成员 \"%s\"", name);
+    if (member == LAB_NOBODY) return lab_error(ERROR_INVALID, SAY_NO_MEMBER_NAMED, name);
     controller->member = member;
     return NULL;
 }
 
 static struct error *run_pick(struct controller *controller, const struct lab_words *words)
 {
-    const struct lab_frame *frame = session_frame(controller->session);
-    size_t count = lab_messages_shown(frame), at = 0;
+    const struct lab_picture picture = choice_of_messages(controller);
+    const struct lab_message *messages = picture.frame->messages, *explained = lab_explained(&picture);
     const char *name = words->count > 0 ? words->items[0] : "next";
-    if (count == 0) return lab_error(ERROR_NOT_FOUND, "no message is on its way", "没有消息在途");
-    while (at < count && frame->messages[at].number != controller->message) at++;
-    if (at == count) at = 0;
-    if (strcmp(name, "next") == 0)
-        controller->message = frame->messages[(at + 1) % count].number;
-    else if (strcmp(name, "previous") == 0)
-        controller->message = frame->messages[(at + count - 1) % count].number;
-    else
-        controller->message = strtoull(name, NULL, 10);
+    if (explained == NULL) return lab_error(ERROR_NOT_FOUND, SAY_NO_MESSAGE_UNDER_WAY);
+    if (strcmp(name, "next") != 0 && strcmp(name, "previous") != 0)
+        return lab_parse_message(picture.frame, name, &controller->message);
+    size_t count = lab_messages_shown(picture.frame), at = (size_t)(explained - messages);
+    do at = (at + (name[0] == 'n' ? 1 : count - 1)) % count;
+    while (!lab_is_shown(&picture, &messages[at]));
+    controller->message = messages[at].number;
     return NULL;
 }
 
-static void open_text(struct controller *controller, const char *title, struct buf *text)
+static struct error *run_picture(struct controller *controller, const struct lab_words *words)
+{
+    static const char *const pictures[] = {"detailed", "plain", NULL};
+    size_t picture = !controller->is_plain;
+    if (words->count > 0) TRY(lab_parse_choice(words->items[0], pictures, &picture));
+    controller->is_plain = picture == 1;
+    return NULL;
+}
+
+static struct error *run_heartbeats(struct controller *controller, const struct lab_words *words)
+{
+    bool on;
+    TRY(lab_parse_switch(lab_word(words, 0), controller->shows_heartbeats, &on));
+    controller->shows_heartbeats = on;
+    controller_tell(controller, on ? SAY_HEARTBEATS_SHOWN : SAY_HEARTBEATS_FOLDED);
+    return NULL;
+}
+
+static void open_text(struct controller *controller, enum cover cover, enum lab_text title, struct buf *text)
 {
     if (controller->help == NULL) controller->help = view_new(&view_pager, NULL);
-    controller->lists_lessons = false;
-    view_pager_start(controller->help, title, false);
+    controller->cover = cover;
+    view_pager_start(controller->help, lab_text(title), false);
     view_pager_append(controller->help, buf_bytes(text));
     buf_deinit(text);
 }
@@ -144,13 +174,9 @@ static struct error *run_lesson(struct controller *controller, const struct lab_
     struct lesson *lesson = NULL;
     if (words->count == 0) {
         struct buf text = {0};
-        buf_append_string(
-            &text, controller_say(controller,
-                                  "1 to 9 open a lesson; any one opens by its name:  :lesson election\n\n",
-                                  "按 1 到 9 打开一课；也可用名称：  :lesson election\n\n"));
-        lesson_list(controller->language, &text);
-        open_text(controller, controller_say(controller, "lessons", "课程"), &text);
-        controller->lists_lessons = true;
+        lab_say(&text, SAY_LESSONS_HOW);
+        lesson_list(&text);
+        open_text(controller, COVER_LESSONS, SAY_KEY_LESSON, &text);
         return NULL;
     }
     TRY(lesson_open(words->rest, &lesson));
@@ -168,6 +194,36 @@ static struct error *run_show(struct controller *controller, const struct lab_wo
     return controller_show_task(controller);
 }
 
+static struct error *run_hint(struct controller *controller, const struct lab_words *words)
+{
+    (void)words;
+    controller_hint(controller);
+    return NULL;
+}
+
+static struct error *run_again(struct controller *controller, const struct lab_words *words)
+{
+    (void)words;
+    return controller_lead_back(controller);
+}
+
+static struct error *run_rules(struct controller *controller, const struct lab_words *words)
+{
+    const struct lab_frame *frame = session_frame(controller->session);
+    struct buf text = {0};
+    (void)words;
+    lab_say(&text, SAY_RULES_HOW);
+    for (enum lab_rule i = 0; i < LAB_RULES; i++)
+        buf_printf(&text, "  %u  %s  %-15s %s\n", i + 1,
+                   lab_text((frame->rules_off >> i & 1) != 0 ? SAY_OFF : SAY_ON), lab_rule_name(i),
+                   lab_rule_text(i));
+    lab_say(&text, SAY_PROPERTIES_ARE);
+    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
+        lab_say(&text, SAY_PROPERTY_IS, lab_property_title(i), lab_property_text(i));
+    open_text(controller, COVER_RULES, SAY_KEY_RULES, &text);
+    return NULL;
+}
+
 /* Only an existing session file may be overwritten. */
 static bool may_write(const char *path)
 {
@@ -183,16 +239,14 @@ static bool may_write(const char *path)
 
 static struct error *run_save(struct controller *controller, const struct lab_words *words)
 {
-    if (words->count == 0) return lab_error(ERROR_INVALID, "it needs the name of a file", "需要一个文件名");
-    if (!may_write(words->rest))
-        return lab_error(ERROR_EXISTS, "%s is there, and is no session: choose another name",
-                         "%s 已经存在，而且不是会话文件：请换一个名字", words->rest);
+    if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_FILE);
+    if (!may_write(words->rest)) return lab_error(ERROR_EXISTS, SAY_NOT_A_SESSION, words->rest);
     struct buf text = {0};
-    journal_write(session_journal(controller->session), session_frame(controller->session)->event, &text);
+    history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
     struct error *error = replacement_write(words->rest, 0, buf_bytes(&text));
     buf_deinit(&text);
     if (error != NULL) return error;
-    controller_tell(controller, false, controller_say(controller, "saved", "已保存"));
+    controller_tell(controller, SAY_SAVED);
     return NULL;
 }
 
@@ -200,14 +254,8 @@ static struct error *run_help(struct controller *controller, const struct lab_wo
 {
     struct buf text = {0};
     (void)words;
-    lab_command_help(controller->language, controller->glyphs->ascii, &text);
-    buf_append_string(
-        &text, controller_say(controller,
-                              "\nConditions, for until and in lessons; `not` before, `and` between them\n\n",
-                              "\n条件，用于 until 和课程；前面可加 not，之间用 and 连接\n\n"));
-    condition_help(&text);
-    open_text(controller,
-              controller_say(controller, "the laboratory: keys and commands", "实验室：按键与命令"), &text);
+    lab_command_help(controller->glyphs->ascii, &text);
+    open_text(controller, COVER_HELP, SAY_HELP_TITLE, &text);
     return NULL;
 }
 
@@ -222,9 +270,14 @@ static const struct screen_command {
     const char *name;
     struct error *(*run)(struct controller *controller, const struct lab_words *words);
 } screen_commands[] = {
-    {"play", run_play},     {"speed", run_speed}, {"select", run_select}, {"pick", run_pick},
-    {"lesson", run_lesson}, {"go", run_go},       {"show", run_show},     {"save", run_save},
-    {"help", run_help},     {"quit", run_quit},
+    {"play", run_play},       {"speed", run_speed},
+    {"select", run_select},   {"pick", run_pick},
+    {"lesson", run_lesson},   {"go", run_go},
+    {"show", run_show},       {"save", run_save},
+    {"picture", run_picture}, {"heartbeats", run_heartbeats},
+    {"hint", run_hint},       {"again", run_again},
+    {"rules", run_rules},     {"help", run_help},
+    {"quit", run_quit},
 };
 
 /* ---- any command ---- */
@@ -239,182 +292,78 @@ static struct error *do_on_screen(struct controller *controller, const struct la
     return screen_commands[i].run(controller, &words);
 }
 
-static struct error *do_line(struct controller *controller, const char *line)
+struct error *controller_run(struct controller *controller, const char *line)
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
-    if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
     struct error *error = session_do(controller->session, line);
     const struct lab_frame *frame = session_frame(controller->session);
     if (controller->member >= (int)frame->members) controller->member = 0;
     /* A change while time runs does not set the clock back. */
     if (command->kind != LAB_CHANGE || frame->now > controller->clock) controller->clock = frame->now;
-    if (error == NULL) return controller_look_at_lesson(controller);
-    /* While the command waited, the task may have been fulfilled. */
-    if (command->kind == LAB_TIME) error_free(controller_look_at_lesson(controller));
+    return error;
+}
+
+static void remember_action(struct controller *controller, const char *line)
+{
+    memmove(controller->actions[0], controller->actions[1],
+            sizeof(controller->actions) - sizeof(controller->actions[0]));
+    snprintf(controller->actions[RECENT_ACTIONS - 1], sizeof(controller->actions[0]), "%s", line);
+}
+
+static void tell_search(struct controller *controller)
+{
+    const struct search_result *result = &session_history(controller->session)->search;
+    if (!result->has_found) {
+        controller_tell(controller, SAY_FOUND_NOTHING, LAB_NUMBER(result->runs),
+                        LAB_NUMBER(SEARCH_MOVES_MAX));
+        return;
+    }
+    controller->plays = false;
+    controller_tell(controller, SAY_FOUND, LAB_NUMBER(result->moves));
+}
+
+static struct error *do_line(struct controller *controller, const char *line)
+{
+    const struct lab_command *command = NULL;
+    TRY(lab_command_find(line, &command));
+    if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
+    struct error *error = controller_run(controller, line);
+    controller->is_own_way = false;
+    if (error == NULL && command->kind != LAB_TIME) remember_action(controller, line);
+    if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
+    /* Even while a command has waited in vain, the task may have been fulfilled. */
+    controller_look_at_lesson(controller, true);
     return error;
 }
 
 struct error *controller_do(struct controller *controller, const char *line)
 {
     struct error *error = do_line(controller, line);
-    if (error != NULL) controller_tell(controller, true, error->text);
+    if (error != NULL) controller_warn(controller, error->text);
     return error;
 }
 
 void controller_advance(struct controller *controller, int64_t nanoseconds)
 {
     if (!controller->plays) return;
-    int64_t clock = controller->clock + (int64_t)((double)nanoseconds * controller->speed);
+    bool is_slow = controller->is_plain && controller_explained(controller) != NULL;
+    int64_t clock =
+        controller->clock + (int64_t)((double)nanoseconds * controller->speed * (is_slow ? SLOW_MOTION : 1));
     /* The state that a task asks for may last only for a moment. */
     const char *check = controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK
                             ? controller_page_open(controller)->check
                             : "";
     char *line = mem_printf("time %lld %s", (long long)clock,
                             controller->play_until == NULL ? check : controller->play_until);
-    struct error *error = controller_do(controller, line);
+    struct error *error = controller_run(controller, line);
     free(line);
-    if (error != NULL) controller->plays = false;
-    error_free(error);
+    if (controller->play_until == NULL) controller->is_own_way = false;
+    if (error != NULL) {
+        controller_warn(controller, error->text);
+        controller->plays = false;
+    }
     if (controller->plays && !session_frame(controller->session)->is_live) controller->clock = clock;
-}
-
-/* ---- keys ---- */
-
-static void open_prompt(struct controller *controller, const char *initial)
-{
-    prompt_start(&controller->prompt, ":", bytes_from_string(initial));
-    controller->prompt.complete = lab_command_complete;
-    controller->prompt.history = &controller->history;
-    controller->prompt.history_at = controller->history.count;
-    controller->has_prompt = true;
-}
-
-static uint64_t explained(const struct controller *controller)
-{
-    const struct lab_picture picture = {.frame = session_frame(controller->session),
-                                        .message = controller->message};
-    const struct lab_message *message = lab_explained(&picture);
-    return message == NULL ? 0 : message->number;
-}
-
-static void type(struct controller *controller, const char *typed)
-{
-    struct buf line = {0};
-    for (; *typed != 0; typed++) {
-        if (typed[0] == '%' && typed[1] == 'm')
-            buf_printf(&line, "S%d", controller->member + 1);
-        else if (typed[0] == '%' && typed[1] == 'p')
-            buf_printf(&line, "%llu", (unsigned long long)explained(controller));
-        else
-            buf_append_byte(&line, (uint8_t)*typed);
-        typed += *typed == '%';
-    }
-    if (line.size > 0 && line.data[line.size - 1] == ' ')
-        open_prompt(controller, buf_string(&line));
-    else
-        error_free(controller_do(controller, buf_string(&line)));
-    buf_deinit(&line);
-}
-
-static void handle_prompt(struct controller *controller, uint32_t key)
-{
-    enum prompt_outcome outcome = prompt_key(&controller->prompt, key);
-    if (outcome != PROMPT_DONE && outcome != PROMPT_LEFT) return;
-    controller->has_prompt = false;
-    const char *line = buf_string(&controller->prompt.text);
-    if (outcome == PROMPT_LEFT || line[strspn(line, " ")] == 0) return;
-    prompt_history_add(&controller->history, line);
-    error_free(controller_do(controller, line));
-}
-
-static void handle_help(struct controller *controller, uint32_t key)
-{
-    struct view *help = controller->help;
-    long page = view_pager.page(help);
-    switch (key) {
-    case INPUT_UP:
-    case INPUT_WHEEL_UP:
-        view_pager.move(help, -1);
-        break;
-    case INPUT_DOWN:
-    case INPUT_WHEEL_DOWN:
-        view_pager.move(help, 1);
-        break;
-    case INPUT_PAGE_UP:
-        view_pager.move(help, -page);
-        break;
-    case INPUT_PAGE_DOWN:
-    case ' ':
-        view_pager.move(help, page);
-        break;
-    default:
-        view_free(help);
-        controller->help = NULL;
-        if (key == ':') open_prompt(controller, "");
-        if (controller->lists_lessons && key >= '1' && key <= '9') {
-            const char line[] = {'l', 'e', 's', 's', 'o', 'n', ' ', (char)key, 0};
-            error_free(controller_do(controller, line));
-        }
-        break;
-    }
-}
-
-static void handle_click(struct controller *controller, const struct input *input)
-{
-    const struct lab_places *places = &controller->places;
-    const struct lab_frame *frame = session_frame(controller->session);
-    int member = places->column > 0 ? input->x / places->column : 0;
-    if (input->y == places->bottom) {
-        for (size_t i = 0; i < controller->button_count; i++) {
-            const struct button *button = &controller->buttons[i];
-            if (input->x >= button->x && input->x < button->x + button->width)
-                type(controller, button->command->typed);
-        }
-    } else if (input->y == places->time_line) {
-        uint64_t end = session_journal(controller->session)->end;
-        char *line =
-            mem_printf("to %llu", (unsigned long long)(end * (uint64_t)input->x / (uint64_t)places->width));
-        error_free(controller_do(controller, line));
-        free(line);
-    } else if (input->y >= places->logs_top + 1 && input->y < places->why_top) {
-        controller->member = input->y - places->logs_top - 1;
-    } else if (input->y >= places->members_top && input->y < places->messages_top &&
-               member < (int)frame->members) {
-        controller->member = member;
-    } else {
-        for (size_t i = 0; i < places->message_count; i++) {
-            const struct lab_place *place = &places->messages[i];
-            if (input->y == place->y && input->x >= place->x && input->x < place->x + place->width)
-                controller->message = place->message;
-        }
-    }
-}
-
-void controller_handle(struct controller *controller, const struct input *input)
-{
-    uint32_t key = input->key;
-    if (controller->has_prompt) {
-        handle_prompt(controller, key);
-        return;
-    }
-    if (controller->help != NULL) {
-        handle_help(controller, key);
-        return;
-    }
-    controller->said[0] = 0;
-    if (key == INPUT_CLICK) {
-        handle_click(controller, input);
-    } else if (key == ':') {
-        open_prompt(controller, "");
-    } else if (key == INPUT_WHEEL_DOWN || key == INPUT_WHEEL_UP) {
-        type(controller, key == INPUT_WHEEL_DOWN ? "step" : "back");
-    } else if (key >= '1' && key <= '0' + LAB_MEMBERS_MAX) {
-        char line[] = "select S1";
-        line[sizeof(line) - 2] = (char)key;
-        type(controller, line);
-    } else {
-        const struct lab_command *command = lab_command_of_key(key);
-        if (command != NULL) type(controller, command->typed);
-    }
+    controller_look_at_lesson(controller, error != NULL);
+    error_free(error);
 }

@@ -5,15 +5,15 @@
 #ifndef TUI_LAB_CONTROLLER_H
 #define TUI_LAB_CONTROLLER_H
 
-#include "tui/lab/draw.h"
-#include "tui/lab/session.h"
+#include "tui/lab/lesson.h"
+#include "tui/lab/picture/draw.h"
+#include "tui/lab/session/session.h"
 #include "tui/screen/input.h"
 
 struct controller;
 
 /* The session is borrowed. */
-struct controller *controller_new(struct session *session, enum lab_language language,
-                                  const struct glyphs *glyphs)
+struct controller *controller_new(struct session *session, const struct glyphs *glyphs)
     __attribute__((returns_nonnull, warn_unused_result));
 void controller_free(struct controller *controller); /* Accepts NULL. */
 
@@ -27,11 +27,15 @@ void controller_advance(struct controller *controller, int64_t nanoseconds);
 void controller_warn(struct controller *controller, const char *text);
 /* The error of the last key; NULL: none. */
 const char *controller_mistake(const struct controller *controller);
-enum lab_language controller_language(const struct controller *controller);
+
 bool controller_plays(const struct controller *controller);
 /* The text of the current page, line by line; empty: there is no page. */
 void controller_page_text(struct controller *controller, struct buf *out);
+/* Appends a text of the lesson, with the names of the present leader and candidate. */
+void controller_phrase(const struct controller *controller, const struct lab_phrase *phrase, struct buf *out);
 bool controller_has_quit(const struct controller *controller);
+/* Everything that is drawn but the last row. It is valid until the next call of this module. */
+void controller_picture(struct controller *controller, struct lab_picture *picture);
 void controller_draw(struct controller *controller, struct canvas *canvas, int width, int height);
 
 enum controller_lesson {
@@ -39,11 +43,19 @@ enum controller_lesson {
     CONTROLLER_WAITS_FOR_ENTER,
     CONTROLLER_WAITS_FOR_TASK,
     CONTROLLER_PLAYS_SCENE,
+    CONTROLLER_ASTRAY, /* what the page relies on is not so, or its task cannot be done any more */
     CONTROLLER_LESSON_OVER,
 };
 enum controller_lesson controller_lesson(const struct controller *controller);
-/* Whether the page contains a task, which may already be fulfilled. */
-bool controller_has_task(const struct controller *controller);
+/* NULL: there is no lesson. */
+const struct lesson *controller_lesson_open(const struct controller *controller);
+/* NULL: there is no lesson, or it has ended. */
+const struct lesson_page *controller_page_open(const struct controller *controller);
+/* The condition that has made it CONTROLLER_ASTRAY; NULL: none, or a command has failed. */
+const char *controller_unmet(const struct controller *controller);
+/* Whether digits choose a prediction now. */
+bool controller_offers_choices(const struct controller *controller);
+void controller_choose(struct controller *controller, size_t choice);
 /* Counted from 1. */
 size_t controller_page(const struct controller *controller);
 /* Whether the last canvas had no room for all of the page's text. */

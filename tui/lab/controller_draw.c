@@ -1,66 +1,183 @@
 /* Draws the screen: the cluster with the text of the page, and the bottom line. */
 #include "tui/app/view.h"
-#include "tui/lab/condition.h"
 #include "tui/lab/controller_internal.h"
-#include "tui/lab/live.h"
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/narration.h"
+#include "tui/lab/live/live.h"
 
-static void add_paragraph(struct controller *controller, struct lab_picture *picture, enum style style,
-                          const char *mark, const struct lab_phrase *phrase)
+/* The paragraphs of the panel, while they are written. */
+struct panel {
+    struct controller *controller;
+    struct lab_picture *picture;
+    const struct lesson_page *page;
+    const struct lab_frame *frame;
+};
+
+/* Returns the text of a new paragraph, to be written. */
+static struct buf *add_paragraph(const struct panel *panel, enum style style)
 {
-    const char *text = lesson_say(phrase, controller->language);
-    if (text == NULL || picture->panel_count == TEXTS) return;
-    const struct lab_value leader = {.name = "leader",
-                                     .kind = LAB_VALUE_MEMBER,
-                                     .member = condition_leader(session_frame(controller->session))};
-    struct buf *out = &controller->texts[picture->panel_count];
-    buf_clear(out);
-    buf_append_string(out, mark);
-    lab_fill(out, text, &leader, 1);
-    picture->panel[picture->panel_count++] = (struct lab_paragraph){.style = style, .text = buf_string(out)};
+    struct buf *text = &panel->controller->texts[panel->picture->panel_count];
+    panel->picture->panel[panel->picture->panel_count++].style = style;
+    buf_clear(text);
+    return text;
 }
 
-static void describe_lesson(struct controller *controller, struct lab_picture *picture)
+void controller_phrase(const struct controller *controller, const struct lab_phrase *phrase, struct buf *out)
 {
-    const struct lesson_page *page = controller_page_open(controller);
-    const struct lab_phrase over =
-        LAB_SAY("The lesson is over. Enter opens the next one, L lists all. Or go on experimenting here.",
-                "本课结束。按回车打开下一课，按 L 列出所有课程。也可以继续在这里尝试。");
-    const struct lab_phrase scene =
-        LAB_SAY("Watch what happens. Enter skips to the result.", "看看会发生什么。按回车直接看结果。");
-    if (page == NULL) {
-        add_paragraph(controller, picture, STYLE_GOOD, "", &over);
-    } else if (controller->play_until != NULL && !controller->shows) { /* the page's text is not true yet */
-        add_paragraph(controller, picture, STYLE_NORMAL, "", &scene);
-    } else if (controller->state == PAGE_ANSWERED) {
-        add_paragraph(controller, picture, STYLE_DIM, "? ", &page->ask);
-        add_paragraph(controller, picture, STYLE_NORMAL, "", &page->answer);
-    } else if (controller->state == PAGE_DONE) {
-        add_paragraph(controller, picture, STYLE_GOOD, controller->glyphs->ascii ? "+ " : "✓ ", &page->done);
-    } else {
-        add_paragraph(controller, picture, STYLE_NORMAL, "", &page->text);
-        add_paragraph(controller, picture, STYLE_ACCENT, "? ", &page->ask);
-        add_paragraph(controller, picture, STYLE_WARNING, controller->glyphs->ascii ? "> " : "▶ ",
-                      &page->task);
+    int leader = condition_leader(session_frame(controller->session)),
+        candidate = controller_candidate(controller);
+    const struct lab_value values[] = {{"leader",
+                                        leader == LAB_NOBODY ? lab_text(SAY_THE_LEADER) : lab_name(leader)},
+                                       {"candidate", candidate == LAB_NOBODY ? lab_text(SAY_CANDIDATE)
+                                                                             : lab_name(candidate)}};
+    if (lesson_say(phrase) != NULL)
+        lab_fill(out, lesson_say(phrase), values, sizeof(values) / sizeof(values[0]));
+}
+
+static void add_phrase(const struct panel *panel, enum style style, const char *mark,
+                       const struct lab_phrase *phrase)
+{
+    if (lesson_say(phrase) == NULL) return;
+    struct buf *out = add_paragraph(panel, style);
+    buf_append_string(out, mark);
+    controller_phrase(panel->controller, phrase, out);
+}
+
+/* What the page needs, what is so instead, and what the pupil has done. */
+static void describe_detour(const struct panel *panel, struct detour detour)
+{
+    const struct controller *controller = panel->controller;
+    struct buf wanted = {0}, situation = {0}, actions = {0}, *out = add_paragraph(panel, STYLE_WARNING);
+    if (detour.condition == NULL)
+        buf_append_string(&wanted, controller->failure);
+    else if (detour.reason == SAY_DETOUR_LOST || controller->dead_end.reason != SAY_NOTHING)
+        condition_say(detour.condition, panel->frame, &wanted);
+    else
+        condition_say_missing(detour.condition, panel->frame, &wanted);
+    lab_situation(panel->frame, &situation);
+    for (size_t i = 0; i < RECENT_ACTIONS; i++)
+        if (controller->actions[i][0] != 0)
+            buf_printf(&actions, "%s%s", actions.size > 0 ? ", " : "", controller->actions[i]);
+    lab_say(out, detour.reason, buf_string(&wanted));
+    out = add_paragraph(panel, STYLE_NORMAL);
+    lab_say(out, SAY_DETOUR_NOW, buf_string(&situation));
+    if (actions.size > 0) lab_say(out, SAY_DETOUR_ACTIONS, buf_string(&actions));
+    lab_say(add_paragraph(panel, STYLE_ACCENT),
+            controller->is_own_way ? SAY_DETOUR_GOES_ON : SAY_DETOUR_LEADS_BACK);
+    buf_deinit(&wanted);
+    buf_deinit(&situation);
+    buf_deinit(&actions);
+}
+
+static void describe_choices(const struct panel *panel)
+{
+    struct buf *out = add_paragraph(panel, STYLE_KEY);
+    for (size_t i = 0; i < panel->page->choices.count; i++) {
+        buf_printf(out, "  [%zu] ", i + 1);
+        controller_phrase(panel->controller, &panel->page->choices.items[i], out);
     }
 }
 
-static void welcome(struct controller *controller, struct lab_picture *picture)
+static void describe_answer(const struct panel *panel)
 {
-    const struct lab_phrase text = LAB_SAY(
-        "A cluster that has just started. Space lets time run, the right arrow key steps, the left one goes "
-        "back. "
-        "Enter lists the lessons, ? all keys.",
-        "一个刚刚启动的集群。空格让时间流动，右方向键单步前进，左方向键后退。回车列出课程，? 列出所有按键。");
-    add_paragraph(controller, picture, STYLE_NORMAL, "", &text);
+    const struct lesson_page *page = panel->page;
+    size_t choice = panel->controller->choice;
+    if (choice == 0) {
+        add_phrase(panel, STYLE_DIM, "? ", &page->ask);
+    } else {
+        struct buf chosen = {0};
+        controller_phrase(panel->controller, &page->choices.items[choice - 1], &chosen);
+        lab_say(add_paragraph(panel, choice == page->right ? STYLE_GOOD : STYLE_WARNING),
+                choice == page->right ? SAY_PREDICTED_RIGHT : SAY_PREDICTED_WRONG, buf_string(&chosen));
+        buf_deinit(&chosen);
+    }
+    add_phrase(panel, STYLE_NORMAL, "", &page->answer);
+}
+
+/* The text about the result is only for those who have reached it as the lesson expects, and are still there. */
+static void describe_result(const struct panel *panel)
+{
+    const struct lesson_page *page = panel->page;
+    const struct lesson_lines check = {.lines = {page->check}, .count = 1};
+    struct buf *out = add_paragraph(panel, STYLE_GOOD), situation = {0};
+    buf_append_string(out, panel->controller->glyphs->ascii ? "+ " : "✓ ");
+    lab_situation(panel->frame, &situation);
+    if (lesson_say(&page->done) != NULL && lesson_unmet(&check, panel->frame) == NULL &&
+        controller_may_say(panel->controller, &page->done, &page->then))
+        controller_phrase(panel->controller, &page->done, out);
+    else
+        lab_say(out, SAY_TASK_DONE, buf_string(&situation));
+    if (session_history(panel->controller->session)->task[0] != 0)
+        lab_say(add_paragraph(panel, STYLE_ACCENT), SAY_HAND_IN);
+    buf_deinit(&situation);
+}
+
+static void describe_page(const struct panel *panel)
+{
+    const struct controller *controller = panel->controller;
+    const struct lesson_page *page = panel->page;
+    if (controller->hints == 0 && controller_may_say(controller, &page->text, &page->must))
+        add_phrase(panel, STYLE_NORMAL, "", &page->text);
+    add_phrase(panel, STYLE_ACCENT, "? ", &page->ask);
+    if (page->choices.count > 0) describe_choices(panel);
+    add_phrase(panel, STYLE_WARNING, controller->glyphs->ascii ? "> " : "▶ ", &page->task);
+    if (controller->hints == 0) return;
+    struct buf *out = add_paragraph(panel, STYLE_ACCENT);
+    lab_say(out, SAY_HINT, LAB_NUMBER(controller->hints), LAB_NUMBER(page->hints.count));
+    controller_phrase(panel->controller, &page->hints.items[controller->hints - 1], out);
+}
+
+static void describe_lesson(const struct panel *panel)
+{
+    const struct controller *controller = panel->controller;
+    struct detour detour = controller_detour(controller);
+    if (detour.reason != SAY_NOTHING)
+        describe_detour(panel, detour);
+    else if (controller->play_until != NULL && !controller->shows) /* the page's text is not true yet */
+        lab_say(add_paragraph(panel, STYLE_NORMAL), SAY_WATCH);
+    else if (controller->state == PAGE_ANSWERED)
+        describe_answer(panel);
+    else if (controller->state == PAGE_DONE)
+        describe_result(panel);
+    else
+        describe_page(panel);
+}
+
+/* Without a page: the first violations, and how to go on. */
+static void describe_run(const struct panel *panel)
+{
+    for (enum lab_property i = 0; i < LAB_PROPERTIES && panel->picture->panel_count < 2; i++)
+        if (panel->frame->violations[i].is_broken)
+            lab_violation_text(panel->frame, i, add_paragraph(panel, STYLE_BAD));
+    const struct lesson *lesson = panel->controller->lesson;
+    if (lesson != NULL)
+        lab_say(add_paragraph(panel, STYLE_GOOD),
+                session_history(panel->controller->session)->task[0] != 0 ? SAY_HAND_IN : SAY_LESSON_OVER);
+    else if (panel->frame->now == 0)
+        lab_say(add_paragraph(panel, STYLE_NORMAL), SAY_WELCOME);
+}
+
+static void describe(struct controller *controller, struct lab_picture *picture)
+{
+    const struct panel panel = {controller, picture, controller_page_open(controller),
+                                session_frame(controller->session)};
+    if (panel.page != NULL)
+        describe_lesson(&panel);
+    else
+        describe_run(&panel);
+    for (size_t i = 0; i < picture->panel_count; i++)
+        picture->panel[i].text = buf_string(&controller->texts[i]);
 }
 
 void controller_page_text(struct controller *controller, struct buf *out)
 {
     struct lab_picture picture = {.panel_count = 0};
     if (controller_page_open(controller) == NULL) return;
-    describe_lesson(controller, &picture);
+    describe(controller, &picture);
     for (size_t i = 0; i < picture.panel_count; i++) buf_printf(out, "%s\n", picture.panel[i].text);
 }
+
+/* ---- the bottom line ---- */
 
 static int draw_button(struct controller *controller, struct canvas *canvas, int x, int y,
                        const struct lab_command *command, const char *label)
@@ -75,13 +192,13 @@ static int draw_button(struct controller *controller, struct canvas *canvas, int
 }
 
 /* The present function of Enter. */
-static const char *enter_label(const struct controller *controller)
+static enum lab_text enter_label(const struct controller *controller)
 {
-    const struct lesson_page *page = controller_page_open(controller);
-    if (controller->play_until != NULL) return controller_say(controller, "skip", "跳过");
-    if (page->ask.text[LAB_ENGLISH] != NULL && controller->state == PAGE_READ)
-        return controller_say(controller, "answer", "答案");
-    return controller_say(controller, "go on", "继续");
+    if (controller_lesson(controller) == CONTROLLER_ASTRAY && !controller->is_own_way)
+        return SAY_KEY_LEAD_BACK;
+    if (controller->play_until != NULL) return SAY_KEY_SKIP;
+    bool asks = lesson_say(&controller_page_open(controller)->ask) != NULL && controller->state == PAGE_READ;
+    return asks ? SAY_KEY_ANSWER : SAY_KEY_GO_ON;
 }
 
 static void draw_buttons(struct controller *controller, struct canvas *canvas, int y)
@@ -92,20 +209,23 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     controller->button_count = 0;
     for (size_t i = 0; i < 2; i++) {
         error_free(lab_command_find(last[i], &command));
-        const char *label = command->label.text[controller->language];
+        const char *label = lab_text(command->label);
         end -= canvas_text_width(canvas, bytes_from_string(label)) + 4;
     }
     if (controller_page_open(controller) != NULL) {
         bool waits = controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK;
         error_free(lab_command_find(waits ? "show" : "go", &command));
         x = draw_button(controller, canvas, x, y, command,
-                        waits ? controller_say(controller, "show me", "演示") : enter_label(controller));
+                        lab_text(waits ? SAY_KEY_SHOW : enter_label(controller)));
+        error_free(lab_command_find("hint", &command));
+        if (waits && controller->hints < controller_page_open(controller)->hints.count)
+            x = draw_button(controller, canvas, x, y, command, lab_text(SAY_KEY_HINT));
     }
     for (size_t i = 0; i < lab_command_count(); i++) {
         command = lab_command_at(i);
-        const char *label = command->label.text[controller->language];
+        const char *label = lab_text(command->label);
         if (session_frame(controller->session)->is_live && !live_knows(command->name)) continue;
-        if (label == NULL || strcmp(command->name, last[0]) == 0 || strcmp(command->name, last[1]) == 0)
+        if (*label == 0 || strcmp(command->name, last[0]) == 0 || strcmp(command->name, last[1]) == 0)
             continue;
         int width = canvas_text_width(canvas, bytes_from_string(label)) +
                     canvas_text_width(canvas, bytes_of(command->shown, strcspn(command->shown, " "))) + 2;
@@ -113,7 +233,7 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     }
     for (size_t i = 0; i < 2; i++) {
         error_free(lab_command_find(last[i], &command));
-        end = draw_button(controller, canvas, end, y, command, command->label.text[controller->language]);
+        end = draw_button(controller, canvas, end, y, command, lab_text(command->label));
     }
 }
 
@@ -133,12 +253,39 @@ static void draw_bottom(struct controller *controller, struct canvas *canvas)
 static void write_title(const struct controller *controller, struct buf *title)
 {
     if (controller->lesson == NULL) {
-        buf_append_string(title, controller_say(controller, "Raft laboratory", "Raft 实验室"));
+        lab_say(title, SAY_TITLE);
         return;
     }
-    buf_append_string(title, lesson_say(&controller->lesson->title, controller->language));
+    buf_append_string(title, lesson_say(&controller->lesson->title));
     if (controller_page_open(controller) != NULL)
         buf_printf(title, " %zu/%zu", controller->page + 1, controller->lesson->page_count);
+}
+
+void controller_picture(struct controller *controller, struct lab_picture *picture)
+{
+    const struct history *history = session_history(controller->session);
+    session_foresee(controller->session);
+    buf_clear(&controller->title);
+    write_title(controller, &controller->title);
+    *picture = (struct lab_picture){
+        .frame = session_frame(controller->session),
+        .clock = controller->clock,
+        .end = history->journal.end,
+        .member = controller->member,
+        .message = controller->message,
+        .is_plain = controller->is_plain,
+        .shows_heartbeats = controller->shows_heartbeats,
+        .branch = history->branch,
+        .branch_count = history->branch_count,
+        .title = buf_string(&controller->title),
+        .plays = controller->plays,
+        .speed = controller->speed,
+    };
+    _Static_assert((int)LAB_BRANCHES_MAX >= (int)JOURNAL_BRANCHES_MAX, "a picture has room for all branches");
+    for (size_t i = 0; i < history->branch_count; i++)
+        if (i != history->branch)
+            picture->partings[i] = journal_parting(&history->journal, &history->branches[i]);
+    describe(controller, picture);
 }
 
 void controller_draw(struct controller *controller, struct canvas *canvas, int width, int height)
@@ -147,28 +294,11 @@ void controller_draw(struct controller *controller, struct canvas *canvas, int w
     if (controller->help != NULL) {
         view_pager.layout(controller->help, NULL, canvas->width, canvas->height - 1);
         view_pager.draw(controller->help, NULL, canvas);
-        canvas_text(canvas, 1, canvas->height - 1, STYLE_KEY_LABEL,
-                    controller_say(controller, "any other key: back", "其他任意键：返回"));
+        canvas_text(canvas, 1, canvas->height - 1, STYLE_KEY_LABEL, lab_text(SAY_ANY_KEY));
         return;
     }
-    struct buf title = {0};
-    write_title(controller, &title);
-    struct lab_picture picture = {
-        .frame = session_frame(controller->session),
-        .clock = controller->clock,
-        .end = session_journal(controller->session)->end,
-        .member = controller->member,
-        .message = controller->message,
-        .language = controller->language,
-        .title = buf_string(&title),
-        .plays = controller->plays,
-        .speed = controller->speed,
-    };
-    if (controller->lesson != NULL)
-        describe_lesson(controller, &picture);
-    else if (picture.frame->now == 0)
-        welcome(controller, &picture);
+    struct lab_picture picture;
+    controller_picture(controller, &picture);
     lab_draw(&picture, canvas, &controller->places);
     draw_bottom(controller, canvas);
-    buf_deinit(&title);
 }

@@ -1,16 +1,24 @@
-/* controller_internal: declarations shared by controller.c (commands and keys), controller_lesson.c and
+/* controller_internal: declarations shared by controller.c (commands), controller_keys.c, controller_lesson.c and
  * controller_draw.c. */
 #ifndef TUI_LAB_CONTROLLER_INTERNAL_H
 #define TUI_LAB_CONTROLLER_INTERNAL_H
 
-#include "tui/lab/command.h"
 #include "tui/lab/controller.h"
-#include "tui/lab/lesson.h"
+#include "tui/lab/session/command.h"
 #include "tui/screen/prompt.h"
 
-enum { TEXTS = 2, MESSAGE_SIZE = 512, BUTTONS_MAX = 32 };
+enum { MESSAGE_SIZE = 512, BUTTONS_MAX = 32, RECENT_ACTIONS = 3 };
 
-enum page_state { PAGE_OPENING, PAGE_READ, PAGE_ANSWERED, PAGE_DONE };
+enum page_state { PAGE_READ, PAGE_ANSWERED, PAGE_DONE };
+
+/* Why a page cannot be shown. */
+struct detour {
+    enum lab_text reason;  /* SAY_NOTHING: it can */
+    const char *condition; /* the one that the reason is about; NULL: a command has failed */
+};
+
+/* What covers the screen. In lists, digits choose. */
+enum cover { COVER_HELP, COVER_LESSONS, COVER_RULES };
 
 struct button {
     int x, width;
@@ -19,12 +27,12 @@ struct button {
 
 struct controller {
     struct session *session;
-    enum lab_language language;
     const struct glyphs *glyphs;
     bool has_quit;
 
     int member;
     uint64_t message; /* 0: the next one to arrive */
+    bool is_plain, shows_heartbeats;
     bool plays;
     double speed;
     int64_t clock;
@@ -35,13 +43,20 @@ struct controller {
     const char *play_until; /* end condition of the scene that is being played; NULL: none */
     bool shows;             /* the page's own solution is being shown */
     size_t shown;           /* number of its commands that were run */
-    struct buf texts[TEXTS];
+    size_t hints;           /* number of those that were asked for */
+    size_t choice;          /* the prediction, from 1; 0: none */
+    bool was_asked_to_choose;
+    struct detour dead_end;     /* lasts until the pupil is led back */
+    char failure[MESSAGE_SIZE]; /* of its command */
+    bool is_own_way;            /* since the lesson began, only the lesson has moved the cluster */
+    char actions[RECENT_ACTIONS][JOURNAL_LINE_MAX]; /* the pupil's last ones, the newest last */
+    struct buf title, texts[LAB_PARAGRAPHS_MAX];
 
     bool has_prompt;
     struct prompt prompt;
     struct prompt_history history;
-    struct view *help;  /* if not NULL, it covers the screen */
-    bool lists_lessons; /* it is the list of lessons */
+    struct view *help; /* if not NULL, it covers the screen */
+    enum cover cover;
     char said[MESSAGE_SIZE];
     bool said_is_bad;
 
@@ -50,27 +65,35 @@ struct controller {
     size_t button_count;
 };
 
-static inline const char *controller_say(const struct controller *controller, const char *english,
-                                         const char *chinese)
-{
-    return controller->language == LAB_CHINESE ? chinese : english;
-}
-
 /* Shows a text in the bottom line until the next key. */
-void controller_tell(struct controller *controller, bool is_bad, const char *text);
+#define controller_tell(controller, text, ...) controller_tell_list(controller, text, LAB_LIST(__VA_ARGS__))
+void controller_tell_list(struct controller *controller, enum lab_text text, const char *const *values);
+/* Passes a command to the session, without regard to the lesson. */
+struct error *controller_run(struct controller *controller, const char *line)
+    __attribute__((warn_unused_result));
+/* The message that is explained; NULL: none is shown. */
+const struct lab_message *controller_explained(const struct controller *controller);
 
 /* ---- the lesson ---- */
 
-/* NULL: there is no lesson, or it has ended. */
-const struct lesson_page *controller_page_open(const struct controller *controller);
 /* Starts the lesson and takes ownership of it. */
 struct error *controller_begin_lesson(struct controller *controller, struct lesson *lesson)
     __attribute__((warn_unused_result));
-/* Called after every command: checks whether the task is fulfilled or the scene has ended. */
-struct error *controller_look_at_lesson(struct controller *controller) __attribute__((warn_unused_result));
-/* Enter: skips the scene, shows the answer, or turns the page. */
+/* Called after every command: checks whether the task is fulfilled or the scene has ended. `may_derail`: the
+ * command was not the mere passing of time in a scene. */
+void controller_look_at_lesson(struct controller *controller, bool may_derail);
+struct detour controller_detour(const struct controller *controller);
+/* Whether the lesson's premises and these hold, and the members exist that the phrase names. */
+bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
+                        const struct lesson_lines *premises);
+/* The member for {candidate} in a text; LAB_NOBODY: there is none. */
+int controller_candidate(const struct controller *controller);
+/* Enter: skips the scene, shows the answer, turns the page, or leads back. */
 struct error *controller_go_on(struct controller *controller) __attribute__((warn_unused_result));
+/* Opens the page again, as the lesson's own solutions lead to it. */
+struct error *controller_lead_back(struct controller *controller) __attribute__((warn_unused_result));
 /* Carries out the page's own solution. */
 struct error *controller_show_task(struct controller *controller) __attribute__((warn_unused_result));
+void controller_hint(struct controller *controller);
 
 #endif

@@ -1,32 +1,20 @@
-/* The lesson: its pages, scenes and tasks. */
+/* The lesson: its pages, scenes and tasks, and what to do if the pupil has gone another way. */
 #include "base/memory.h"
-#include "tui/lab/condition.h"
 #include "tui/lab/controller_internal.h"
-#include "tui/lab/words.h"
+#include "tui/lab/frame/condition.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+const struct lesson *controller_lesson_open(const struct controller *controller)
+{
+    return controller->lesson;
+}
 
 const struct lesson_page *controller_page_open(const struct controller *controller)
 {
     if (controller->lesson == NULL || controller->page >= controller->lesson->page_count) return NULL;
     return &controller->lesson->pages[controller->page];
-}
-
-enum controller_lesson controller_lesson(const struct controller *controller)
-{
-    const struct lesson_page *page = controller_page_open(controller);
-    if (controller->lesson == NULL) return CONTROLLER_NO_LESSON;
-    if (page == NULL) return CONTROLLER_LESSON_OVER;
-    if (controller->play_until != NULL) return CONTROLLER_PLAYS_SCENE;
-    return page->check != NULL && controller->state != PAGE_DONE ? CONTROLLER_WAITS_FOR_TASK
-                                                                 : CONTROLLER_WAITS_FOR_ENTER;
-}
-
-bool controller_has_task(const struct controller *controller)
-{
-    return controller_page_open(controller) != NULL && controller_page_open(controller)->check != NULL &&
-           controller->play_until == NULL;
 }
 
 size_t controller_page(const struct controller *controller)
@@ -39,97 +27,262 @@ bool controller_is_text_cut(const struct controller *controller)
     return controller->places.is_text_cut;
 }
 
-static struct error *do_all(struct controller *controller, const struct lesson_commands *commands)
+/* ---- what is true ---- */
+
+/* A lesson's conditions are valid. */
+static bool holds(const struct controller *controller, const char *condition)
 {
-    for (size_t i = 0; i < commands->count; i++) TRY(controller_do(controller, commands->lines[i]));
-    return NULL;
+    bool result = false;
+    error_free(condition_test(condition, session_frame(controller->session), &result));
+    return result;
 }
 
-/* At the end of a scene, checks the condition that the lesson promises. */
-static struct error *check_promise(const struct controller *controller)
+int controller_candidate(const struct controller *controller)
 {
-    const char *promise = controller_page_open(controller)->must;
-    bool holds = true;
-    if (promise != NULL) TRY(condition_test(promise, session_frame(controller->session), &holds));
-    return holds ? NULL
-                 : lab_error(ERROR_OTHER, "this is not as the lesson says: %s",
-                             "现在的情形与课程所说的不符：%s", promise);
+    const struct lab_frame *frame = session_frame(controller->session);
+    for (size_t i = 0; i < frame->members; i++)
+        if (frame->member[i].life == LAB_UP && frame->member[i].role == RAFT_CANDIDATE) return (int)i;
+    return LAB_NOBODY;
 }
 
-/* Runs the next commands of the page's own solution. While it waits, time runs visibly. */
-static struct error *show_on(struct controller *controller)
+/* A text that names the leader relies on there being one. */
+static const char *unmet_by_names(const struct controller *controller, const struct lab_phrase *phrase)
 {
-    static const char until[] = "until ";
-    const struct lesson_commands *show = &controller_page_open(controller)->show;
-    while (controller->shown < show->count && controller->play_until == NULL) {
-        const char *line = show->lines[controller->shown++];
-        if (strncmp(line, until, sizeof(until) - 1) == 0) {
-            controller->play_until = line + sizeof(until) - 1;
-            controller->plays = true;
-            TRY(controller_look_at_lesson(controller));
-        } else {
-            TRY(controller_do(controller, line));
-        }
-    }
-    return NULL;
+    const char *text = lesson_say(phrase);
+    if (text != NULL && strstr(text, "{leader}") != NULL && !holds(controller, "leader")) return "leader";
+    return text != NULL && strstr(text, "{candidate}") != NULL && !holds(controller, "candidate")
+               ? "candidate"
+               : NULL;
 }
 
-struct error *controller_look_at_lesson(struct controller *controller)
+static const char *unmet_premise(const struct controller *controller, const struct lab_phrase *phrase,
+                                 const struct lesson_lines *premises)
+{
+    const struct lab_frame *frame = session_frame(controller->session);
+    const char *unmet = lesson_unmet(&controller->lesson->must, frame);
+    if (unmet == NULL) unmet = lesson_unmet(premises, frame);
+    return unmet != NULL ? unmet : unmet_by_names(controller, phrase);
+}
+
+bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
+                        const struct lesson_lines *premises)
+{
+    return unmet_premise(controller, phrase, premises) == NULL;
+}
+
+/* A task changes the cluster, so the premises of its page count only when it is opened. Those of other pages count
+ * as long as they are shown. */
+struct detour controller_detour(const struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
     const struct lab_frame *frame = session_frame(controller->session);
-    bool holds = false;
-    if (page == NULL || controller->state == PAGE_OPENING) return NULL;
-    if (controller->play_until != NULL) {
-        TRY(condition_test(controller->play_until, frame, &holds));
-        if (!holds) return NULL;
-        controller->play_until = NULL;
-        controller->plays = false;
-        controller->clock = frame->now;
-        TRY(controller->shows ? show_on(controller) : check_promise(controller));
-        if (controller->play_until != NULL) return NULL;
+    if (page == NULL || controller->dead_end.reason != SAY_NOTHING) return controller->dead_end;
+    if (controller->play_until != NULL || controller->state == PAGE_DONE)
+        return (struct detour){SAY_NOTHING, NULL};
+    const char *unmet = page->check != NULL ? lesson_unmet(&controller->lesson->must, frame)
+                                            : unmet_premise(controller, &page->text, &page->must);
+    if (unmet == NULL) unmet = unmet_by_names(controller, &page->ask);
+    if (unmet == NULL && controller->state == PAGE_ANSWERED)
+        unmet = unmet_by_names(controller, &page->answer);
+    if (unmet != NULL) return (struct detour){SAY_DETOUR_PREMISE, unmet};
+    unmet = lesson_unmet(&page->limits, frame);
+    if (unmet != NULL) return (struct detour){SAY_DETOUR_LIMIT, unmet};
+    if (controller->lesson->is_homework && !frame->tally.has_begun)
+        return (struct detour){SAY_DETOUR_PREMISE, "begun"};
+    bool is_lost = page->lost != NULL && holds(controller, page->lost);
+    return (struct detour){is_lost ? SAY_DETOUR_LOST : SAY_NOTHING, is_lost ? page->lost : NULL};
+}
+
+const char *controller_unmet(const struct controller *controller)
+{
+    return controller_detour(controller).condition;
+}
+
+enum controller_lesson controller_lesson(const struct controller *controller)
+{
+    const struct lesson_page *page = controller_page_open(controller);
+    if (controller->lesson == NULL) return CONTROLLER_NO_LESSON;
+    if (page == NULL) return CONTROLLER_LESSON_OVER;
+    if (controller_detour(controller).reason != SAY_NOTHING) return CONTROLLER_ASTRAY;
+    if (controller->play_until != NULL) return CONTROLLER_PLAYS_SCENE;
+    return page->check != NULL && controller->state != PAGE_DONE ? CONTROLLER_WAITS_FOR_TASK
+                                                                 : CONTROLLER_WAITS_FOR_ENTER;
+}
+
+/* ---- scenes and tasks ---- */
+
+static void end_scene(struct controller *controller)
+{
+    controller->play_until = NULL;
+    controller->plays = false;
+    controller->clock = session_frame(controller->session)->now;
+}
+
+static void give_up(struct controller *controller, enum lab_text reason, const char *condition)
+{
+    controller->dead_end = (struct detour){reason, condition};
+    controller->shows = false;
+    end_scene(controller);
+}
+
+/* Runs a command of the lesson. */
+static bool run(struct controller *controller, const char *line)
+{
+    struct error *error = controller_run(controller, line);
+    if (error == NULL) return true;
+    snprintf(controller->failure, sizeof(controller->failure), "\"%s\": %s", line, error->text);
+    error_free(error);
+    give_up(controller, SAY_DETOUR_COMMAND, NULL);
+    return false;
+}
+
+/* Lets time run until the condition holds, if it ever will. */
+static void play_until(struct controller *controller, const char *condition)
+{
+    if (holds(controller, condition)) return;
+    controller->play_until = condition;
+    controller->plays = true;
+    if (!session_would_reach(controller->session, condition))
+        give_up(controller, SAY_DETOUR_SCENE, condition);
+}
+
+/* Runs the next commands of the page's own solution. While it waits, time runs visibly. */
+static void show_on(struct controller *controller)
+{
+    static const char until[] = "until ";
+    const struct lesson_page *page = controller_page_open(controller);
+    while (controller->shows && controller->shown < page->show.count && controller->play_until == NULL) {
+        const char *line = page->show.lines[controller->shown++];
+        if (strncmp(line, until, sizeof(until) - 1) == 0)
+            play_until(controller, line + sizeof(until) - 1);
+        else
+            run(controller, line);
     }
-    if (page->check == NULL || controller->state == PAGE_DONE) return NULL;
-    TRY(condition_test(page->check, frame, &holds));
-    if (holds) controller->state = PAGE_DONE;
+    if (!controller->shows || controller->play_until != NULL) return;
+    controller->shows = false;
+    if (!holds(controller, page->check)) give_up(controller, SAY_DETOUR_SOLUTION, page->check);
+}
+
+/* The page's scene is over. */
+static void present(struct controller *controller)
+{
+    const struct lesson_page *page = controller_page_open(controller);
+    const char *unmet = page->check == NULL ? NULL : unmet_premise(controller, &page->text, &page->must);
+    if (unmet != NULL) give_up(controller, SAY_DETOUR_PREMISE, unmet);
+}
+
+void controller_look_at_lesson(struct controller *controller, bool may_derail)
+{
+    const struct lesson_page *page = controller_page_open(controller);
+    const char *scene = controller->play_until;
+    if (page == NULL || controller->dead_end.reason != SAY_NOTHING) return;
+    if (scene != NULL && holds(controller, scene)) {
+        end_scene(controller);
+        if (controller->shows)
+            show_on(controller);
+        else
+            present(controller);
+    } else if (scene != NULL && may_derail && !session_would_reach(controller->session, scene)) {
+        give_up(controller, SAY_DETOUR_SCENE, scene);
+    }
+    if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK || !holds(controller, page->check)) return;
+    controller->state = PAGE_DONE;
+    end_scene(controller);
+}
+
+/* ---- pages ---- */
+
+static void set_picture(struct controller *controller, size_t picture)
+{
+    if (picture == LESSON_SAME_PICTURE) return;
+    controller->is_plain = picture != LESSON_DETAILED;
+    controller->shows_heartbeats = picture == LESSON_HEARTBEATS;
+}
+
+static void open_page(struct controller *controller, size_t number)
+{
+    controller->page = number;
+    controller->state = PAGE_READ;
+    controller->dead_end = (struct detour){SAY_NOTHING, NULL};
+    controller->shows = controller->was_asked_to_choose = false;
+    controller->hints = controller->choice = 0;
+    end_scene(controller);
+    const struct lesson_page *page = controller_page_open(controller);
+    if (page == NULL) return;
+    set_picture(controller, page->picture);
+    for (size_t i = 0; i < page->start.count; i++)
+        if (!run(controller, page->start.lines[i])) return;
+    if (page->play != NULL) play_until(controller, page->play);
+    if (controller->play_until == NULL && controller->dead_end.reason == SAY_NOTHING) present(controller);
+    controller_look_at_lesson(controller, false);
+}
+
+static struct error *run_all(struct controller *controller, const struct lesson_lines *commands)
+{
+    for (size_t i = 0; i < commands->count; i++) TRY(controller_run(controller, commands->lines[i]));
     return NULL;
 }
 
-static struct error *open_page(struct controller *controller, size_t number)
+static struct error *run_with(struct controller *controller, const char *command, const char *argument)
 {
-    controller->page = number;
-    controller->state = PAGE_OPENING;
-    controller->play_until = NULL;
-    controller->shows = false;
-    const struct lesson_page *page = controller_page_open(controller);
-    if (page == NULL) return NULL;
-    TRY(do_all(controller, &page->start));
-    controller->state = PAGE_READ;
-    controller->play_until = page->play;
-    controller->plays = page->play != NULL;
-    TRY(controller->plays ? NULL : check_promise(controller));
-    return controller_look_at_lesson(controller);
+    char *line = mem_printf("%s %s", command, argument);
+    struct error *error = controller_run(controller, line);
+    free(line);
+    return error;
+}
+
+/* Goes the lesson's own way up to that page, and opens it. */
+static struct error *go_own_way(struct controller *controller, size_t number, bool resets)
+{
+    const struct lesson *lesson = controller->lesson;
+    controller->is_own_way = true;
+    memset(controller->actions, 0, sizeof(controller->actions));
+    if (resets) TRY(controller_run(controller, "reset"));
+    TRY(run_all(controller, &lesson->start));
+    if (lesson->is_homework) TRY(controller_run(controller, "begin"));
+    for (size_t i = 0; i < number; i++) {
+        const struct lesson_page *page = &lesson->pages[i];
+        TRY(run_all(controller, &page->start));
+        if (page->play != NULL) TRY(run_with(controller, "until", page->play));
+        if (page->check != NULL) TRY(run_all(controller, &page->show));
+    }
+    open_page(controller, number);
+    return NULL;
+}
+
+/* A lesson that sets up no cluster goes on with the one that is there. */
+static bool sets_up(const struct lesson *lesson)
+{
+    for (size_t i = 0; i < lesson->start.count; i++) {
+        const struct lab_command *command = NULL;
+        error_free(lab_command_find(lesson->start.lines[i], &command));
+        if (command->kind == LAB_SETUP) return true;
+    }
+    return lesson->is_homework;
 }
 
 struct error *controller_begin_lesson(struct controller *controller, struct lesson *lesson)
 {
     lesson_free(controller->lesson);
     controller->lesson = lesson;
-    controller->page = lesson->page_count; /* no page is open yet */
-    controller->play_until = NULL;
-    controller->plays = false;
-    TRY(do_all(controller, &lesson->start));
-    return open_page(controller, 0);
+    open_page(controller, lesson->page_count); /* none is open yet */
+    set_picture(controller, lesson->picture == LESSON_SAME_PICTURE ? LESSON_DETAILED : lesson->picture);
+    if (session_history(controller->session)->task[0] != 0 || lesson->is_homework)
+        TRY(run_with(controller, "task", lesson->is_homework ? lesson->name : ""));
+    return go_own_way(controller, 0, sets_up(lesson));
+}
+
+struct error *controller_lead_back(struct controller *controller)
+{
+    return controller_page_open(controller) == NULL ? NULL : go_own_way(controller, controller->page, true);
 }
 
 /* Called at the end of a lesson. */
 static struct error *open_next_lesson(struct controller *controller)
 {
-    char name[24];
     struct lesson *next = NULL;
-    snprintf(name, sizeof(name), "%lu", controller->lesson->number + 1);
-    if (controller->lesson->number == 0) return NULL;
-    struct error *error = lesson_open(name, &next);
+    if (controller->lesson->number == 0 || controller->lesson->is_homework) return NULL;
+    struct error *error = lesson_open(LAB_NUMBER(controller->lesson->number + 1), &next);
     if (error_is(error, ERROR_NOT_FOUND)) { /* it was the last one */
         error_free(error);
         return NULL;
@@ -137,39 +290,79 @@ static struct error *open_next_lesson(struct controller *controller)
     return error != NULL ? error : controller_begin_lesson(controller, next);
 }
 
+/* ---- keys ---- */
+
+bool controller_offers_choices(const struct controller *controller)
+{
+    return controller_lesson(controller) == CONTROLLER_WAITS_FOR_ENTER && controller->state == PAGE_READ &&
+           controller_page_open(controller)->choices.count > 0;
+}
+
+void controller_choose(struct controller *controller, size_t choice)
+{
+    char line[64];
+    if (choice > controller_page_open(controller)->choices.count) return;
+    controller->choice = choice;
+    controller->state = PAGE_ANSWERED;
+    snprintf(line, sizeof(line), "predicted %zu %zu", controller->page + 1, choice);
+    if (controller->lesson->is_homework) error_free(session_do(controller->session, line));
+}
+
 struct error *controller_go_on(struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
+    enum controller_lesson state = controller_lesson(controller);
     if (page == NULL) return open_next_lesson(controller);
-    if (controller->play_until != NULL) {
-        char *line = mem_printf("until %s", controller->play_until);
-        struct error *error = controller_do(controller, line);
-        free(line);
-        return error;
-    }
-    if (page->ask.text[LAB_ENGLISH] != NULL && controller->state == PAGE_READ) {
+    /* If the lesson's own way leads astray, there is nothing to go back to. */
+    if (state == CONTROLLER_ASTRAY && !controller->is_own_way) return controller_lead_back(controller);
+    if (state == CONTROLLER_PLAYS_SCENE) {
+        error_free(run_with(controller, "until", controller->play_until));
+        controller_look_at_lesson(controller, true);
+    } else if (controller_offers_choices(controller) &&
+               (!controller->was_asked_to_choose || controller->lesson->is_homework)) {
+        controller->was_asked_to_choose = true;
+        controller_tell(controller, SAY_PREDICT_FIRST, LAB_NUMBER(page->choices.count));
+    } else if (state != CONTROLLER_ASTRAY && lesson_say(&page->ask) != NULL &&
+               controller->state == PAGE_READ) {
         controller->state = PAGE_ANSWERED;
-        return NULL;
+    } else if (state == CONTROLLER_WAITS_FOR_TASK) {
+        controller_tell(controller, page->hints.count > 0 ? SAY_NOT_YET_HINT : SAY_NOT_YET);
+    } else {
+        open_page(controller, controller->page + 1);
     }
-    if (page->check != NULL && controller->state != PAGE_DONE) {
-        controller_tell(controller, false,
-                        controller_say(controller, "not yet: w shows how", "还没完成：按 w 查看做法"));
-        return NULL;
-    }
-    return open_page(controller, controller->page + 1);
+    return NULL;
 }
 
 struct error *controller_show_task(struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
-    if (controller->play_until != NULL) return controller_go_on(controller);
-    if (page == NULL || page->check == NULL || controller->state == PAGE_DONE) return NULL;
-    struct buf line = {0};
+    enum controller_lesson state = controller_lesson(controller);
+    if (state == CONTROLLER_PLAYS_SCENE) return controller_go_on(controller);
+    if (state != CONTROLLER_WAITS_FOR_TASK) return NULL;
+    struct buf lines = {0};
     for (size_t i = 0; i < page->show.count; i++)
-        buf_printf(&line, "%s:%s", i > 0 ? "  " : "", page->show.lines[i]);
-    controller_tell(controller, false, buf_string(&line));
-    buf_deinit(&line);
+        buf_printf(&lines, "%s:%s", i > 0 ? "  " : "", page->show.lines[i]);
+    controller_tell(controller,
+                    page->show.count == 0             ? SAY_NO_SOLUTION
+                    : controller->lesson->is_homework ? SAY_SOLUTION_SHOWN
+                                                      : SAY_NOTE_TOLD,
+                    buf_string(&lines));
+    buf_deinit(&lines);
+    if (page->show.count == 0) return NULL;
+    if (controller->lesson->is_homework) TRY(controller_run(controller, "task"));
     controller->shows = true;
     controller->shown = 0;
-    return show_on(controller);
+    show_on(controller);
+    controller_look_at_lesson(controller, false);
+    return NULL;
+}
+
+void controller_hint(struct controller *controller)
+{
+    if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK)
+        controller_tell(controller, SAY_NO_TASK);
+    else if (controller->hints == controller_page_open(controller)->hints.count)
+        controller_tell(controller, SAY_NO_MORE_HINTS);
+    else
+        controller->hints++;
 }

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/replacement.h"
-#include "tui/lab/words.h"
+#include "tui/lab/frame/narration.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/svg.h"
 
@@ -87,7 +87,7 @@ static void tell_news(struct film *film)
     uint64_t news = frame->notes_in_all - film->noted;
     for (size_t i = news < frame->note_count ? (size_t)news : frame->note_count; i-- > 0;) {
         buf_clear(&film->line);
-        lab_note_text(controller_language(film->controller), &frame->notes[i], &film->line);
+        lab_note_text(frame, &frame->notes[i], &film->line);
         fprintf(film->story, "%9.3f  %s\n", (double)frame->notes[i].at / 1e9, buf_string(&film->line));
     }
     film->noted = frame->notes_in_all;
@@ -153,8 +153,13 @@ static struct error *play_lesson(struct film *film)
         tell_news(film);
         tell_page(film);
         let_read(film);
-        TRY(controller_do(film->controller,
-                          controller_lesson(film->controller) == CONTROLLER_WAITS_FOR_TASK ? "show" : "go"));
+        const struct lesson_page *page = controller_page_open(film->controller);
+        bool has_task = controller_lesson(film->controller) == CONTROLLER_WAITS_FOR_TASK;
+        if (has_task && page->show.count == 0) break;
+        if (controller_offers_choices(film->controller))
+            controller_choose(film->controller, page->right);
+        else
+            TRY(controller_do(film->controller, has_task ? "show" : "go"));
         while (controller_lesson(film->controller) == CONTROLLER_PLAYS_SCENE &&
                controller_plays(film->controller))
             let_time_pass(film);
@@ -185,7 +190,8 @@ static struct error *write_picture(const struct film *film, const char *name)
 
 static void open_film(struct film *film)
 {
-    bool is_small = session_frame(film->session)->members <= 3 ||
+    const struct lab_frame *frame = session_frame(film->session);
+    bool is_small = frame->members <= (frame->log == LAB_LOG_FULL ? 3 : 5) ||
                     controller_lesson(film->controller) != CONTROLLER_NO_LESSON;
     int width = is_small ? 80 : 120, height = is_small ? 24 : 40;
     canvas_resize(&film->canvas, width, height, glyphs_get(false));

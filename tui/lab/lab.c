@@ -5,17 +5,21 @@
 #include "base/memory.h"
 #include "net/loop.h"
 #include "tui/app/plain_text.h"
-#include "tui/lab/command.h"
 #include "tui/lab/controller.h"
 #include "tui/lab/export.h"
+#include "tui/lab/grade.h"
 #include "tui/lab/lesson.h"
 #include "tui/lab/lesson_check.h"
+#include "tui/lab/session/command.h"
+#include "tui/lab/web_page.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/terminal.h"
 
 #include <langinfo.h>
+#include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,25 +28,26 @@
 
 enum { EXIT_USAGE = 2 };
 
+/* Their help is in the catalogues, in this order. */
 static const struct flag flags[] = {
-    {"lesson", 0, FLAG_STRING, "", "open this lesson: its name or number (see below), or a file", NULL},
-    {"members", 0, FLAG_INT, "3", "how many members there are, 1 to 7 (default 3)", NULL},
-    {"seed", 0, FLAG_UINT, "1", "what chance brings; the same seed gives the same run (default 1)", NULL},
-    {"language", 0, FLAG_STRING, "", "en or zh; by default that of LANG", "en zh"},
-    {"attach", 0, FLAG_STRING, "",
-     "show the running members with their data in this folder; without one, quickstart's " QUICKSTART_FOLDER,
-     NULL},
-    {"export", 0, FLAG_STRING, "",
-     "write NAME.cast (a film for asciinema), NAME.txt (the story) and NAME.svg; no terminal", NULL},
-    {"check", 0, FLAG_BOOL, "false", "test the lesson: play it to its end without a terminal", NULL},
-    {"theme", 0, FLAG_STRING, "dark", "how it looks: dark, light, mono, colour-blind",
-     "dark light mono colour-blind"},
-    {"ascii", 0, FLAG_BOOL, "false", "use no characters beyond ASCII", NULL},
+    {"lesson", 0, FLAG_STRING, "", "", NULL},
+    {"members", 0, FLAG_INT, "3", "", NULL},
+    {"seed", 0, FLAG_UINT, "1", "", NULL},
+    {"language", 0, FLAG_STRING, "", "", "en zh"},
+    {"attach", 0, FLAG_STRING, "", "", NULL},
+    {"export", 0, FLAG_STRING, "", "", NULL},
+    {"check", 0, FLAG_BOOL, "false", "", NULL},
+    {"grade", 0, FLAG_STRING, "", "", NULL},
+    {"theme", 0, FLAG_STRING, "dark", "", "dark light mono colour-blind"},
+    {"ascii", 0, FLAG_BOOL, "false", "", NULL},
     {0},
 };
+static const enum lab_text flag_help[sizeof(flags) / sizeof(flags[0])] = {
+    SAY_OPTION_LESSON, SAY_OPTION_MEMBERS, SAY_OPTION_SEED,  SAY_OPTION_LANGUAGE, SAY_OPTION_ATTACH,
+    SAY_OPTION_EXPORT, SAY_OPTION_CHECK,   SAY_OPTION_GRADE, SAY_OPTION_THEME,    SAY_OPTION_ASCII};
 
 struct lab_options {
-    const char *export, *attach;
+    const char *export, *attach, *grade;
     const char *lesson, *file; /* file: a session or any list of commands; NULL: none */
     int64_t members;
     uint64_t seed;
@@ -54,30 +59,8 @@ struct lab_options {
 
 static int mistake(const char *what)
 {
-    fprintf(stderr, "etcdtop lab: %s\nTry 'etcdtop lab --help'.\n", what);
+    fprintf(stderr, "etcdtop lab: %s\n%s\n", what, lab_text(SAY_TRY_HELP));
     return EXIT_USAGE;
-}
-
-/* The options in Chinese. Options that are missing here are explained in English. */
-static const struct {
-    const char *name, *help;
-} chinese_help[] = {
-    {"lesson", "打开这一课：名称或编号（见下），或一个文件"},
-    {"members", "成员数，1 到 7（默认 3）"},
-    {"seed", "随机数的种子；相同的种子得到相同的运行（默认 1）"},
-    {"language", "en 或 zh；默认取自 LANG"},
-    {"attach", "显示数据在此文件夹里的真实成员；省略时用 quickstart 的 " QUICKSTART_FOLDER},
-    {"export", "写出 NAME.cast（asciinema 影片）、NAME.txt（经过）和 NAME.svg；不需要终端"},
-    {"check", "测试课程：不用终端，把它演到结束"},
-    {"theme", "外观：dark、light、mono、colour-blind"},
-    {"ascii", "只使用 ASCII 字符"},
-};
-
-static const char *option_help(const struct flag *flag, enum lab_language language)
-{
-    for (size_t i = 0; language == LAB_CHINESE && i < sizeof(chinese_help) / sizeof(chinese_help[0]); i++)
-        if (strcmp(chinese_help[i].name, flag->name) == 0) return chinese_help[i].help;
-    return flag->help;
 }
 
 static enum lab_language language_of_locale(void)
@@ -93,34 +76,26 @@ static enum lab_language language_of_locale(void)
     return language;
 }
 
-static void print_help(enum lab_language language)
+static void print_help(void)
 {
     struct buf out = {0};
-    static const struct lab_phrase
-        begin = LAB_SAY(
-            "etcdtop lab - a Raft cluster to experiment with; its members run the code of the server\n\n"
-            "Usage: etcdtop lab [options] [FILE]\n\n"
-            "Start with the first lesson:  etcdtop lab --lesson 1\n"
-            "It says which keys to press. -> steps, <- goes back in time, Space lets time run,\n"
-            "c cuts a member off, h repairs the network, ? lists all keys.\n\n"
-            "FILE is a saved session, or any file with commands.\n\nOptions:\n",
-            "etcdtop lab - 用来做实验的 Raft 集群；它的成员运行服务器的代码\n\n"
-            "用法：etcdtop lab [选项] [FILE]\n\n"
-            "从第一课开始：  etcdtop lab --lesson 1\n"
-            "它会说明按哪些键。-> 单步，<- 回到过去，空格让时间流动，\n"
-            "c 断开一个成员，h 修复网络，? 列出全部按键。\n\n"
-            "FILE 是保存的会话，或任何写有命令的文件。\n\n选项：\n"),
-        lessons = LAB_SAY("\nLessons:\n", "\n课程：\n"),
-        keys = LAB_SAY("\nKeys and commands:\n", "\n按键和命令：\n");
-    buf_append_string(&out, begin.text[language]);
-    for (const struct flag *flag = flags; flag->name != NULL; flag++)
-        buf_printf(&out, "      --%-10s %s\n", flag->name, option_help(flag, language));
-    buf_append_string(&out, lessons.text[language]);
-    lesson_list(language, &out);
-    buf_append_string(&out, keys.text[language]);
-    lab_command_help(language, false, &out);
+    lab_say(&out, SAY_USAGE);
+    for (size_t i = 0; flags[i].name != NULL; i++) {
+        buf_printf(&out, "      --%-10s ", flags[i].name);
+        lab_say(&out, flag_help[i], QUICKSTART_FOLDER);
+        buf_append_byte(&out, '\n');
+    }
+    lab_say(&out, SAY_HEADING_LESSONS);
+    lesson_list(&out);
+    lab_say(&out, SAY_HEADING_KEYS);
+    lab_command_help(false, &out);
     fwrite(out.data, 1, out.size, stdout);
     buf_deinit(&out);
+}
+
+static bool has_screen(const struct lab_options *options)
+{
+    return !options->check && options->export[0] == 0 && options->grade[0] == 0;
 }
 
 /* Gives its default to an --attach that no folder follows. */
@@ -148,36 +123,41 @@ static int read_options(struct lab_options *options, struct arena *arena, int co
         status = mistake(buf_string(&reason));
     else if (flag_string(&set, "language")[0] != 0 &&
              !lab_language_parse(flag_string(&set, "language"), &options->language))
-        status = mistake("--language must be en or zh");
+        status = mistake(lab_text(SAY_BAD_LANGUAGE));
     buf_deinit(&reason);
     if (status >= 0) return status;
     lab_speak(options->language);
     if (outcome == FLAG_HELP) {
-        print_help(options->language);
+        setlocale(LC_CTYPE, "C.UTF-8"); /* for the widths of characters */
+        print_help();
         return 0;
     }
-    if (rest.count > 1) return mistake("it opens one file at a time");
+    if (rest.count > 1) return mistake(lab_text(SAY_ONE_FILE));
     options->file = rest.count == 1 ? word_string(&rest, 0) : NULL;
     options->lesson = flag_string(&set, "lesson");
     options->members = flag_int(&set, "members");
     options->seed = flag_uint(&set, "seed");
     options->ascii = flag_bool(&set, "ascii") || strcmp(nl_langinfo(CODESET), "UTF-8") != 0;
     const struct theme *theme = theme_find(flag_string(&set, "theme"));
-    if (theme == NULL) return mistake("--theme must be dark, light, mono or colour-blind");
+    if (theme == NULL) return mistake(lab_text(SAY_BAD_THEME));
     screen_set_theme(theme);
     options->export = flag_string(&set, "export");
     options->attach = flag_string(&set, "attach");
-    bool has_more = options->lesson[0] != 0 || options->export[0] != 0 || options->file != NULL;
-    if (options->attach[0] != 0 && has_more)
-        return mistake("--attach shows a running cluster and nothing else");
+    options->grade = flag_string(&set, "grade");
+    bool has_more =
+        options->lesson[0] != 0 || options->grade[0] != 0 || options->export[0] != 0 || options->file != NULL;
+    if (options->attach[0] != 0 && has_more) return mistake(lab_text(SAY_ATTACH_ALONE));
     options->check = flag_bool(&set, "check");
-    if (options->check && options->lesson[0] == 0) return mistake("--check goes with --lesson");
-    /* Chinese cannot be drawn in ASCII. */
-    if (options->ascii && !options->check && options->export[0] == 0) {
+    if (options->check && options->lesson[0] == 0) return mistake(lab_text(SAY_CHECK_NEEDS_LESSON));
+    if (options->grade[0] != 0 && (options->check || options->export[0] != 0 || options->file != NULL))
+        return mistake(lab_text(SAY_GRADE_ALONE));
+    if (!has_screen(options)) {
+        setlocale(LC_CTYPE, "C.UTF-8"); /* files are UTF-8 in any locale */
+        options->ascii = flag_bool(&set, "ascii");
+    } else if (options->ascii) { /* Chinese cannot be drawn in ASCII */
+        lab_speak(LAB_ENGLISH);
         if (options->language != LAB_ENGLISH && flag_changed(&set, "language"))
-            return mistake("--language zh needs a UTF-8 locale, such as LC_ALL=C.UTF-8, and no --ascii");
-        options->language = LAB_ENGLISH;
-        lab_speak(options->language);
+            return mistake(lab_text(SAY_NEEDS_UTF8));
     }
     const char *no_colour = getenv("NO_COLOR");
     options->colour = no_colour == NULL || no_colour[0] == 0;
@@ -215,7 +195,8 @@ static struct error *begin_run(struct session *session, const struct lab_options
         TRY(do_with_number(session, "seed", options->seed));
     }
     if (options->file != NULL) return open_file(session, options->file);
-    return is_guest ? session_do(session, "run 60s") : NULL;
+    if (is_guest) return session_do(session, "run 60s");
+    return options->lesson[0] == 0 ? session_do(session, "log plain") : NULL;
 }
 
 static struct error *begin(struct session *session, struct controller *controller,
@@ -223,6 +204,7 @@ static struct error *begin(struct session *session, struct controller *controlle
 {
     struct error *ended = begin_run(session, options);
     if (ended != NULL && !error_is(ended, ERROR_CORRUPT)) return ended;
+    if (session_frame(session)->log != LAB_LOG_FULL) error_free(controller_do(controller, "picture plain"));
     char *line = options->lesson[0] == 0 ? mem_strdup("time 0") : mem_printf("lesson %s", options->lesson);
     struct error *error = controller_do(controller, line);
     free(line);
@@ -329,8 +311,7 @@ static struct error *check_export(const struct lab_options *options)
         has_film |= exists && strcmp(endings[i], "cast") == 0;
         bool is_other_text = exists && !has_film && strcmp(endings[i], "txt") == 0;
         if (is_other_text || is_same_file(path, options->file) || is_same_file(path, options->lesson))
-            error = lab_error(ERROR_EXISTS, "--export would overwrite %s: choose another name",
-                              "--export 会覆盖 %s：请换一个名字", path);
+            error = lab_error(ERROR_EXISTS, SAY_WOULD_OVERWRITE, path);
         free(path);
     }
     return error;
@@ -338,10 +319,15 @@ static struct error *check_export(const struct lab_options *options)
 
 static struct error *open_controller(struct session *session, const struct lab_options *options, int *status)
 {
-    if (options->export[0] != 0) TRY(check_export(options));
-    struct controller *controller = controller_new(session, options->language, glyphs_get(options->ascii));
+    const char *ending = strrchr(options->export, '.');
+    bool is_web_page =
+        ending != NULL && (strcasecmp(ending, ".html") == 0 || strcasecmp(ending, ".htm") == 0);
+    if (options->export[0] != 0 && !is_web_page) TRY(check_export(options));
+    struct controller *controller = controller_new(session, glyphs_get(options->ascii));
     struct error *error = begin(session, controller, options);
-    if (error == NULL)
+    if (error == NULL && is_web_page)
+        error = web_page_write(session, controller, options->export);
+    else if (error == NULL)
         error = options->export[0] != 0 ? lab_export(session, controller, options->export)
                                         : run(options, controller, status);
     controller_free(controller);
@@ -351,17 +337,18 @@ static struct error *open_controller(struct session *session, const struct lab_o
 int lab_open(const struct stage_guest *guest, int count, char **arguments)
 {
     struct arena *arena = arena_new();
-    struct lab_options options = {.export = "", .attach = ""};
+    struct lab_options options = {.export = "", .attach = "", .grade = ""};
     int status = read_options(&options, arena, count, arguments);
-    bool has_screen = !options.check && options.export[0] == 0;
-    if (status < 0 && has_screen && (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)))
-        status = mistake("this is no terminal");
+    if (status < 0 && has_screen(&options) && (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)))
+        status = mistake(lab_text(SAY_NO_TERMINAL));
     if (status < 0) {
         struct session *session = NULL;
         struct error *error =
             options.attach[0] != 0 ? session_attach(options.attach, &session) : session_new(guest, &session);
         status = 0;
-        if (error == NULL)
+        if (error == NULL && options.grade[0] != 0)
+            error = grade_folder(session, options.grade, options.lesson, stdout);
+        else if (error == NULL)
             error = options.check ? lesson_check(session, options.lesson, NULL)
                                   : open_controller(session, &options, &status);
         if (error != NULL) {

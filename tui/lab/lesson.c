@@ -4,10 +4,12 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "tui/app/plain_text.h"
-#include "tui/lab/command.h"
-#include "tui/lab/condition.h"
-#include "tui/lab/words.h"
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/session/command.h"
+#include "tui/lab/session/journal.h"
+#include "tui/lab/words/words.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -21,46 +23,116 @@ enum { LESSONS_MAX = 100 };
 
 /* ---- reading one ---- */
 
-enum line_kind { LINE_PHRASE, LINE_COMMAND, LINE_CONDITION };
+enum line_kind {
+    LINE_PHRASE,
+    LINE_PHRASES,
+    LINE_COMMAND,
+    LINE_CONDITION,
+    LINE_CONDITIONS,
+    LINE_NUMBER,
+    LINE_PICTURE,
+    LINE_SWITCH
+};
 
-/* The field for the value of each key. */
+/* The field for the value of each key: before the first page, and on a page. */
 static const struct line_key {
     const char *name;
     enum line_kind kind;
-    size_t offset; /* offset in a page */
-} keys[] = {
-    {"text", LINE_PHRASE, offsetof(struct lesson_page, text)},
-    {"ask", LINE_PHRASE, offsetof(struct lesson_page, ask)},
-    {"answer", LINE_PHRASE, offsetof(struct lesson_page, answer)},
-    {"task", LINE_PHRASE, offsetof(struct lesson_page, task)},
-    {"done", LINE_PHRASE, offsetof(struct lesson_page, done)},
-    {"do", LINE_COMMAND, offsetof(struct lesson_page, start)},
-    {"show", LINE_COMMAND, offsetof(struct lesson_page, show)},
-    {"play", LINE_CONDITION, offsetof(struct lesson_page, play)},
-    {"must", LINE_CONDITION, offsetof(struct lesson_page, must)},
-    {"check", LINE_CONDITION, offsetof(struct lesson_page, check)},
+    size_t offset;
+} lesson_keys[] =
+    {
+        {"title", LINE_PHRASE, offsetof(struct lesson, title)},
+        {"format", LINE_NUMBER, offsetof(struct lesson, format)},
+        {"picture", LINE_PICTURE, offsetof(struct lesson, picture)},
+        {"homework", LINE_SWITCH, offsetof(struct lesson, is_homework)},
+        {"do", LINE_COMMAND, offsetof(struct lesson, start)},
+        {"must", LINE_CONDITIONS, offsetof(struct lesson, must)},
+        {NULL},
+},
+  page_keys[] = {
+      {"picture", LINE_PICTURE, offsetof(struct lesson_page, picture)},
+      {"do", LINE_COMMAND, offsetof(struct lesson_page, start)},
+      {"play", LINE_CONDITION, offsetof(struct lesson_page, play)},
+      {"must", LINE_CONDITIONS, offsetof(struct lesson_page, must)},
+      {"text", LINE_PHRASE, offsetof(struct lesson_page, text)},
+      {"ask", LINE_PHRASE, offsetof(struct lesson_page, ask)},
+      {"choice", LINE_PHRASES, offsetof(struct lesson_page, choices)},
+      {"right", LINE_NUMBER, offsetof(struct lesson_page, right)},
+      {"answer", LINE_PHRASE, offsetof(struct lesson_page, answer)},
+      {"task", LINE_PHRASE, offsetof(struct lesson_page, task)},
+      {"hint", LINE_PHRASES, offsetof(struct lesson_page, hints)},
+      {"check", LINE_CONDITION, offsetof(struct lesson_page, check)},
+      {"limit", LINE_CONDITIONS, offsetof(struct lesson_page, limits)},
+      {"lost", LINE_CONDITION, offsetof(struct lesson_page, lost)},
+      {"show", LINE_COMMAND, offsetof(struct lesson_page, show)},
+      {"then", LINE_CONDITIONS, offsetof(struct lesson_page, then)},
+      {"done", LINE_PHRASE, offsetof(struct lesson_page, done)},
+      {NULL},
 };
 
-static const struct line_key *find_key(const char *name)
+static struct error *add_line(struct lesson_lines *lines, const char *line)
 {
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-        if (strcmp(keys[i].name, name) == 0) return &keys[i];
+    if (lines->count == LESSON_LINES_MAX)
+        return lab_error(ERROR_LIMIT, SAY_TOO_MANY_LINES, LAB_NUMBER(LESSON_LINES_MAX));
+    lines->lines[lines->count++] = line;
     return NULL;
 }
 
 /* A lesson can only control the cluster. It can neither write files nor quit the program. */
-static struct error *add_command(struct lesson_commands *commands, const char *line)
+static struct error *check_command(const char *line)
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
-    if (command->kind == LAB_SCREEN)
-        return lab_error(ERROR_INVALID, "a lesson cannot use \"%s\": it is for the screen",
-                         "课程里不能用 \"%s\"：它只用于屏幕", command->name);
-    if (commands->count == LESSON_COMMANDS_MAX)
-        return lab_error(ERROR_LIMIT, "a page may have %d commands of a kind", "一页中每类命令最多 %d 条",
-                         LESSON_COMMANDS_MAX);
-    commands->lines[commands->count++] = line;
+    return command->kind == LAB_SCREEN ? lab_error(ERROR_INVALID, SAY_NOT_FOR_LESSONS, command->name) : NULL;
+}
+
+/* The text only needs to be valid; the result does not matter yet. */
+static struct error *check_condition(const char *text)
+{
+    bool holds;
+    return condition_test(text, &(const struct lab_frame){.members = 0}, &holds);
+}
+
+/* A text belongs to the last phrase, unless that has one in this language. */
+static struct error *add_phrase(struct lesson_phrases *phrases, enum lab_language language, const char *text)
+{
+    if (phrases->count == 0 || phrases->items[phrases->count - 1].text[language] != NULL) {
+        if (phrases->count == LESSON_PHRASES_MAX)
+            return lab_error(ERROR_LIMIT, SAY_TOO_MANY_LINES, LAB_NUMBER(LESSON_PHRASES_MAX));
+        phrases->count++;
+    }
+    phrases->items[phrases->count - 1].text[language] = text;
     return NULL;
+}
+
+static struct error *take_value(enum line_kind kind, void *place, enum lab_language language,
+                                const char *value)
+{
+    static const char *const pictures[] = {"same", "detailed", "plain", "heartbeats", NULL},
+                             *const switches[] = {"no", "yes", NULL};
+    uint64_t number;
+    switch (kind) {
+    case LINE_PHRASE:
+        ((struct lab_phrase *)place)->text[language] = value;
+        return NULL;
+    case LINE_PHRASES:
+        return add_phrase(place, language, value);
+    case LINE_COMMAND:
+        TRY(check_command(value));
+        return add_line(place, value);
+    case LINE_CONDITION:
+        *(const char **)place = value;
+        return check_condition(value);
+    case LINE_CONDITIONS:
+        TRY(check_condition(value));
+        return add_line(place, value);
+    case LINE_NUMBER:
+        TRY(lab_parse_number(value, 0, &number));
+        *(size_t *)place = (size_t)number;
+        return NULL;
+    default:
+        return lab_parse_choice(value, kind == LINE_PICTURE ? pictures : switches, place);
+    }
 }
 
 /* Splits "text.zh" into the name and the language. */
@@ -71,8 +143,7 @@ static struct error *split_language(char *name, enum lab_language *language)
     if (dot == NULL) return NULL;
     *dot = 0;
     if (lab_language_parse(dot + 1, language)) return NULL;
-    return lab_error(ERROR_INVALID, "the language \"%s\" is neither en nor zh",
-                     "语言 \"%s\" 既不是 en 也不是 zh", dot + 1);
+    return lab_error(ERROR_INVALID, SAY_NO_LANGUAGE, dot + 1);
 }
 
 static struct error *take_line(struct lesson *lesson, char *name, const char *value)
@@ -81,30 +152,18 @@ static struct error *take_line(struct lesson *lesson, char *name, const char *va
     TRY(split_language(name, &language));
     if (strcmp(name, "page") == 0) {
         if (lesson->page_count == LESSON_PAGES_MAX)
-            return lab_error(ERROR_LIMIT, "a lesson may have %d pages", "一课最多 %d 页", LESSON_PAGES_MAX);
+            return lab_error(ERROR_LIMIT, SAY_TOO_MANY_PAGES, LAB_NUMBER(LESSON_PAGES_MAX));
         lesson->page_count++;
         return NULL;
     }
-    if (lesson->page_count == 0) {
-        if (strcmp(name, "do") == 0) return add_command(&lesson->start, value);
-        if (strcmp(name, "title") != 0)
-            return lab_error(ERROR_INVALID, "before the first page there is title and do, not \"%s\"",
-                             "第一页之前只能有 title 和 do，不能有 \"%s\"", name);
-        lesson->title.text[language] = value;
-        return NULL;
-    }
-    const struct line_key *key = find_key(name);
-    if (key == NULL) return lab_error(ERROR_INVALID, "there is no key \"%s\"", "没有关键字 \"%s\"", name);
-    void *place = (char *)&lesson->pages[lesson->page_count - 1] + key->offset;
-    if (key->kind == LINE_COMMAND) return add_command(place, value);
-    if (key->kind == LINE_PHRASE) {
-        ((struct lab_phrase *)place)->text[language] = value;
-        return NULL;
-    }
-    *(const char **)place = value;
-    /* The text only needs to be valid; the result does not matter yet. */
-    bool holds;
-    return condition_test(value, &(const struct lab_frame){.members = 0}, &holds);
+    bool has_page = lesson->page_count > 0;
+    const struct line_key *key = has_page ? page_keys : lesson_keys;
+    while (key->name != NULL && strcmp(key->name, name) != 0) key++;
+    if (key->name == NULL)
+        return lab_error(ERROR_INVALID, has_page ? SAY_NO_KEY : SAY_NOT_BEFORE_PAGES, name);
+    char *owner = has_page ? (char *)&lesson->pages[lesson->page_count - 1] : (char *)lesson;
+    TRY(take_value(key->kind, owner + key->offset, language, value));
+    return lesson->format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }
 
 /* Reads a value with its continuation lines. They are joined by a blank, except after a character of a script
@@ -127,8 +186,8 @@ static struct error *read_line(struct lesson *lesson, const char **text)
 {
     size_t size = strcspn(*text, ":\r\n");
     if ((*text)[size] != ':')
-        return lab_error(ERROR_INVALID, "\"%.*s\" is no \"key: value\"", "\"%.*s\" 不是“关键字: 内容”的形式",
-                         (int)size, *text);
+        return lab_error(ERROR_INVALID, SAY_NO_KEY_AND_VALUE,
+                         arena_string(lesson->arena, bytes_of(*text, size)));
     char *name = arena_string(lesson->arena, bytes_of(*text, size));
     struct buf value = {0};
     *text += size + 1;
@@ -145,12 +204,38 @@ static unsigned line_number(const char *text, const char *at)
     return number;
 }
 
+static struct error *check_page(const struct lesson *lesson, const struct lesson_page *page)
+{
+    bool is_last = page == &lesson->pages[lesson->page_count - 1];
+    if (page->choices.count > 0
+            ? page->right < 1 || page->right > page->choices.count || lesson_say(&page->ask) == NULL
+            : page->right != 0)
+        return lab_error(ERROR_INVALID, SAY_CHOICES_NEED);
+    /* A saved run does not say when a page was turned. */
+    if (lesson->is_homework &&
+        (page->start.count > 0 || page->play != NULL || (page->check != NULL) != is_last))
+        return lab_error(ERROR_INVALID, SAY_HOMEWORK_NEEDS);
+    return NULL;
+}
+
+static struct error *check_whole(const struct lesson *lesson)
+{
+    if (lesson_say(&lesson->title) == NULL) return lab_error(ERROR_INVALID, SAY_NO_TITLE);
+    if (lesson->page_count == 0) return lab_error(ERROR_INVALID, SAY_NO_PAGE);
+    for (size_t i = 0; i < lesson->page_count; i++) {
+        struct error *error = check_page(lesson, &lesson->pages[i]);
+        if (error != NULL) return lab_error_in(error, SAY_AT_PAGE, LAB_NUMBER(i + 1));
+    }
+    return NULL;
+}
+
 struct error *lesson_parse(const char *text, struct lesson **made)
 {
     struct lesson *lesson = mem_zalloc(1, sizeof(*lesson));
     const char *at = text;
     struct error *error = NULL;
     lesson->arena = arena_new();
+    lesson->name = "";
     while (*at != 0 && error == NULL) {
         const char *start = at;
         if (*at == '\n' || *at == '#' || *at == '\r') {
@@ -159,12 +244,9 @@ struct error *lesson_parse(const char *text, struct lesson **made)
             continue;
         }
         error = read_line(lesson, &at);
-        if (error != NULL) error = error_wrap(error, "line %u", line_number(text, start));
+        if (error != NULL) error = lab_error_in(error, SAY_AT_LINE, LAB_NUMBER(line_number(text, start)));
     }
-    if (error == NULL && lesson_say(&lesson->title, LAB_ENGLISH) == NULL)
-        error = lab_error(ERROR_INVALID, "it has no title", "它没有标题");
-    if (error == NULL && lesson->page_count == 0)
-        error = lab_error(ERROR_INVALID, "it has no page", "它没有任何一页");
+    if (error == NULL) error = check_whole(lesson);
     if (error == NULL)
         *made = lesson;
     else
@@ -179,9 +261,21 @@ void lesson_free(struct lesson *lesson)
     free(lesson);
 }
 
-const char *lesson_say(const struct lab_phrase *phrase, enum lab_language language)
+const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame)
 {
-    return phrase->text[language] != NULL ? phrase->text[language] : phrase->text[LAB_ENGLISH];
+    for (size_t i = 0; i < conditions->count; i++) {
+        bool holds = false;
+        error_free(condition_test(conditions->lines[i], frame, &holds));
+        if (!holds) return conditions->lines[i];
+    }
+    return NULL;
+}
+
+const char *lesson_say(const struct lab_phrase *phrase)
+{
+    const char *text = phrase->text[lab_spoken()];
+    for (size_t i = 0; i < LAB_LANGUAGES && text == NULL; i++) text = phrase->text[i];
+    return text;
 }
 
 /* ---- the installed ones ---- */
@@ -203,10 +297,7 @@ static struct error *open_folder(char path[PATH_MAX], DIR **folder)
     }
     snprintf(path, PATH_MAX, "%s", LESSONS_FOLDER);
     *folder = opendir(path);
-    return *folder != NULL
-               ? NULL
-               : lab_error(ERROR_NOT_FOUND, "the lessons are not installed: there is no folder %s",
-                           "没有安装课程：找不到文件夹 %s", path);
+    return *folder != NULL ? NULL : lab_error(ERROR_NOT_FOUND, SAY_LESSONS_MISSING, path);
 }
 
 static int by_name(const void *left, const void *right)
@@ -233,13 +324,18 @@ static struct error *find_files(char path[PATH_MAX], char *names[LESSONS_MAX], s
 }
 
 /* The file "01-election.lesson" is the lesson "election", and number 1. */
+static struct bytes name_of(const char *file)
+{
+    const char *name = file + strspn(file, "0123456789");
+    name = name > file && *name == '-' ? name + 1 : file;
+    return bytes_of(name, strcspn(name, "."));
+}
+
 static bool is_called(const char *file, const char *name)
 {
-    char *end;
-    unsigned long number = strtoul(file, &end, 10), wanted = strtoul(name, NULL, 10);
-    if (*end == '-') end++;
-    size_t size = strcspn(end, ".");
-    return (wanted != 0 && wanted == number) || (strlen(name) == size && strncmp(end, name, size) == 0);
+    unsigned long wanted = strtoul(name, NULL, 10);
+    return (wanted != 0 && wanted == strtoul(file, NULL, 10)) ||
+           bytes_equal(name_of(file), bytes_from_string(name));
 }
 
 static struct error *open_file(const char *path, struct lesson **lesson)
@@ -247,7 +343,11 @@ static struct error *open_file(const char *path, struct lesson **lesson)
     struct buf text = {0};
     struct error *error = plain_text_read(path, &text);
     if (error == NULL) error = lesson_parse(buf_string(&text), lesson);
-    if (error != NULL) error = error_wrap(error, "lesson %s", path);
+    if (error == NULL)
+        (*lesson)->name = arena_string((*lesson)->arena,
+                                       name_of(strchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path));
+    else
+        error = lab_error_in(error, SAY_IN_LESSON, path);
     buf_deinit(&text);
     return error;
 }
@@ -262,17 +362,16 @@ struct error *lesson_open(const char *name, struct lesson **lesson)
         if (path == NULL && is_called(names[i], name)) path = mem_printf("%s/%s", folder, names[i]);
         free(names[i]);
     }
-    if (path == NULL)
-        return lab_error(ERROR_NOT_FOUND, "there is no lesson \"%s\": etcdtop lab --help lists them",
-                         "没有课程 \"%s\"：etcdtop lab --help 列出全部课程", name);
+    if (path == NULL) return lab_error(ERROR_NOT_FOUND, SAY_NO_LESSON, name);
     struct error *error = open_file(path, lesson);
     if (error == NULL) (*lesson)->number = strtoul(strrchr(path, '/') + 1, NULL, 10);
     free(path);
     return error;
 }
 
-void lesson_list(enum lab_language language, struct buf *out)
+void lesson_list(struct buf *out)
 {
+    struct buf homework = {0};
     char folder[PATH_MAX], *names[LESSONS_MAX];
     size_t count;
     struct error *missing = find_files(folder, names, &count);
@@ -280,16 +379,18 @@ void lesson_list(enum lab_language language, struct buf *out)
     error_free(missing);
     for (size_t i = 0; i < count; i++) {
         struct lesson *lesson = NULL;
-        char *path = mem_printf("%s/%s", folder, names[i]), *end;
-        unsigned long number = strtoul(names[i], &end, 10);
-        if (*end == '-') end++;
+        char *path = mem_printf("%s/%s", folder, names[i]);
+        struct bytes name = name_of(names[i]);
         struct error *error = open_file(path, &lesson);
-        const char *title = error != NULL ? error->text : lesson_say(&lesson->title, language);
-        buf_printf(out, "  %2lu  %-14.*s %s\n", number, (int)strcspn(end, "."), end,
-                   title == NULL ? "" : title);
+        buf_printf(error == NULL && lesson->is_homework ? &homework : out, "  %2lu  %-14.*s %s\n",
+                   strtoul(names[i], NULL, 10), (int)name.size, (const char *)name.data,
+                   error != NULL ? error->text : lesson_say(&lesson->title));
         error_free(error);
         lesson_free(lesson);
         free(path);
         free(names[i]);
     }
+    if (homework.size > 0) lab_say(out, SAY_HEADING_HOMEWORK);
+    buf_append_bytes(out, buf_bytes(&homework));
+    buf_deinit(&homework);
 }

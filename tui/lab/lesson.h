@@ -4,47 +4,62 @@
  * comment. `text.zh:` is a text in another language. The file begins with the lesson's title, and each
  * `page:` begins a page:
  *
- *     title: Leader election            title.zh: in Chinese
+ *     title: Leader election
  *     do: seed 4                        commands (command.h) before the first page, any number of them
  *
  *     page:
- *     do: run 200ms                     commands that run at once when the page is opened
- *     play: leader                      then time runs until this condition (condition.h) holds
- *     text: Three members ...           the text of the page
- *     ask: Which of them ...?           a question; Enter shows the answer
- *     answer: S2, because ...
- *     task: Cut the network so ...      a task for the class
+ *     play: leader                      time runs until this condition (condition.h) holds
+ *     must: not down                    what the text relies on
+ *     text: {leader} leads ...
+ *     task: Cut the network so ...
  *     check: not majority               the condition that fulfils it
  *     show: cut S1,S2 S3                a solution, shown by the key w and used to test the lesson
- *     done: Right: ...                  the text after the task is fulfilled
  *
- *     must: not committed x=1           must hold after do and play; otherwise the lesson reports an error
- *
- * A page has a question or a task, or neither. In texts, {leader} stands for the leader, S1 to S7. */
+ * The table in lesson.c has all keys, and doc/laboratory.md explains them. */
 #ifndef TUI_LAB_LESSON_H
 #define TUI_LAB_LESSON_H
 
 #include "base/arena.h"
-#include "tui/lab/words.h"
+#include "tui/lab/frame/frame.h"
+#include "tui/lab/words/words.h"
 
-enum { LESSON_PAGES_MAX = 64, LESSON_COMMANDS_MAX = 16 };
+enum { LESSON_PAGES_MAX = 64, LESSON_LINES_MAX = 32, LESSON_PHRASES_MAX = 4 };
 
-struct lesson_commands {
-    const char *lines[LESSON_COMMANDS_MAX];
+/* One text in all languages. */
+struct lab_phrase {
+    const char *text[LAB_LANGUAGES];
+};
+
+struct lesson_phrases {
+    struct lab_phrase items[LESSON_PHRASES_MAX];
     size_t count;
 };
 
+/* Commands, or conditions of which all must hold. */
+struct lesson_lines {
+    const char *lines[LESSON_LINES_MAX];
+    size_t count;
+};
+
+enum lesson_picture { LESSON_SAME_PICTURE, LESSON_DETAILED, LESSON_PLAIN, LESSON_HEARTBEATS };
+
 struct lesson_page {
     struct lab_phrase text, ask, answer, task, done;
-    struct lesson_commands start, show;
-    const char *play, *check, *must; /* conditions; NULL: none */
+    struct lesson_phrases hints, choices;
+    size_t right;   /* the right choice, from 1 */
+    size_t picture; /* enum lesson_picture */
+    struct lesson_lines start, show;
+    const char *play, *check, *lost; /* conditions; NULL: none */
+    struct lesson_lines must, then, limits;
 };
 
 struct lesson {
     struct arena *arena;
     unsigned long number; /* number among the installed lessons; 0: another file */
+    const char *name;     /* of its file, without number and ending */
     struct lab_phrase title;
-    struct lesson_commands start;
+    size_t format, picture, is_homework;
+    struct lesson_lines start, must;
     struct lesson_page pages[LESSON_PAGES_MAX];
     size_t page_count;
 };
@@ -52,14 +67,16 @@ struct lesson {
 /* Errors contain the line number. */
 struct error *lesson_parse(const char *text, struct lesson **lesson) __attribute__((warn_unused_result));
 void lesson_free(struct lesson *lesson); /* Accepts NULL. */
-/* Returns the text in this language, or in English if it is missing; NULL if both are. */
-const char *lesson_say(const struct lab_phrase *phrase, enum lab_language language);
+/* Returns the first of the conditions that does not hold; NULL: all do. */
+const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame);
+/* Returns the text in the spoken language, or in English if it is missing; NULL if both are. */
+const char *lesson_say(const struct lab_phrase *phrase);
 
 /* ---- those that are installed ---- */
 
 /* Opens a lesson by its name or number ("election", "1"), or by the path of a file. */
 struct error *lesson_open(const char *name, struct lesson **lesson) __attribute__((warn_unused_result));
-/* Writes "1 election Leader election" for each lesson. */
-void lesson_list(enum lab_language language, struct buf *out);
+/* Writes "1 election Leader election" for each lesson, and then for each piece of homework. */
+void lesson_list(struct buf *out);
 
 #endif

@@ -1,8 +1,8 @@
 #include "tui/lab/lesson_check.h"
 
-#include "tui/lab/command.h"
 #include "tui/lab/controller.h"
-#include "tui/lab/words.h"
+#include "tui/lab/session/command.h"
+#include "tui/lab/words/words.h"
 
 #include <stdio.h>
 
@@ -15,9 +15,7 @@ static struct error *look(struct controller *controller, struct canvas *canvas, 
         canvas_row_text(canvas, y, out);
         buf_append_byte(out, '\n');
     }
-    return controller_is_text_cut(controller)
-               ? lab_error(ERROR_INVALID, "the text has no room on 80x24", "80x24 的屏幕放不下这段文字")
-               : NULL;
+    return controller_is_text_cut(controller) ? lab_error(ERROR_INVALID, SAY_NO_ROOM) : NULL;
 }
 
 static struct error *said(const struct controller *controller)
@@ -26,36 +24,71 @@ static struct error *said(const struct controller *controller)
     return mistake == NULL ? NULL : error_new(ERROR_INVALID, "%s", mistake);
 }
 
-/* Does what the page waits for. */
-static struct error *go_on(struct controller *controller, bool is_new)
+static struct error *press(struct controller *controller, uint32_t key)
 {
-    if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK) {
-        if (is_new && controller_has_task(controller))
-            return lab_error(ERROR_INVALID, "the task is done before anybody has done anything",
-                             "还没有人动手，任务就已经完成了");
-        controller_handle(controller, &(const struct input){.key = INPUT_ENTER});
-        return said(controller);
+    controller_handle(controller, &(const struct input){.key = key});
+    return said(controller);
+}
+
+static struct error *check_premises(struct controller *controller)
+{
+    if (controller_lesson(controller) != CONTROLLER_ASTRAY) return NULL;
+    const struct lesson_page *page = controller_page_open(controller);
+    const char *unmet = controller_unmet(controller);
+    if (unmet != NULL)
+        return unmet == page->check ? lab_error(ERROR_INVALID, SAY_SHOW_FAILS)
+                                    : lab_error(ERROR_OTHER, SAY_PREMISE_FAILS, unmet);
+    struct buf text = {0};
+    controller_page_text(controller, &text);
+    struct error *error =
+        error_new(ERROR_INVALID, "%.*s", (int)strcspn(buf_string(&text), "\n"), buf_string(&text));
+    buf_deinit(&text);
+    return error;
+}
+
+static struct error *solve(struct controller *controller, struct canvas *canvas)
+{
+    const struct lesson_page *page = controller_page_open(controller);
+    struct lab_picture picture;
+    for (size_t i = 0; i < page->hints.count; i++) {
+        TRY(press(controller, 'i'));
+        TRY(look(controller, canvas, NULL));
     }
-    controller_handle(controller, &(const struct input){.key = 'w'});
-    while (controller_lesson(controller) == CONTROLLER_PLAYS_SCENE && controller_mistake(controller) == NULL)
-        controller_handle(controller, &(const struct input){.key = INPUT_ENTER});
-    TRY(said(controller));
-    if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK) return NULL;
-    return lab_error(ERROR_INVALID, "what it shows does not do the task", "它演示的做法没有完成任务");
+    TRY(press(controller, 'w'));
+    while (controller_lesson(controller) == CONTROLLER_PLAYS_SCENE) TRY(press(controller, INPUT_ENTER));
+    TRY(check_premises(controller));
+    if (controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK)
+        return lab_error(ERROR_INVALID, SAY_SHOW_FAILS);
+    controller_picture(controller, &picture);
+    const char *unmet = lesson_unmet(&page->then, picture.frame);
+    return unmet == NULL ? NULL : lab_error(ERROR_OTHER, SAY_PREMISE_FAILS, unmet);
+}
+
+/* Does what the page waits for. `is_new`: its text was not shown before. */
+static struct error *go_on(struct controller *controller, struct canvas *canvas, bool is_new)
+{
+    const struct lesson_page *page = controller_page_open(controller);
+    enum controller_lesson state = controller_lesson(controller);
+    if (state == CONTROLLER_WAITS_FOR_TASK) return solve(controller, canvas);
+    if (state == CONTROLLER_PLAYS_SCENE || !is_new) return press(controller, INPUT_ENTER);
+    if (page->check != NULL) return lab_error(ERROR_INVALID, SAY_DONE_AT_ONCE);
+    return press(controller,
+                 controller_offers_choices(controller) ? '0' + (uint32_t)page->right : INPUT_ENTER);
 }
 
 static struct error *play(struct controller *controller, struct canvas *canvas, struct buf *out)
 {
     size_t page = 0;
     for (int step = 0; controller_lesson(controller) != CONTROLLER_LESSON_OVER; step++) {
-        bool is_new = controller_page(controller) != page;
-        page = controller_page(controller);
-        struct error *error = look(controller, canvas, out);
-        if (error == NULL) error = go_on(controller, is_new);
-        if (error == NULL && step == STEPS_MAX)
-            error = lab_error(ERROR_LIMIT, "it does not end", "它不会结束");
+        size_t open = controller_page(controller);
+        bool is_new = open != page;
+        if (controller_lesson(controller) != CONTROLLER_PLAYS_SCENE) page = open;
+        struct error *error = check_premises(controller);
+        if (error == NULL) error = look(controller, canvas, out);
+        if (error == NULL) error = go_on(controller, canvas, is_new);
+        if (error == NULL && step == STEPS_MAX) error = lab_error(ERROR_LIMIT, SAY_ENDLESS);
         /* The error may be on the page that was just opened. */
-        if (error != NULL) return error_wrap(error, "page %zu", controller_page(controller));
+        if (error != NULL) return lab_error_in(error, SAY_AT_PAGE, LAB_NUMBER(controller_page(controller)));
     }
     return NULL;
 }
@@ -66,13 +99,15 @@ struct error *lesson_check(struct session *session, const char *name, struct buf
     struct error *error = NULL;
     char line[LAB_LINE_MAX];
     snprintf(line, sizeof(line), "lesson %s", name);
-    for (int language = 0; language < LAB_LANGUAGES && error == NULL; language++) {
-        struct controller *controller =
-            controller_new(session, (enum lab_language)language, glyphs_get(false));
+    enum lab_language spoken = lab_spoken();
+    for (unsigned i = 0; i < LAB_LANGUAGES && error == NULL; i++) {
+        lab_speak((spoken + i) % LAB_LANGUAGES);
+        struct controller *controller = controller_new(session, glyphs_get(false));
         error = controller_do(controller, line);
         if (error == NULL) error = play(controller, &canvas, out);
         controller_free(controller);
     }
+    lab_speak(spoken);
     canvas_deinit(&canvas);
     return error;
 }

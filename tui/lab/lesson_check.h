@@ -5,7 +5,7 @@
 #ifndef TUI_LAB_LESSON_CHECK_H
 #define TUI_LAB_LESSON_CHECK_H
 
-#include "tui/lab/session.h"
+#include "tui/lab/session/session.h"
 
 /* An error names the page and the problem. `out` (may be NULL) receives every frame as text. */
 struct error *lesson_check(struct session *session, const char *name, struct buf *out)

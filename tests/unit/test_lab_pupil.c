@@ -1,0 +1,265 @@
+/* A pupil who presses any key sees no text whose premise is false, and can still finish the lesson.
+ *
+ *     test_lab_pupil [SEED [PLAYS]]      PLAYS of each lesson
+ */
+#include "base/duration.h"
+#include "base/rng.h"
+#include "tests/unit/lab_fixture.h"
+#include "tui/lab/controller.h"
+#include "tui/lab/session/command.h"
+
+#include <glob.h>
+#include <locale.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LESSONS SOURCE_FOLDER "/tui/lab/lessons/"
+
+enum { STEPS_MAX = 300, MISCHIEF_MAX = 12 };
+
+static uint64_t first_seed = 1, plays = 1;
+
+struct pupil {
+    const char *lesson;
+    uint64_t seed;
+    struct session *session;
+    struct controller *controller;
+    struct buf text;
+    unsigned detours, keys;
+};
+
+static void sit_down(struct pupil *pupil, const char *lesson)
+{
+    char line[LAB_LINE_MAX];
+    pupil->lesson = lesson;
+    pupil->session = BEGIN("seed 1");
+    pupil->controller = controller_new(pupil->session, glyphs_get(false));
+    snprintf(line, sizeof(line), "lesson %s", lesson);
+    must(controller_do(pupil->controller, line));
+}
+
+static void leave(struct pupil *pupil)
+{
+    controller_free(pupil->controller);
+    session_free(pupil->session);
+    buf_deinit(&pupil->text);
+}
+
+static bool sees(struct pupil *pupil, const char *words)
+{
+    buf_clear(&pupil->text);
+    controller_page_text(pupil->controller, &pupil->text);
+    return strstr(buf_string(&pupil->text), words) != NULL;
+}
+
+/* A phrase is recognised by its longest piece without a name. */
+static bool sees_phrase(struct pupil *pupil, const char *text)
+{
+    char longest[LAB_LINE_MAX] = "";
+    for (const char *at = text; *at != 0; at += strspn(at, "{}")) {
+        size_t size = strcspn(at, "{}");
+        if (size > strlen(longest)) snprintf(longest, sizeof(longest), "%.*s", (int)size, at);
+        at += size;
+    }
+    return sees(pupil, longest);
+}
+
+static void check_premises(struct pupil *pupil, const struct lab_phrase *phrase,
+                           const struct lesson_lines *premises)
+{
+    const char *text = phrase->text[LAB_ENGLISH];
+    if (text == NULL || !sees_phrase(pupil, text)) return;
+    const struct lesson_lines *all[] = {premises, &controller_lesson_open(pupil->controller)->must};
+    for (size_t k = 0; k < 2; k++)
+        for (size_t i = 0; i < all[k]->count; i++)
+            if (!holds(pupil->session, all[k]->lines[i]))
+                fail_msg("%s, seed %llu: \"%s\" is shown, but not %s", pupil->lesson,
+                         (unsigned long long)pupil->seed, text, all[k]->lines[i]);
+    assert_true(strstr(text, "{leader}") == NULL || holds(pupil->session, "leader"));
+}
+
+static void press(struct pupil *pupil, uint32_t key)
+{
+    controller_handle(pupil->controller, &(const struct input){.key = key});
+    pupil->keys++;
+    const struct lesson_page *page = controller_page_open(pupil->controller);
+    if (page == NULL) return;
+    check_premises(pupil, &page->text, &page->must);
+    check_premises(pupil, &page->ask, &page->must);
+    check_premises(pupil, &page->answer, &page->must);
+    check_premises(pupil, &page->done, &page->then);
+    check_premises(pupil, &page->done, &(const struct lesson_lines){.lines = {page->check}, .count = 1});
+    if (sees(pupil, "a mistake in the lesson"))
+        fail_msg("%s, seed %llu: %s", pupil->lesson, (unsigned long long)pupil->seed,
+                 buf_string(&pupil->text));
+}
+
+static void type(struct pupil *pupil, const char *keys)
+{
+    for (; *keys != 0; keys++) press(pupil, *keys == '>' ? INPUT_RIGHT : (uint32_t)*keys);
+}
+
+/* Any key of the table, or a digit. Lists and prompts are left at once, except that of the rules. A search with all
+ * rules on changes nothing, and takes long. */
+static void do_mischief(struct pupil *pupil, struct rng *rng)
+{
+    const struct lab_command *command = lab_command_at(rng_below(rng, lab_command_count()));
+    uint32_t key = command->keys[0];
+    if (key == 0) key = rng_chance(rng, 1, 2) ? INPUT_RIGHT : '1' + (uint32_t)rng_below(rng, 5);
+    if (key == 'q' || (key == 'F' && (plays == 1 || !holds(pupil->session, "off")))) return;
+    press(pupil, key);
+    if (key == 'X') press(pupil, '1' + (uint32_t)rng_below(rng, LAB_RULES));
+    if (key == '?' || key == 'L' || key == 'u' || key == 'S') press(pupil, INPUT_ESCAPE);
+    for (uint64_t i = rng_below(rng, 4); i > 0; i--) {
+        controller_advance(pupil->controller, (int64_t)rng_below(rng, 3 * SECOND));
+        press(pupil, INPUT_NONE);
+    }
+}
+
+/* Does what the screen asks for. */
+static void obey(struct pupil *pupil)
+{
+    enum controller_lesson state = controller_lesson(pupil->controller);
+    pupil->detours += state == CONTROLLER_ASTRAY;
+    press(pupil, controller_offers_choices(pupil->controller) ? '1'
+                 : state == CONTROLLER_WAITS_FOR_TASK         ? 'w'
+                                                              : INPUT_ENTER);
+}
+
+static void play(struct pupil *pupil)
+{
+    struct rng rng;
+    rng_init(&rng, pupil->seed);
+    uint64_t pages = controller_lesson_open(pupil->controller)->page_count;
+    for (int step = 0, mischiefs = 0; controller_lesson(pupil->controller) != CONTROLLER_LESSON_OVER;
+         step++) {
+        if (step == STEPS_MAX)
+            fail_msg("%s, seed %llu: it does not end", pupil->lesson, (unsigned long long)pupil->seed);
+        if (mischiefs < (int)pages && rng_chance(&rng, 1, 3)) {
+            mischiefs++;
+            for (uint64_t i = 1 + rng_below(&rng, MISCHIEF_MAX);
+                 i > 0 && controller_page_open(pupil->controller) != NULL; i--)
+                do_mischief(pupil, &rng);
+        } else {
+            obey(pupil);
+        }
+    }
+}
+
+static void a_random_pupil_is_told_nothing_false_and_finishes(void **state)
+{
+    (void)state;
+    glob_t lessons;
+    unsigned detours = 0, keys = 0;
+    assert_int_equal(glob(LESSONS "*.lesson", 0, NULL, &lessons), 0);
+    for (size_t number = 0; number < lessons.gl_pathc; number++)
+        for (uint64_t i = 0; i < plays; i++) {
+            struct pupil pupil = {.seed = first_seed + i * lessons.gl_pathc + number};
+            sit_down(&pupil, lessons.gl_pathv[number]);
+            play(&pupil);
+            detours += pupil.detours;
+            keys += pupil.keys;
+            leave(&pupil);
+        }
+    print_message("%zu lessons, %llu times each: %u keys, %u times led back\n", lessons.gl_pathc,
+                  (unsigned long long)plays, keys, detours);
+    assert_true(detours >= 5);
+    globfree(&lessons);
+}
+
+/* For each task: the keys that its text names, with > for the right arrow. The last is repeated until it is done. */
+static const struct {
+    const char *lesson, *tasks[4];
+} by_hand[] = {
+    {LESSONS "01-election.lesson", {">", "5k", "5r>", "1c2c3c"}},
+    {LESSONS "02-split-vote.lesson", {"n", "3l>"}},
+    {LESSONS "03-replication.lesson", {"1p>", ">", "2p>"}},
+    {LESSONS "04-commit.lesson", {"2c1p>", "1cp>", "h>"}},
+    {LESSONS "05-survival.lesson", {"1cp>k", "3t>>>>2t>"}},
+    {LESSONS "06-old-terms.lesson", {">"}},
+    {LESSONS "07-partition.lesson", {"1c:put x=7 S1\n>", ":put x=8 leader\n>", "h>"}},
+    {LESSONS "08-pre-vote.lesson", {"h>", "h>"}},
+    {LESSONS "09-reads.lesson", {"3G>", "1g>", "3gn"}},
+    {LESSONS "10-membership.lesson", {"am", "4on", "3Rn", ":joint S1,S4,S5\n>"}},
+    {LESSONS "11-break-a-rule.lesson", {"1t3t>", ":find up-to-date\n"}},
+};
+
+static void who_does_as_the_text_says_never_goes_astray(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof(by_hand) / sizeof(by_hand[0]); i++) {
+        struct pupil pupil = {.seed = 0};
+        const char *const *task = by_hand[i].tasks;
+        sit_down(&pupil, by_hand[i].lesson);
+        for (enum controller_lesson now;
+             (now = controller_lesson(pupil.controller)) != CONTROLLER_LESSON_OVER; obey(&pupil)) {
+            if (now == CONTROLLER_WAITS_FOR_TASK) {
+                type(&pupil, *task);
+                for (int k = 0; k < 60 && controller_lesson(pupil.controller) == now; k++)
+                    type(&pupil, *task + strlen(*task) - 1);
+                task++;
+            }
+            bool is_right =
+                now == CONTROLLER_WAITS_FOR_TASK
+                    ? sees_phrase(&pupil, controller_page_open(pupil.controller)->done.text[LAB_ENGLISH])
+                    : !sees(&pupil, "Enter leads back");
+            if (!is_right)
+                fail_msg("%s, page %zu: %s", pupil.lesson, controller_page(pupil.controller),
+                         buf_string(&pupil.text));
+        }
+        leave(&pupil);
+    }
+}
+
+static void who_steps_too_far_is_told_so_and_led_back(void **state)
+{
+    (void)state;
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "06-old-terms.lesson");
+    type(&pupil, "1\n\n3\n");
+    assert_true(sees(&pupil, "Step until S3 has entry 2"));
+    type(&pupil, ":run 1s\n");
+    assert_true(sees(&pupil, "can no longer be solved") && sees(&pupil, "S1 leads term 4; S5 is down"));
+    type(&pupil, "\n");
+    /* As the page says. */
+    for (int i = 0; i < 20 && !sees(&pupil, "(c) Three of five"); i++) press(&pupil, INPUT_RIGHT);
+    type(&pupil, "\n1\n\n");
+    assert_true(sees(&pupil, "(d) S5 leads") && holds(pupil.session, "leader S5"));
+    type(&pupil, "5k");
+    assert_true(sees(&pupil, "This page needs that S5 leads") && sees(&pupil, "You did: crash S5."));
+    type(&pupil, "\n\n");
+    assert_true(sees(&pupil, "(d) S5 leads"));
+    leave(&pupil);
+}
+
+static void hints_come_one_by_one_and_a_prediction_before_the_answer(void **state)
+{
+    (void)state;
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "27-forgotten-vote.lesson");
+    type(&pupil, "\n\n\n");
+    assert_false(sees(&pupil, "vote twice"));
+    type(&pupil, "2");
+    assert_true(sees(&pupil, "That is not so") && sees(&pupil, "vote twice"));
+    type(&pupil, "\ni");
+    assert_true(sees(&pupil, "Hint 1 of 2") && !sees(&pupil, "must not get the entry"));
+    type(&pupil, "i");
+    assert_true(sees(&pupil, "must not get the entry"));
+    type(&pupil, "X1");
+    assert_true(sees(&pupil, "beyond the limits"));
+    leave(&pupil);
+}
+
+int main(int count, char **arguments)
+{
+    if (setlocale(LC_CTYPE, "C.UTF-8") == NULL) return 77;
+    if (count > 1) first_seed = strtoull(arguments[1], NULL, 10);
+    if (count > 2) plays = strtoull(arguments[2], NULL, 10);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(who_does_as_the_text_says_never_goes_astray),
+        cmocka_unit_test(who_steps_too_far_is_told_so_and_led_back),
+        cmocka_unit_test(hints_come_one_by_one_and_a_prediction_before_the_answer),
+        cmocka_unit_test(a_random_pupil_is_told_nothing_false_and_finishes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

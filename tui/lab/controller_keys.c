@@ -1,0 +1,158 @@
+/* Turns keys and clicks into commands. */
+#include "base/memory.h"
+#include "tui/app/view.h"
+#include "tui/lab/controller_internal.h"
+#include "tui/lab/frame/narration.h"
+
+#include <stdlib.h>
+
+static void open_prompt(struct controller *controller, const char *initial)
+{
+    prompt_start(&controller->prompt, ":", bytes_from_string(initial));
+    controller->prompt.complete = lab_command_complete;
+    controller->prompt.history = &controller->history;
+    controller->prompt.history_at = controller->history.count;
+    controller->has_prompt = true;
+}
+
+static void type(struct controller *controller, const char *typed)
+{
+    const struct lab_message *message = controller_explained(controller);
+    bool folds = controller->is_plain && !controller->shows_heartbeats;
+    struct buf line = {0};
+    for (; *typed != 0; typed++) {
+        if (typed[0] == '%' && typed[1] == 'm')
+            buf_printf(&line, "S%d", controller->member + 1);
+        else if (typed[0] == '%' && typed[1] == 'p')
+            buf_append_string(&line, LAB_NUMBER(message == NULL ? 0 : message->number));
+        else if (typed[0] == '%' && typed[1] == 's')
+            buf_append_string(&line, folds ? "next" : "step");
+        else if (typed[0] == '%' && typed[1] == 'b')
+            buf_append_string(&line, folds ? "previous" : "back");
+        else
+            buf_append_byte(&line, (uint8_t)*typed);
+        typed += *typed == '%';
+    }
+    if (line.size > 0 && line.data[line.size - 1] == ' ')
+        open_prompt(controller, buf_string(&line));
+    else
+        error_free(controller_do(controller, buf_string(&line)));
+    buf_deinit(&line);
+}
+
+static void handle_prompt(struct controller *controller, uint32_t key)
+{
+    enum prompt_outcome outcome = prompt_key(&controller->prompt, key);
+    if (outcome != PROMPT_DONE && outcome != PROMPT_LEFT) return;
+    controller->has_prompt = false;
+    const char *line = buf_string(&controller->prompt.text);
+    if (outcome == PROMPT_LEFT || line[strspn(line, " ")] == 0) return;
+    prompt_history_add(&controller->history, line);
+    error_free(controller_do(controller, line));
+}
+
+/* A key that closes a list may choose from it. */
+static void choose_from_list(struct controller *controller, uint32_t key)
+{
+    struct buf line = {0};
+    if (controller->cover == COVER_LESSONS && key >= '1' && key <= '9')
+        buf_printf(&line, "lesson %c", (char)key);
+    if (controller->cover == COVER_RULES && key == 'F') buf_append_string(&line, "find");
+    if (controller->cover == COVER_RULES && key >= '1' && key < '1' + LAB_RULES) {
+        bool is_off = (session_frame(controller->session)->rules_off >> (key - '1') & 1) != 0;
+        buf_printf(&line, "rule %s %s", lab_rule_name(key - '1'), is_off ? "on" : "off");
+    }
+    if (line.size > 0) type(controller, buf_string(&line));
+    buf_deinit(&line);
+}
+
+static void handle_help(struct controller *controller, uint32_t key)
+{
+    struct view *help = controller->help;
+    long page = view_pager.page(help);
+    switch (key) {
+    case INPUT_UP:
+    case INPUT_WHEEL_UP:
+        view_pager.move(help, -1);
+        break;
+    case INPUT_DOWN:
+    case INPUT_WHEEL_DOWN:
+        view_pager.move(help, 1);
+        break;
+    case INPUT_PAGE_UP:
+        view_pager.move(help, -page);
+        break;
+    case INPUT_PAGE_DOWN:
+    case ' ':
+        view_pager.move(help, page);
+        break;
+    default:
+        view_free(help);
+        controller->help = NULL;
+        if (key == ':') open_prompt(controller, "");
+        choose_from_list(controller, key);
+        break;
+    }
+}
+
+static void handle_click(struct controller *controller, const struct input *input)
+{
+    const struct lab_places *places = &controller->places;
+
+    if (input->y == places->bottom) {
+        for (size_t i = 0; i < controller->button_count; i++) {
+            const struct button *button = &controller->buttons[i];
+            if (input->x >= button->x && input->x < button->x + button->width)
+                type(controller, button->command->typed);
+        }
+    } else if (input->y == places->time_line && input->x >= places->width) {
+        type(controller, "branch");
+    } else if (input->y == places->time_line) {
+        uint64_t end = session_journal(controller->session)->end;
+        char *line =
+            mem_printf("to %llu", (unsigned long long)(end * (uint64_t)input->x / (uint64_t)places->width));
+        error_free(controller_do(controller, line));
+        free(line);
+    } else {
+        for (size_t i = 0; i < places->count; i++) {
+            const struct lab_place *place = &places->items[i];
+            if (input->y < place->y || input->y >= place->y + place->height || input->x < place->x ||
+                input->x >= place->x + place->width)
+                continue;
+            if (place->member == LAB_NOBODY)
+                controller->message = place->message;
+            else
+                controller->member = place->member;
+        }
+    }
+}
+
+void controller_handle(struct controller *controller, const struct input *input)
+{
+    uint32_t key = input->key;
+    if (controller->has_prompt) {
+        handle_prompt(controller, key);
+        return;
+    }
+    if (controller->help != NULL) {
+        handle_help(controller, key);
+        return;
+    }
+    controller->said[0] = 0;
+    if (key == INPUT_CLICK) {
+        handle_click(controller, input);
+    } else if (key == ':') {
+        open_prompt(controller, "");
+    } else if (key == INPUT_WHEEL_DOWN || key == INPUT_WHEEL_UP) {
+        type(controller, key == INPUT_WHEEL_DOWN ? "%s" : "%b");
+    } else if (key >= '1' && key <= '9' && controller_offers_choices(controller)) {
+        controller_choose(controller, key - '0');
+    } else if (key >= '1' && key <= '0' + LAB_MEMBERS_MAX) {
+        char line[] = "select S1";
+        line[sizeof(line) - 2] = (char)key;
+        type(controller, line);
+    } else {
+        const struct lab_command *command = lab_command_of_key(key);
+        if (command != NULL) type(controller, command->typed);
+    }
+}

@@ -1,0 +1,147 @@
+#include "tui/lab/frame/arguments.h"
+
+#include "base/duration.h"
+#include "base/text.h"
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/narration.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define TIME_MAX (60000 * MILLISECOND)
+
+void lab_words_split(const char *line, struct lab_words *words)
+{
+    words->count = 0;
+    line += strspn(line, " ");
+    line += strcspn(line, " ");
+    line += strspn(line, " ");
+    size_t size = strlen(line);
+    while (size > 0 && line[size - 1] == ' ') size--;
+    snprintf(words->rest, sizeof(words->rest), "%.*s", (int)size, line);
+    snprintf(words->memory, sizeof(words->memory), "%s", line);
+    char *rest = words->memory;
+    while (words->count < LAB_WORDS_MAX && *(rest += strspn(rest, " ")) != 0) {
+        words->items[words->count++] = rest;
+        rest += strcspn(rest, " ");
+        if (*rest == ' ') *rest++ = 0;
+    }
+}
+
+const char *lab_word(const struct lab_words *words, size_t position)
+{
+    return position < words->count ? words->items[position] : "";
+}
+
+struct error *lab_parse_member(const struct lab_frame *frame, const char *name, size_t *member)
+{
+    int found = condition_member(name, frame);
+    if (found == LAB_NOBODY)
+        return lab_error(ERROR_INVALID, SAY_NO_MEMBER, name, lab_name((int)frame->members - 1));
+    *member = (size_t)found;
+    return NULL;
+}
+
+static struct error *parse_group(const struct lab_frame *frame, const char *names, bool *group)
+{
+    char copy[LAB_LINE_MAX], *rest = copy, *name;
+    snprintf(copy, sizeof(copy), "%s", names);
+    while ((name = strsep(&rest, ",")) != NULL) {
+        size_t member;
+        TRY(lab_parse_member(frame, name, &member));
+        group[member] = true;
+    }
+    return NULL;
+}
+
+struct error *lab_parse_groups(const struct lab_frame *frame, const struct lab_words *words, size_t position,
+                               bool *one, bool *other)
+{
+    if (words->count <= position) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBERS);
+    memset(one, 0, LAB_MEMBERS_MAX * sizeof(*one));
+    memset(other, 0, LAB_MEMBERS_MAX * sizeof(*other));
+    TRY(parse_group(frame, lab_word(words, position), one));
+    if (words->count > position + 1) return parse_group(frame, lab_word(words, position + 1), other);
+    for (size_t i = 0; i < LAB_MEMBERS_MAX; i++) other[i] = !one[i];
+    return NULL;
+}
+
+struct error *lab_parse_rule(const char *name, enum lab_rule *rule)
+{
+    for (*rule = 0; *rule < LAB_RULES; (*rule)++)
+        if (strcmp(name, lab_rule_name(*rule)) == 0) return NULL;
+    return lab_error(ERROR_INVALID, SAY_NO_RULE, name);
+}
+
+struct error *lab_parse_choice(const char *text, const char *const *choices, size_t *choice)
+{
+    for (*choice = 0; choices[*choice] != NULL; (*choice)++)
+        if (strcmp(text, choices[*choice]) == 0) return NULL;
+    struct buf all = {0};
+    for (size_t i = 0; choices[i] != NULL; i++) buf_printf(&all, "%s%s", i > 0 ? ", " : "", choices[i]);
+    struct error *error = lab_error(ERROR_INVALID, SAY_NONE_OF, text, buf_string(&all));
+    buf_deinit(&all);
+    return error;
+}
+
+struct error *lab_parse_message(const struct lab_frame *frame, const char *name, uint64_t *number)
+{
+    int from = 0, to = 0, end = 0;
+    bool any = strcmp(name, "next") == 0;
+    if (!any && text_parse_uint64(name, 10, number, NULL)) return NULL;
+    bool is_pair = sscanf(name, "S%d>S%d%n", &from, &to, &end) == 2 && name[end] == 0;
+    if (!any && !is_pair) return lab_error(ERROR_INVALID, SAY_NO_MESSAGE, name);
+    for (size_t i = 0; i < lab_messages_shown(frame); i++) {
+        const struct lab_message *message = &frame->messages[i];
+        if (!any && (message->from != from - 1 || message->to != to - 1)) continue;
+        *number = message->number;
+        return NULL;
+    }
+    return lab_error(ERROR_NOT_FOUND, SAY_NO_SUCH_MESSAGE);
+}
+
+struct error *lab_parse_number(const char *text, uint64_t otherwise, uint64_t *number)
+{
+    *number = otherwise;
+    if (*text == 0 || text_parse_uint64(text, 10, number, NULL)) return NULL;
+    return lab_error(ERROR_INVALID, SAY_NO_NUMBER, text);
+}
+
+struct error *lab_parse_time(const char *text, int64_t otherwise, int64_t *time)
+{
+    *time = otherwise;
+    if (*text == 0 || (text_parse_go_duration(text, time, NULL) && *time >= 0 && *time <= TIME_MAX))
+        return NULL;
+    return lab_error(ERROR_INVALID, SAY_NO_TIME, text);
+}
+
+struct error *lab_parse_switch(const char *text, bool now, bool *on)
+{
+    *on = *text == 0 ? !now : strcmp(text, "on") == 0;
+    if (*text == 0 || *on || strcmp(text, "off") == 0) return NULL;
+    return lab_error(ERROR_INVALID, SAY_NO_SWITCH, text);
+}
+
+struct error *lab_parse_put(struct lab_words *words, struct lab_request *request)
+{
+    char *value = words->count > 0 ? strchr(words->items[0], '=') : NULL;
+    const char *member = lab_word(words, value == NULL ? 0 : 1);
+    *request = (struct lab_request){.key = "x", .member = *member == 0 ? "leader" : member};
+    if (value == NULL) return NULL;
+    *value = 0;
+    request->key = words->items[0];
+    request->value = value + 1;
+    return *request->key != 0 ? NULL : lab_error(ERROR_INVALID, SAY_EMPTY_KEY);
+}
+
+struct error *lab_parse_get(struct lab_words *words, struct lab_request *request)
+{
+    const char *how = lab_word(words, 2);
+    *request = (struct lab_request){
+        .key = words->count > 0 ? words->items[0] : "x",
+        .member = words->count > 1 ? words->items[1] : "leader",
+        .serializable = *how != 0,
+    };
+    if (*how == 0 || strcmp(how, "serializable") == 0) return NULL;
+    return lab_error(ERROR_INVALID, SAY_NO_WAY_TO_READ, how);
+}

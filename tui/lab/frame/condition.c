@@ -1,0 +1,740 @@
+#include "tui/lab/frame/condition.h"
+
+#include "base/duration.h"
+#include "base/text.h"
+#include "tui/lab/frame/narration.h"
+#include "tui/screen/candidates.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { CONDITION_MAX = 400 };
+
+/* ---- members ---- */
+
+static bool is_awake(const struct lab_member *member)
+{
+    return member->life == LAB_UP;
+}
+
+static bool hear_each_other(const struct lab_frame *frame, size_t a, size_t b)
+{
+    return a == b || (!frame->cut[a][b] && !frame->cut[b][a]);
+}
+
+static size_t count_voters(const struct lab_frame *frame)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < frame->members; i++) count += frame->member[i].is_voter;
+    return count;
+}
+
+static bool has_majority_around(const struct lab_frame *frame, size_t center)
+{
+    size_t near = 0;
+    for (size_t i = 0; i < frame->members; i++)
+        near += is_awake(&frame->member[i]) && frame->member[i].is_voter && hear_each_other(frame, center, i);
+    return near > count_voters(frame) / 2;
+}
+
+static int find_leader(const struct lab_frame *frame, bool needs_majority)
+{
+    int leader = LAB_NOBODY;
+    for (size_t i = 0; i < frame->members; i++) {
+        const struct lab_member *member = &frame->member[i];
+        if (!is_awake(member) || member->role != RAFT_LEADER) continue;
+        if (needs_majority && !has_majority_around(frame, i)) continue;
+        if (leader == LAB_NOBODY || member->term > frame->member[leader].term) leader = (int)i;
+    }
+    return leader;
+}
+
+int condition_leader(const struct lab_frame *frame)
+{
+    return find_leader(frame, true);
+}
+
+int condition_newest_leader(const struct lab_frame *frame)
+{
+    return find_leader(frame, false);
+}
+
+static int numbered_member(const char *name)
+{
+    if (*name == 'S' || *name == 's') name++;
+    return name[0] < '1' || name[0] > '0' + LAB_MEMBERS_MAX || name[1] != 0 ? LAB_NOBODY : name[0] - '1';
+}
+
+int condition_member(const char *name, const struct lab_frame *frame)
+{
+    int leader = condition_newest_leader(frame);
+    if (strcmp(name, "leader") == 0) return leader;
+    bool down = strcmp(name, "down") == 0, follower = strcmp(name, "follower") == 0;
+    for (size_t i = 0; i < frame->members && (down || follower); i++) {
+        const struct lab_member *member = &frame->member[i];
+        if (down ? member->life == LAB_DOWN : is_awake(member) && (int)i != leader) return (int)i;
+    }
+    int member = numbered_member(name);
+    return member < (int)frame->members ? member : LAB_NOBODY;
+}
+
+/* Whether the text may name a member, even if there is none by that name now. */
+static bool is_member_name(const char *name)
+{
+    return strcmp(name, "leader") == 0 || strcmp(name, "follower") == 0 || strcmp(name, "down") == 0 ||
+           numbered_member(name) != LAB_NOBODY;
+}
+
+/* ---- the conditions ---- */
+
+/* The arguments of a condition. */
+struct question {
+    const struct lab_frame *frame;
+    int member, other; /* LAB_NOBODY: not given */
+    bool any_follower; /* "follower" was given instead of a member */
+    const char *text;
+};
+
+/* For conditions with an optional member. */
+static bool concerns(const struct question *question, size_t member)
+{
+    if (question->any_follower) return (int)member != condition_newest_leader(question->frame);
+    return question->member == LAB_NOBODY || question->member == (int)member;
+}
+
+/* "x=" matches every value of x. */
+static bool is_text(const char *text, const char *wanted)
+{
+    size_t size = strlen(wanted);
+    return size > 0 && wanted[size - 1] == '=' ? strncmp(text, wanted, size) == 0 : strcmp(text, wanted) == 0;
+}
+
+static bool leads(const struct question *question)
+{
+    int leader = condition_leader(question->frame);
+    return leader != LAB_NOBODY && (question->member == LAB_NOBODY || question->member == leader);
+}
+
+static bool has_majority(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->members; i++)
+        if (is_awake(&question->frame->member[i]) && has_majority_around(question->frame, i)) return true;
+    return false;
+}
+
+static bool are_same(const struct question *question)
+{
+    const struct lab_frame *frame = question->frame;
+    int leader = condition_leader(frame);
+    if (leader == LAB_NOBODY) return false;
+    for (size_t i = 0; i < frame->members; i++) {
+        const struct lab_member *member = &frame->member[i];
+        if (!is_awake(member) || !hear_each_other(frame, i, (size_t)leader)) continue;
+        if (member->leader != leader || member->last != frame->member[leader].last ||
+            member->applied != member->last || member->key_count != frame->member[leader].key_count)
+            return false;
+    }
+    return true;
+}
+
+static bool is_settled(const struct question *question)
+{
+    return question->frame->message_count == 0 && are_same(question);
+}
+
+static bool believes_to_lead(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->members; i++) {
+        const struct lab_member *member = &question->frame->member[i];
+        if (concerns(question, i) && is_awake(member) && member->role == RAFT_LEADER) return true;
+    }
+    return false;
+}
+
+static bool is_candidate(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->members; i++) {
+        const struct lab_member *member = &question->frame->member[i];
+        if (!concerns(question, i)) continue;
+        if (is_awake(member) && member->role == RAFT_CANDIDATE) return true;
+    }
+    return false;
+}
+
+static bool follows(const struct question *question)
+{
+    return question->frame->member[question->member].leader == question->other;
+}
+
+static bool is_up(const struct question *question)
+{
+    return is_awake(&question->frame->member[question->member]);
+}
+
+static bool is_down(const struct question *question)
+{
+    if (question->member != LAB_NOBODY) return question->frame->member[question->member].life == LAB_DOWN;
+    for (size_t i = 0; i < question->frame->members; i++)
+        if (question->frame->member[i].life == LAB_DOWN) return true;
+    return false;
+}
+
+static bool is_frozen(const struct question *question)
+{
+    return question->frame->member[question->member].life == LAB_FROZEN;
+}
+
+static bool is_cut(const struct question *question)
+{
+    const struct lab_frame *frame = question->frame;
+    for (size_t i = 0; i < frame->members; i++)
+        for (size_t k = 0; k < frame->members; k++) {
+            if (!concerns(question, i)) continue;
+            if (question->other != LAB_NOBODY && question->other != (int)k) continue;
+            if (frame->cut[i][k] || frame->cut[k][i]) return true;
+        }
+    return false;
+}
+
+static bool is_alone(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->members; i++)
+        if ((int)i != question->member && hear_each_other(question->frame, (size_t)question->member, i))
+            return false;
+    return true;
+}
+
+/* "x=1" matches the put of a client. */
+static bool has_applied(const struct question *question)
+{
+    const struct lab_member *member = &question->frame->member[question->member];
+    for (size_t i = 0; i < LAB_KEYS_MAX; i++) {
+        char pair[2 * LAB_TEXT];
+        if (member->keys[i].key[0] == 0) break;
+        snprintf(pair, sizeof(pair), "%s=%s", member->keys[i].key, member->keys[i].value);
+        if (is_text(pair, question->text)) return true;
+    }
+    return false;
+}
+
+static bool has_logged(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->members; i++) {
+        const struct lab_member *member = &question->frame->member[i];
+        if (!concerns(question, i)) continue;
+        for (size_t k = 0; k < LAB_ENTRIES_MAX; k++)
+            if (member->entries[k].term != 0 && is_text(member->entries[k].text, question->text)) return true;
+    }
+    return false;
+}
+
+static bool is_committed(const struct question *question)
+{
+    const struct lab_frame *frame = question->frame;
+    for (size_t i = 0; i < frame->members; i++)
+        for (size_t k = 0; k < LAB_ENTRIES_MAX; k++) {
+            const struct lab_entry *entry = &frame->member[i].entries[k];
+            if (entry->term == 0 || frame->first_entry + k > frame->member[i].commit) continue;
+            if (is_text(entry->text, question->text)) return true;
+        }
+    return false;
+}
+
+static bool is_answered(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->note_count; i++) {
+        const struct lab_note *note = &question->frame->notes[i];
+        if (note->kind == LAB_NOTE_ANSWER)
+            return concerns(question, (size_t)note->member) && strstr(note->text, question->text) != NULL;
+    }
+    return false;
+}
+
+static bool waits(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->call_count; i++) {
+        const struct lab_call *call = &question->frame->calls[i];
+        if (call->state == LAB_CALL_WAITS && concerns(question, (size_t)call->member)) return true;
+    }
+    return false;
+}
+
+static bool has_told(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->call_count; i++) {
+        const struct lab_call *call = &question->frame->calls[i];
+        if (call->state == LAB_CALL_OK && strncmp(call->asked, "put ", 4) == 0 &&
+            is_text(call->asked + 4, question->text))
+            return true;
+    }
+    return false;
+}
+
+/* "2 3" is entry 2 of term 3. */
+static bool has_entry(const struct question *question)
+{
+    char *rest;
+    const struct lab_frame *frame = question->frame;
+    uint64_t index = strtoull(question->text, &rest, 10), term = strtoull(rest, NULL, 10);
+    if (index < frame->first_entry || index - frame->first_entry >= LAB_ENTRIES_MAX) return false;
+    uint64_t own = frame->member[question->member].entries[index - frame->first_entry].term;
+    return own != 0 && (term == 0 || own == term);
+}
+
+static bool is_sending(const struct question *question)
+{
+    for (size_t i = 0; i < lab_messages_shown(question->frame); i++) {
+        const struct lab_message *message = &question->frame->messages[i];
+        if (message->is_routine || !concerns(question, (size_t)message->from)) continue;
+        if (question->other == LAB_NOBODY || question->other == message->to) return true;
+    }
+    return false;
+}
+
+static bool is_broken(const struct question *question)
+{
+    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
+        if (question->frame->violations[i].is_broken &&
+            (*question->text == 0 || strcmp(question->text, lab_property_name(i)) == 0))
+            return true;
+    return false;
+}
+
+static bool is_off(const struct question *question)
+{
+    for (enum lab_rule i = 0; i < LAB_RULES; i++)
+        if ((question->frame->rules_off >> i & 1) != 0 &&
+            (*question->text == 0 || strcmp(question->text, lab_rule_name(i)) == 0))
+            return true;
+    return false;
+}
+
+static bool is_joint(const struct question *question)
+{
+    return question->frame->is_joint;
+}
+
+static bool is_fenced(const struct question *question)
+{
+    return question->frame->member[question->member].is_fenced;
+}
+
+static bool has_begun(const struct question *question)
+{
+    return question->frame->tally.has_begun;
+}
+
+static bool has_uncommitted(const struct question *question)
+{
+    for (size_t i = 0; i < question->frame->members; i++)
+        if (concerns(question, i) && question->frame->member[i].last > question->frame->member[i].commit)
+            return true;
+    return false;
+}
+
+/* The candidates of one term share all votes, and none of them has a majority. */
+static bool is_split(const struct question *question)
+{
+    const struct lab_frame *frame = question->frame;
+    uint64_t term = 0;
+    size_t candidates = 0, votes = 0, most = 0;
+    for (size_t i = 0; i < frame->members; i++)
+        if (frame->member[i].term > term) term = frame->member[i].term;
+    for (size_t i = 0; i < frame->members; i++) {
+        size_t own = 0;
+        for (size_t k = 0; k < frame->members; k++)
+            own += frame->member[k].term == term && frame->member[k].vote == (int)i;
+        candidates += own > 0;
+        votes += own;
+        if (own > most) most = own;
+    }
+    return candidates > 1 && votes == count_voters(frame) && most <= count_voters(frame) / 2;
+}
+
+static bool has_term(const struct question *question)
+{
+    uint64_t wanted = strtoull(question->text, NULL, 10);
+    for (size_t i = 0; i < question->frame->members; i++)
+        if (question->frame->member[i].term >= wanted) return true;
+    return false;
+}
+
+static bool has_voters(const struct question *question)
+{
+    int leader = condition_leader(question->frame);
+    return leader != LAB_NOBODY && count_voters(question->frame) == strtoull(question->text, NULL, 10);
+}
+
+static bool is_learning(const struct question *question)
+{
+    return question->frame->member[question->member].is_learner;
+}
+
+static bool is_removed(const struct question *question)
+{
+    return question->frame->member[question->member].life == LAB_REMOVED;
+}
+
+static bool is_sending_snapshot(const struct question *question)
+{
+    for (size_t i = 0; i < lab_messages_shown(question->frame); i++)
+        if (question->frame->messages[i].type == RAFT_SNAP) return true;
+    return false;
+}
+
+static bool has_pre_vote(const struct question *question)
+{
+    return question->frame->pre_vote;
+}
+
+static bool has_check_quorum(const struct question *question)
+{
+    return question->frame->check_quorum;
+}
+
+/* ---- quantities, which are compared with a number ---- */
+
+static uint64_t members(const struct question *question)
+{
+    return question->frame->members;
+}
+
+static uint64_t term_of(const struct question *question)
+{
+    uint64_t term = 0;
+    for (size_t i = 0; i < question->frame->members; i++)
+        if (concerns(question, i) && question->frame->member[i].term > term)
+            term = question->frame->member[i].term;
+    return term;
+}
+
+static uint64_t commit_of(const struct question *question)
+{
+    return question->member == LAB_NOBODY ? question->frame->committed
+                                          : question->frame->member[question->member].commit;
+}
+
+static uint64_t actions(const struct question *question)
+{
+    const struct lab_tally *tally = &question->frame->tally;
+    uint64_t count = 0;
+    for (size_t i = 0; i < tally->kinds; i++) {
+        size_t size = strlen(tally->used[i].command);
+        bool is_named = *question->text == 0;
+        for (const char *name = question->text; *name != 0 && !is_named; name += strspn(name, ", ")) {
+            is_named = strcspn(name, ", ") == size && strncmp(name, tally->used[i].command, size) == 0;
+            name += strcspn(name, ", ");
+        }
+        if (is_named) count += tally->used[i].count;
+    }
+    return count;
+}
+
+static uint64_t other_actions(const struct question *question)
+{
+    return actions(&(const struct question){.frame = question->frame, .text = ""}) - actions(question);
+}
+
+static uint64_t seconds(const struct question *question)
+{
+    return (uint64_t)((question->frame->now - question->frame->tally.since) / SECOND);
+}
+
+/* ---- the table ---- */
+
+#define CONDITION(name, arguments, test, text)                                                               \
+    {                                                                                                        \
+        name, arguments, test, NULL, SAY_IF_##text, SAY_IF_NOT_##text, SAY_ABOUT_##text                      \
+    }
+#define QUANTITY(name, arguments, measure, text)                                                             \
+    {                                                                                                        \
+        name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_NOTHING, SAY_ABOUT_##text                   \
+    }
+
+/* In `arguments`, M and O are a member and another one, T is the rest as text, P a property and R a rule. Lower
+ * case: optional. */
+static const struct condition {
+    const char *name, *arguments;
+    bool (*test)(const struct question *question);
+    uint64_t (*measure)(const struct question *question);
+    enum lab_text is, is_not, help;
+} conditions[] = {
+    CONDITION("leader", "m", leads, LEADER),
+    CONDITION("leading", "m", believes_to_lead, LEADING),
+    CONDITION("majority", "", has_majority, MAJORITY),
+    CONDITION("same", "", are_same, SAME),
+    CONDITION("settled", "", is_settled, SETTLED),
+    CONDITION("candidate", "m", is_candidate, CANDIDATE),
+    CONDITION("split", "", is_split, SPLIT),
+    CONDITION("follows", "MO", follows, FOLLOWS),
+    CONDITION("up", "M", is_up, UP),
+    CONDITION("down", "m", is_down, DOWN),
+    CONDITION("frozen", "M", is_frozen, FROZEN),
+    CONDITION("fenced", "M", is_fenced, FENCED),
+    CONDITION("removed", "M", is_removed, REMOVED),
+    CONDITION("learner", "M", is_learning, LEARNER),
+    CONDITION("voters", "T", has_voters, VOTERS),
+    CONDITION("joint", "", is_joint, JOINT),
+    CONDITION("cut", "mo", is_cut, CUT),
+    CONDITION("alone", "M", is_alone, ALONE),
+    CONDITION("sending", "mo", is_sending, SENDING),
+    CONDITION("logged", "mT", has_logged, LOGGED),
+    CONDITION("entry", "MT", has_entry, ENTRY),
+    CONDITION("committed", "T", is_committed, COMMITTED),
+    CONDITION("applied", "MT", has_applied, APPLIED),
+    CONDITION("uncommitted", "m", has_uncommitted, UNCOMMITTED),
+    CONDITION("waits", "m", waits, WAITS),
+    CONDITION("answered", "mT", is_answered, ANSWERED),
+    CONDITION("told", "T", has_told, TOLD),
+    CONDITION("term", "T", has_term, TERM),
+    CONDITION("snapshot", "", is_sending_snapshot, SNAPSHOT),
+    CONDITION("pre-vote", "", has_pre_vote, PRE_VOTE),
+    CONDITION("check-quorum", "", has_check_quorum, CHECK_QUORUM),
+    CONDITION("off", "r", is_off, OFF),
+    CONDITION("broken", "p", is_broken, BROKEN),
+    CONDITION("begun", "", has_begun, BEGUN),
+    QUANTITY("members", "", members, MEMBERS),
+    QUANTITY("term-of", "m", term_of, TERM_OF),
+    QUANTITY("commit-of", "m", commit_of, COMMIT_OF),
+    QUANTITY("actions", "t", actions, ACTIONS),
+    QUANTITY("actions-except", "T", other_actions, OTHER_ACTIONS),
+    QUANTITY("seconds", "", seconds, SECONDS),
+};
+
+enum { CONDITIONS = sizeof(conditions) / sizeof(conditions[0]) };
+
+static const struct comparison {
+    const char *sign;
+    bool if_less, if_equal, if_more;
+    enum lab_text text;
+} comparisons[] = {{"<", true, false, false, SAY_LESS},
+                   {"<=", true, true, false, SAY_AT_MOST},
+                   {"=", false, true, false, SAY_EXACTLY},
+                   {">=", false, true, true, SAY_AT_LEAST},
+                   {">", false, false, true, SAY_MORE}};
+
+void condition_offer(struct candidates *candidates)
+{
+    for (size_t i = 0; i < CONDITIONS; i++) candidates_offer(candidates, conditions[i].name);
+    candidates_offer(candidates, "count");
+}
+
+void condition_help(struct buf *out)
+{
+    static const char *const names[] = {
+        ['m'] = " [MEMBER]", ['o'] = " [MEMBER]", ['M'] = " MEMBER", ['O'] = " MEMBER",
+        ['t'] = " [TEXT]",   ['T'] = " TEXT",     ['r'] = " [RULE]", ['p'] = " [PROPERTY]"};
+    struct buf form = {0};
+    for (size_t i = 0; i < CONDITIONS; i++) {
+        buf_clear(&form);
+        buf_append_string(&form, conditions[i].name);
+        for (const char *argument = conditions[i].arguments; *argument != 0; argument++)
+            buf_append_string(&form, names[(unsigned char)*argument]);
+        if (conditions[i].measure != NULL) buf_append_string(&form, " >= N");
+        buf_printf(out, "  %-25s %s\n", buf_string(&form), lab_text(conditions[i].help));
+    }
+    buf_printf(out, "  %-25s %s\n", "count CONDITION >= N", lab_text(SAY_ABOUT_COUNT));
+    buf_deinit(&form);
+}
+
+/* ---- reading them ---- */
+
+/* A condition between `and` and `or`. Its strings are part of the text that was read. */
+struct part {
+    const struct condition *condition;
+    bool is_negated, counts;
+    const struct comparison *comparison; /* NULL: none */
+    uint64_t number;
+    struct question question;
+    const char *member, *other; /* as they were written; NULL: not given */
+    bool is_about_nobody;       /* it names a member that there is not at present */
+};
+
+static char *next_word(char **rest)
+{
+    char *word = *rest + strspn(*rest, " ");
+    *rest = word + strcspn(word, " ");
+    if (**rest == ' ') *(*rest)++ = 0;
+    *rest += strspn(*rest, " ");
+    return word;
+}
+
+static bool begins_with_member(const char *text)
+{
+    char word[16];
+    snprintf(word, sizeof(word), "%.*s", (int)strcspn(text, " "), text);
+    return is_member_name(word);
+}
+
+/* Takes "<= 3" off the end. */
+static struct error *read_comparison(struct part *part, char *rest, const char *name)
+{
+    char *sign = rest + strlen(rest);
+    while (sign > rest && strchr("<=>", sign[-1]) == NULL) sign--;
+    const char *number = sign + strspn(sign, " ");
+    size_t size = 0;
+    for (; sign > rest && strchr("<=>", sign[-1]) != NULL; sign--) size++;
+    for (size_t i = 0; i < sizeof(comparisons) / sizeof(comparisons[0]); i++)
+        if (strlen(comparisons[i].sign) == size && strncmp(comparisons[i].sign, sign, size) == 0)
+            part->comparison = &comparisons[i];
+    if (part->comparison == NULL || !text_parse_uint64(number, 10, &part->number, NULL))
+        return lab_error(ERROR_INVALID, SAY_NEEDS_COMPARISON, name);
+    while (sign > rest && sign[-1] == ' ') sign--;
+    *sign = 0;
+    return NULL;
+}
+
+static struct error *read_text(struct part *part, char kind, const char *text)
+{
+    bool is_known = *text == 0 || kind == 't' || kind == 'T';
+    for (enum lab_rule i = 0; i < LAB_RULES; i++)
+        is_known = is_known || (kind == 'r' && strcmp(text, lab_rule_name(i)) == 0);
+    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
+        is_known = is_known || (kind == 'p' && strcmp(text, lab_property_name(i)) == 0);
+    part->question.text = text;
+    if (!is_known) return lab_error(ERROR_INVALID, kind == 'r' ? SAY_NO_RULE : SAY_NO_PROPERTY, text);
+    return kind == 'T' && *text == 0 ? lab_error(ERROR_INVALID, SAY_NEEDS_TEXT, part->condition->name) : NULL;
+}
+
+static struct error *read_arguments(struct part *part, char *rest)
+{
+    const struct condition *condition = part->condition;
+    struct question *question = &part->question;
+    for (const char *argument = condition->arguments + part->counts; *argument != 0; argument++) {
+        if (strchr("tTrp", *argument) != NULL) return read_text(part, *argument, rest);
+        /* An optional member before a text is present if the word is the name of a member. */
+        if (argument[0] == 'm' && argument[1] == 'T' && !begins_with_member(rest)) continue;
+        const char *word = next_word(&rest);
+        bool is_first = *argument == 'm' || *argument == 'M';
+        if (*word == 0 && islower((unsigned char)*argument)) return NULL;
+        if (!is_member_name(word)) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBER, condition->name, word);
+        int member = condition_member(word, question->frame);
+        part->is_about_nobody = part->is_about_nobody || member == LAB_NOBODY;
+        *(is_first ? &question->member : &question->other) = member;
+        *(is_first ? &part->member : &part->other) = word;
+        if (*argument == 'm') question->any_follower = strcmp(word, "follower") == 0;
+    }
+    return *rest == 0 ? NULL : lab_error(ERROR_INVALID, SAY_TAKES_NO, condition->name, rest);
+}
+
+static struct error *read_part(char *text, const struct lab_frame *frame, struct part *part)
+{
+    *part =
+        (struct part){.question = {.frame = frame, .member = LAB_NOBODY, .other = LAB_NOBODY, .text = ""}};
+    for (size_t size = strlen(text); size > 0 && text[size - 1] == ' '; size--) text[size - 1] = 0;
+    const char *name = next_word(&text);
+    part->is_negated = strcmp(name, "not") == 0;
+    if (part->is_negated) name = next_word(&text);
+    part->counts = strcmp(name, "count") == 0;
+    if (part->counts) name = next_word(&text);
+    for (size_t i = 0; i < CONDITIONS; i++)
+        if (strcmp(conditions[i].name, name) == 0) part->condition = &conditions[i];
+    const struct condition *condition = part->condition;
+    if (condition == NULL) return lab_error(ERROR_INVALID, SAY_NO_CONDITION, name);
+    if (part->counts && (condition->test == NULL || tolower((unsigned char)condition->arguments[0]) != 'm'))
+        return lab_error(ERROR_INVALID, SAY_CANNOT_COUNT, name);
+    if (part->counts || condition->measure != NULL)
+        TRY(read_comparison(part, text, part->counts ? "count" : name));
+    return read_arguments(part, text);
+}
+
+static bool part_holds(const struct part *part)
+{
+    struct question question = part->question;
+    if (part->is_about_nobody) return false;
+    if (part->comparison == NULL) return part->condition->test(&question) != part->is_negated;
+    uint64_t value = part->counts ? 0 : part->condition->measure(&question);
+    for (question.member = 0; part->counts && question.member < (int)question.frame->members;
+         question.member++)
+        value += part->condition->test(&question);
+    const struct comparison *comparison = part->comparison;
+    return (value < part->number    ? comparison->if_less
+            : value == part->number ? comparison->if_equal
+                                    : comparison->if_more) != part->is_negated;
+}
+
+static const char *said_member(const char *name, enum lab_text otherwise)
+{
+    if (name == NULL) return lab_text(otherwise);
+    if (numbered_member(name) != LAB_NOBODY) return lab_name(numbered_member(name));
+    return lab_text(name[0] == 'l' ? SAY_THE_LEADER : name[0] == 'f' ? SAY_A_FOLLOWER : SAY_THE_ONE_DOWN);
+}
+
+static void say_part(const struct part *part, struct buf *out)
+{
+    const struct condition *condition = part->condition;
+    bool is_about_any = condition->arguments[0] == 'm' && part->member == NULL;
+    bool is_denied = part->is_negated && part->comparison == NULL;
+    struct buf amount = {0};
+    if (part->comparison != NULL) {
+        if (part->is_negated) lab_say(&amount, SAY_NOT);
+        lab_say(&amount, part->comparison->text, LAB_NUMBER(part->number));
+    }
+    const char *who = said_member(part->member, is_denied ? SAY_NO_MEMBER_AT_ALL : SAY_A_MEMBER);
+    const char *text = part->question.text;
+    const struct lab_value values[] = {{"member", part->counts ? lab_text(SAY_IT) : who},
+                                       {"other", said_member(part->other, SAY_ANOTHER)},
+                                       {"text", *text != 0 ? text : lab_text(SAY_ANY)},
+                                       {"amount", buf_string(&amount)}};
+    if (part->counts) lab_say(out, SAY_FOR_SO_MANY, buf_string(&amount));
+    lab_fill(out, lab_text(is_denied && !is_about_any ? condition->is_not : condition->is), values,
+             sizeof(values) / sizeof(values[0]));
+    buf_deinit(&amount);
+}
+
+/* Ends the text at the word, and returns what follows it; NULL: it is not there. */
+static char *split_at(char *text, const char *word)
+{
+    char *next = strstr(text, word);
+    if (next == NULL) return NULL;
+    *next = 0;
+    return next + strlen(word);
+}
+
+/* Writes the parts to `out` (may be NULL): all of them, or those that do not hold. */
+static struct error *go_through(const char *text, const struct lab_frame *frame, bool *holds, struct buf *out,
+                                bool says_all)
+{
+    char copy[CONDITION_MAX];
+    if ((size_t)snprintf(copy, sizeof(copy), "%s", text) >= sizeof(copy))
+        return lab_error(ERROR_LIMIT, SAY_CONDITION_TOO_LONG, LAB_NUMBER(CONDITION_MAX - 1));
+    enum lab_text joiner = SAY_NOTHING;
+    *holds = false;
+    for (char *choice = copy, *choices; choice != NULL; choice = choices) {
+        bool all_hold = true;
+        choices = split_at(choice, " or ");
+        for (char *one = choice, *others; one != NULL; one = others) {
+            struct part part;
+            others = split_at(one, " and ");
+            TRY(read_part(one, frame, &part));
+            bool this_holds = part_holds(&part);
+            all_hold = all_hold && this_holds;
+            if (out == NULL || (this_holds && !says_all)) continue;
+            lab_say(out, joiner);
+            say_part(&part, out);
+            joiner = SAY_AND;
+        }
+        *holds = *holds || all_hold;
+        if (joiner != SAY_NOTHING) joiner = SAY_OR;
+    }
+    return NULL;
+}
+
+struct error *condition_test(const char *text, const struct lab_frame *frame, bool *holds)
+{
+    return go_through(text, frame, holds, NULL, false);
+}
+
+void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out)
+{
+    bool holds;
+    error_free(go_through(text, frame, &holds, out, false));
+}
+
+void condition_say(const char *text, const struct lab_frame *frame, struct buf *out)
+{
+    bool holds;
+    error_free(go_through(text, frame, &holds, out, true));
+}

@@ -1,0 +1,38 @@
+/* condition: conditions on a frame, written as text, for `until` and for the checks of lessons.
+ *
+ *     leader                     a leader exists that a majority can reach
+ *     not majority and down S2   `not` negates one condition; `and` binds more tightly than `or`
+ *     count logged x=1 >= 2      for how many members it holds; the other quantities are in the help
+ *
+ * The table in condition.c lists all of them. */
+#ifndef TUI_LAB_FRAME_CONDITION_H
+#define TUI_LAB_FRAME_CONDITION_H
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "tui/lab/frame/frame.h"
+
+/* Whether the condition `text` holds. Fails with the reason if the text is not a condition. */
+struct error *condition_test(const char *text, const struct lab_frame *frame, bool *holds)
+    __attribute__((warn_unused_result));
+
+/* Appends in words what is wanted, but not so, of a condition that does not hold. */
+void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out);
+/* Appends the whole condition in words. */
+void condition_say(const char *text, const struct lab_frame *frame, struct buf *out);
+
+/* The member with this name: S1 to S7 or 1 to 7; leader; follower or down for the first one. LAB_NOBODY:
+ * there is none at present. */
+int condition_member(const char *name, const struct lab_frame *frame);
+/* The leader that a majority can reach, with the highest term; LAB_NOBODY: there is none. */
+int condition_leader(const struct lab_frame *frame);
+/* Like condition_leader, but includes leaders that nobody can reach. */
+int condition_newest_leader(const struct lab_frame *frame);
+
+struct candidates;
+/* Offers the names of all conditions. */
+void condition_offer(struct candidates *candidates);
+/* Writes a line of help for each condition. */
+void condition_help(struct buf *out);
+
+#endif

@@ -1,0 +1,66 @@
+#include "tui/lab/frame/entry_text.h"
+
+#include "api/message.h"
+
+#include "raft_internal.pb-c.h"
+
+#include <stdio.h>
+
+static void text_of_conf_change(const struct raft_entry *entry, const uint64_t *ids, size_t count,
+                                char text[LAB_TEXT])
+{
+    struct raft_conf_change_v2 change = {0};
+    struct error *error = raft_conf_change_from_entry(&change, entry);
+    snprintf(text, LAB_TEXT, "%s", change.count > 0 ? "joint" : "leave");
+    if (error == NULL && entry->type == RAFT_ENTRY_CONF_CHANGE) {
+        static const char signs[] = {
+            [RAFT_CONF_CHANGE_ADD_NODE] = '+',
+            [RAFT_CONF_CHANGE_REMOVE_NODE] = '-',
+            [RAFT_CONF_CHANGE_UPDATE_NODE] = '~',
+            [RAFT_CONF_CHANGE_ADD_LEARNER_NODE] = '+',
+        };
+        const struct raft_conf_change_single *single = &change.changes[0];
+        /* A member that was added but not started has no number yet. It will get the next one. */
+        size_t place = 0;
+        while (place < count && ids[place] != single->node_id) place++;
+        snprintf(text, LAB_TEXT, "%cS%zu", signs[single->type], place + 1);
+    }
+    error_free(error);
+    raft_conf_change_v2_deinit(&change);
+}
+
+static void text_of_request(const Etcdserverpb__InternalRaftRequest *request, char text[LAB_TEXT])
+{
+    if (request->put != NULL)
+        snprintf(text, LAB_TEXT, "%.*s=%.*s", (int)request->put->key.len, (char *)request->put->key.data,
+                 (int)request->put->value.len, (char *)request->put->value.data);
+    else if (request->compaction != NULL)
+        snprintf(text, LAB_TEXT, "compact %lld", (long long)request->compaction->revision);
+    else if (request->cluster_member_attr_set != NULL)
+        snprintf(text, LAB_TEXT, "sys");
+    else if (request->cluster_version_set != NULL)
+        snprintf(text, LAB_TEXT, "sys");
+    else
+        snprintf(text, LAB_TEXT, "other");
+}
+
+void lab_entry_text(const struct raft_entry *entry, const uint64_t *ids, size_t count, char text[LAB_TEXT])
+{
+    if (entry->type != RAFT_ENTRY_NORMAL) {
+        text_of_conf_change(entry, ids, count, text);
+        return;
+    }
+    if (blob_bytes(entry->data).size == 0) {
+        snprintf(text, LAB_TEXT, "new");
+        return;
+    }
+    struct arena *arena = arena_new();
+    const Etcdserverpb__InternalRaftRequest *request =
+        (const void *)message_unpack(&etcdserverpb__internal_raft_request__descriptor,
+                                     blob_bytes(entry->data), arena, NULL);
+    if (request != NULL)
+        text_of_request(request, text);
+    else
+        snprintf(text, LAB_TEXT, "?");
+    arena_free(arena);
+}

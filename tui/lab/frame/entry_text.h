@@ -1,0 +1,10 @@
+/* entry_text: writes the content of a log entry in a few characters: "x=1", "+S4", "new". */
+#ifndef TUI_LAB_FRAME_ENTRY_TEXT_H
+#define TUI_LAB_FRAME_ENTRY_TEXT_H
+
+#include "tui/lab/frame/frame.h"
+
+/* `ids` are the raft ids of S1, S2, ... */
+void lab_entry_text(const struct raft_entry *entry, const uint64_t *ids, size_t count, char text[LAB_TEXT]);
+
+#endif

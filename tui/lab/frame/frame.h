@@ -1,0 +1,214 @@
+/* frame: the visible state of the laboratory's cluster at one moment.
+ *
+ * It is plain data without pointers. The process that runs the cluster fills it in (stage.h). The process
+ * with the terminal draws it (draw.h), evaluates conditions on it (condition.h) and explains its messages
+ * (narration.h). Indexes are counted as enum lab_log says. Members are S1 to S7 on the screen and 0 to 6 here. Times are nanoseconds of simulated time. */
+#ifndef TUI_LAB_FRAME_FRAME_H
+#define TUI_LAB_FRAME_FRAME_H
+
+#include "tui/lab/frame/outcome.h"
+
+enum {
+    LAB_MEMBERS_MAX = 7,
+    LAB_NOBODY = -1,
+    LAB_ENTRIES_MAX = 48, /* visible entries of each log, beginning with lab_frame.first_entry */
+    LAB_MESSAGES_MAX = 48,
+    LAB_KEYS_MAX = 6,
+    LAB_NOTES_MAX = 24,
+    LAB_CALLS_MAX = 3,
+    LAB_COMMANDS_MAX = 32, /* kinds of actions */
+    LAB_TEXT = 24,         /* length of a key, a value or an entry */
+    LAB_ANSWER = 96,
+};
+
+/* What the logs contain. */
+enum lab_log {
+    LAB_LOG_FULL,  /* all that a server writes: the founding members, their names, the cluster's version */
+    LAB_LOG_PLAIN, /* none of that: entry 1 is the first that a leader adds */
+    LAB_LOG_PAPER, /* as in the paper's figures: the founding is entry 1, of term 1 */
+};
+
+/* Figure 3 of the Raft paper, and what clients rely on. */
+enum lab_property {
+    LAB_ELECTION_SAFETY,
+    LAB_APPEND_ONLY,
+    LAB_LOG_MATCHING,
+    LAB_COMPLETENESS,
+    LAB_STATE_MACHINE,
+    LAB_LINEARIZABILITY,
+    LAB_PROPERTIES
+};
+
+struct lab_violation {
+    bool is_broken;
+    int member, other;
+    uint64_t term, index;
+    char key[LAB_TEXT];
+};
+
+enum lab_call_state {
+    LAB_CALL_WAITS,
+    LAB_CALL_OK,
+    LAB_CALL_VALUE, /* a get has read `value` */
+    LAB_CALL_NO_KEY,
+    LAB_CALL_TIMEOUT,
+    LAB_CALL_STOPPED, /* the member went down */
+    LAB_CALL_FAILED,
+};
+
+/* A request of a client. */
+struct lab_call {
+    int member;
+    enum lab_call_state state;
+    char asked[2 * LAB_TEXT], value[LAB_TEXT];
+};
+
+enum lab_life {
+    LAB_UP,
+    LAB_FROZEN, /* paused: messages to it wait */
+    LAB_DOWN,
+    LAB_REMOVED, /* permanently removed from the cluster */
+};
+
+struct lab_entry {
+    uint64_t term;       /* 0: the member does not have this entry */
+    char text[LAB_TEXT]; /* its content */
+};
+
+struct lab_key {
+    char key[LAB_TEXT], value[LAB_TEXT];
+};
+
+struct lab_member {
+    enum lab_life life;
+    bool is_fenced; /* down for good, because it does not share the past of the others */
+    /* in the newest applied configuration; neither: the member is not part of the cluster */
+    bool is_learner, is_voter;
+    enum raft_role role;
+    uint64_t term;
+    int vote, leader;                      /* a member, or LAB_NOBODY */
+    int transfer_to;                       /* the member that it transfers leadership to */
+    int64_t waits, has_waited;             /* until it starts an election or sends heartbeats */
+    enum raft_vote votes[LAB_MEMBERS_MAX]; /* of a candidate */
+    uint64_t first, last, last_term, commit, applied;
+    uint64_t stored; /* index of the last entry on its disk */
+    struct {
+        uint64_t match, next;
+    } progress[LAB_MEMBERS_MAX]; /* a leader's view of the other members */
+    struct lab_entry entries[LAB_ENTRIES_MAX];
+    struct lab_key keys[LAB_KEYS_MAX]; /* the first keys */
+    size_t key_count;                  /* number of all keys */
+};
+
+struct lab_message {
+    uint64_t number;
+    int from, to;
+    enum raft_message_type type;
+    bool reject;
+    bool is_routine; /* a heartbeat or an answer that was no news when it was sent */
+    uint64_t term, log_term, index, commit;
+    size_t entries;      /* number of entries after `index` */
+    char text[LAB_TEXT]; /* content of the last of them */
+    int64_t sent_at, arrives;
+    int row; /* on the screen, constant during the flight */
+    struct lab_outcome outcome;
+};
+
+enum lab_note_kind {
+    LAB_NOTE_NONE,
+    LAB_NOTE_DELIVERED, /* a message of `type` has reached `member`; only used for the last event */
+    LAB_NOTE_REFUSED,   /* the message was lost because the receiver was down */
+    LAB_NOTE_CANDIDATE, /* the member has started an election in `term` */
+    LAB_NOTE_PRE_CANDIDATE,
+    LAB_NOTE_LEADER,
+    LAB_NOTE_FOLLOWER, /* the member was a candidate */
+    LAB_NOTE_DEPOSED,  /* the member was the leader */
+    LAB_NOTE_VOTE,     /* the member has voted for `peer` */
+    LAB_NOTE_COMMIT,   /* `index` is the highest committed index in the cluster */
+    LAB_NOTE_CUT_LOG,  /* entries from `index` on were replaced */
+    LAB_NOTE_ANSWER,   /* a client of `member` received the answer `text` */
+    LAB_NOTE_ACTION,   /* the user entered `text` */
+    LAB_NOTE_SETTING,  /* the setting `text` applies to members that start from now on */
+    LAB_NOTE_TOLD,     /* a remark by the program that controls the run: `text` */
+    LAB_NOTE_FAILED,   /* the member's storage has failed: `text` */
+    LAB_NOTE_FENCED,
+    LAB_NOTE_REMOVED,  /* the member has learnt that it was removed */
+    LAB_NOTE_SNAPSHOT, /* the member sends a snapshot to `peer` */
+    LAB_NOTE_JOINT,    /* the member has entered a joint configuration */
+    LAB_NOTE_LEFT_JOINT,
+    LAB_NOTE_BROKEN, /* `property` is violated */
+};
+
+struct lab_note {
+    int64_t at;
+    uint64_t event;
+    enum lab_note_kind kind;
+    int member, peer;
+    uint64_t term, index;
+    enum raft_message_type type;
+    enum lab_property property;
+    struct lab_call call; /* of an answer, if it is known */
+    char text[LAB_ANSWER];
+};
+
+/* What was done since the command `begin`, or else since the start. */
+struct lab_tally {
+    bool has_begun;
+    int64_t since;
+    size_t kinds;
+    struct {
+        char command[LAB_TEXT];
+        unsigned count;
+    } used[LAB_COMMANDS_MAX];
+};
+
+struct lab_frame {
+    bool is_live; /* real processes, whose timers, messages and progress are unknown */
+    int64_t now;
+    uint64_t event, seed;
+    size_t members;
+    struct lab_member member[LAB_MEMBERS_MAX];
+    bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* from, to */
+    bool pre_vote, check_quorum;
+    bool holds_timers; /* elections begin only on command */
+    bool is_joint;
+    enum lab_log log;
+    unsigned rules_off; /* a bit for each enum lab_rule */
+    bool is_checked;    /* the properties are */
+    struct lab_violation violations[LAB_PROPERTIES];
+    struct lab_call calls[LAB_CALLS_MAX]; /* newest first */
+    size_t call_count;
+    struct lab_tally tally;
+    uint64_t first_entry;                          /* index of entries[0] for every member */
+    uint64_t committed;                            /* highest committed index of any member */
+    struct lab_message messages[LAB_MESSAGES_MAX]; /* sorted by arrival */
+    size_t message_count;                          /* number of all messages in flight */
+    struct lab_note notes[LAB_NOTES_MAX];          /* newest first */
+    size_t note_count;
+    uint64_t notes_in_all;
+    struct lab_note last_event;
+    uint64_t trace; /* digest of all events */
+};
+
+/* The number of messages in flight that the frame contains. */
+static inline size_t lab_messages_shown(const struct lab_frame *frame)
+{
+    return frame->message_count < LAB_MESSAGES_MAX ? frame->message_count : LAB_MESSAGES_MAX;
+}
+
+/* How long the member still waits before it starts an election; negative: no timer runs. */
+static inline int64_t lab_time_left(const struct lab_frame *frame, const struct lab_member *member)
+{
+    bool runs =
+        !frame->holds_timers && !member->is_learner && member->role != RAFT_LEADER && member->waits > 0;
+    return runs ? member->waits - member->has_waited : INT32_MIN;
+}
+
+static inline bool lab_is_safe(const struct lab_frame *frame)
+{
+    for (size_t i = 0; i < LAB_PROPERTIES; i++)
+        if (frame->violations[i].is_broken) return false;
+    return true;
+}
+
+#endif

@@ -1,0 +1,308 @@
+#include "tui/lab/frame/narration.h"
+
+#include <string.h>
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+const char *lab_role_name(const struct lab_member *member)
+{
+    static const enum lab_text lives[] = {
+        [LAB_FROZEN] = SAY_FROZEN, [LAB_DOWN] = SAY_DOWN, [LAB_REMOVED] = SAY_REMOVED};
+    static const enum lab_text roles[] = {[RAFT_FOLLOWER] = SAY_FOLLOWER,
+                                          [RAFT_CANDIDATE] = SAY_CANDIDATE,
+                                          [RAFT_LEADER] = SAY_LEADER,
+                                          [RAFT_PRE_CANDIDATE] = SAY_PRE_CANDIDATE};
+    if (member->life != LAB_UP) return lab_text(member->is_fenced ? SAY_FENCED : lives[member->life]);
+    return lab_text(member->is_learner && member->role == RAFT_FOLLOWER ? SAY_LEARNER : roles[member->role]);
+}
+
+/* ---- rules and properties ---- */
+
+static const struct {
+    const char *name;
+    enum lab_text text, missed; /* the rule, and what a message does without it */
+} rules[LAB_RULES] = {
+    [LAB_RULE_ONE_VOTE] = {"one-vote", SAY_RULE_ONE_VOTE, SAY_WITHOUT_ONE_VOTE},
+    [LAB_RULE_VOTE_ON_DISK] = {"vote-on-disk", SAY_RULE_VOTE_ON_DISK, SAY_NOTHING},
+    [LAB_RULE_UP_TO_DATE] = {"up-to-date", SAY_RULE_UP_TO_DATE, SAY_WITHOUT_UP_TO_DATE},
+    [LAB_RULE_PREVIOUS_ENTRY] = {"previous-entry", SAY_RULE_PREVIOUS_ENTRY, SAY_WITHOUT_PREVIOUS_ENTRY},
+    [LAB_RULE_OWN_TERM] = {"own-term", SAY_RULE_OWN_TERM, SAY_WITHOUT_OWN_TERM},
+    [LAB_RULE_MAJORITY] = {"majority", SAY_RULE_MAJORITY, SAY_WITHOUT_MAJORITY},
+    [LAB_RULE_CONFIRM_READ] = {"confirm-read", SAY_RULE_CONFIRM_READ, SAY_WITHOUT_CONFIRM_READ},
+    [LAB_RULE_ONE_CHANGE] = {"one-change", SAY_RULE_ONE_CHANGE, SAY_NOTHING},
+};
+
+static const struct {
+    const char *name;
+    enum lab_text title, label, text, broken;
+} properties[LAB_PROPERTIES] = {
+    [LAB_ELECTION_SAFETY] = {"election", SAY_ELECTION_SAFETY, SAY_ELECTION_SAFETY_SHORT,
+                             SAY_ELECTION_SAFETY_IS, SAY_TWO_LEADERS},
+    [LAB_APPEND_ONLY] = {"append-only", SAY_APPEND_ONLY, SAY_APPEND_ONLY_SHORT, SAY_APPEND_ONLY_IS,
+                         SAY_LEADER_OVERWRITES},
+    [LAB_LOG_MATCHING] = {"log-matching", SAY_LOG_MATCHING, SAY_LOG_MATCHING_SHORT, SAY_LOG_MATCHING_IS,
+                          SAY_LOGS_DIFFER},
+    [LAB_COMPLETENESS] = {"completeness", SAY_COMPLETENESS, SAY_COMPLETENESS_SHORT, SAY_COMPLETENESS_IS,
+                          SAY_LEADER_LACKS},
+    [LAB_STATE_MACHINE] = {"state-machine", SAY_STATE_MACHINE, SAY_STATE_MACHINE_SHORT, SAY_STATE_MACHINE_IS,
+                           SAY_APPLIED_OTHER},
+    [LAB_LINEARIZABILITY] = {"linearizability", SAY_LINEARIZABILITY, SAY_LINEARIZABILITY_SHORT,
+                             SAY_LINEARIZABILITY_IS, SAY_STALE_READ},
+};
+
+const char *lab_rule_name(enum lab_rule rule)
+{
+    return rules[rule].name;
+}
+
+const char *lab_rule_text(enum lab_rule rule)
+{
+    return lab_text(rules[rule].text);
+}
+
+const char *lab_property_name(enum lab_property property)
+{
+    return properties[property].name;
+}
+
+const char *lab_property_title(enum lab_property property)
+{
+    return lab_text(properties[property].title);
+}
+
+const char *lab_property_label(enum lab_property property)
+{
+    return lab_text(properties[property].label);
+}
+
+const char *lab_property_text(enum lab_property property)
+{
+    return lab_text(properties[property].text);
+}
+
+void lab_violation_text(const struct lab_frame *frame, enum lab_property property, struct buf *out)
+{
+    const struct lab_violation *violation = &frame->violations[property];
+    const struct lab_value values[] = {{"member", lab_name(violation->member)},
+                                       {"other", lab_name(violation->other)},
+                                       {"term", LAB_NUMBER(violation->term)},
+                                       {"index", LAB_NUMBER(violation->index)},
+                                       {"key", violation->key}};
+    lab_say(out, SAY_BROKEN, lab_property_title(property));
+    lab_fill(out, lab_text(properties[property].broken), values, COUNT(values));
+}
+
+/* ---- messages ---- */
+
+static const struct {
+    enum lab_text name, label, word; /* of an answer: those of a yes */
+    enum lab_text no_label, no_word;
+} kinds[RAFT_MESSAGE_TYPES] = {
+    [RAFT_PROP] = {SAY_PROPOSAL, SAY_LABEL_REQUEST, SAY_LABEL_REQUEST},
+    [RAFT_APP] = {SAY_APPEND, SAY_LABEL_APPEND, SAY_WORD_ENTRY},
+    [RAFT_APP_RESP] = {SAY_APPEND_REPLY, SAY_LABEL_HAS, SAY_LABEL_HAS, SAY_LABEL_HAS_NOT, SAY_LABEL_HAS_NOT},
+    [RAFT_VOTE] = {SAY_VOTE, SAY_LABEL_VOTE, SAY_WORD_VOTE},
+    [RAFT_VOTE_RESP] = {SAY_VOTE_REPLY, SAY_LABEL_YES, SAY_LABEL_YES, SAY_LABEL_NO, SAY_LABEL_NO},
+    [RAFT_SNAP] = {SAY_SNAPSHOT, SAY_LABEL_SNAPSHOT, SAY_WORD_SNAPSHOT},
+    [RAFT_HEARTBEAT] = {SAY_HEARTBEAT, SAY_LABEL_HEARTBEAT, SAY_WORD_HEARTBEAT},
+    [RAFT_HEARTBEAT_RESP] = {SAY_HEARTBEAT_REPLY, SAY_LABEL_ALIVE, SAY_LABEL_ALIVE},
+    [RAFT_TRANSFER_LEADER] = {SAY_TRANSFER, SAY_TRANSFER, SAY_LABEL_REQUEST},
+    [RAFT_TIMEOUT_NOW] = {SAY_TIMEOUT_NOW, SAY_TIMEOUT_NOW, SAY_WORD_TAKE_OVER},
+    [RAFT_READ_INDEX] = {SAY_READ_INDEX, SAY_READ_INDEX, SAY_WORD_READ},
+    [RAFT_READ_INDEX_RESP] = {SAY_READ_INDEX_REPLY, SAY_READ_INDEX_REPLY, SAY_WORD_READ_AT},
+    [RAFT_PRE_VOTE] = {SAY_PRE_VOTE, SAY_LABEL_PRE_VOTE, SAY_WORD_PRE_VOTE},
+    [RAFT_PRE_VOTE_RESP] = {SAY_PRE_VOTE_REPLY, SAY_LABEL_YES, SAY_LABEL_YES, SAY_LABEL_NO, SAY_LABEL_NO},
+};
+
+static void fill_message(struct buf *out, enum lab_text text, const struct lab_message *message)
+{
+    const struct lab_outcome *outcome = &message->outcome;
+    const struct lab_value values[] = {
+        {"from", lab_name(message->from)},
+        {"to", lab_name(message->to)},
+        {"term", LAB_NUMBER(message->term)},
+        {"index", LAB_NUMBER(message->index)},
+        {"logterm", LAB_NUMBER(message->log_term)},
+        {"commit", LAB_NUMBER(message->commit)},
+        {"first", LAB_NUMBER(message->index + 1)},
+        {"last", LAB_NUMBER(message->index + message->entries)},
+        {"text", message->text},
+        {"own", LAB_NUMBER(outcome->term)},
+        {"other", lab_name(outcome->other)},
+        {"entry", LAB_NUMBER(outcome->index)},
+        {"entryterm", LAB_NUMBER(outcome->index_term)},
+        {"count", LAB_NUMBER(outcome->count)},
+        {"voters", LAB_NUMBER(outcome->voters)},
+    };
+    lab_fill(out, lab_text(text), values, COUNT(values));
+}
+
+void lab_message_label(const struct lab_message *message, struct buf *out)
+{
+    enum lab_text text = message->reject ? kinds[message->type].no_label : kinds[message->type].label;
+    if (message->type == RAFT_APP && message->entries != 1)
+        text = message->entries == 0 ? SAY_LABEL_COMMIT : SAY_LABEL_APPEND_SEVERAL;
+    fill_message(out, text, message);
+}
+
+void lab_message_word(const struct lab_message *message, struct buf *out)
+{
+    enum lab_text text = message->reject ? kinds[message->type].no_word : kinds[message->type].word;
+    if (message->type == RAFT_APP && message->entries == 0) text = SAY_LABEL_COMMIT;
+    fill_message(out, text, message);
+}
+
+void lab_message_heading(const struct lab_message *message, const char *arrow, struct buf *out)
+{
+    buf_printf(out, "%s %s %s %s", lab_text(kinds[message->type].name), lab_name(message->from), arrow,
+               lab_name(message->to));
+    if (message->term != 0) fill_message(out, SAY_CARRIES_TERM, message);
+    if (message->type == RAFT_APP) fill_message(out, SAY_CARRIES_ENTRIES, message);
+    if (message->type == RAFT_VOTE || message->type == RAFT_PRE_VOTE)
+        fill_message(out, message->index == 0 ? SAY_CARRIES_EMPTY_LOG : SAY_CARRIES_LAST_ENTRY, message);
+}
+
+void lab_explain(const struct lab_message *message, struct buf *out)
+{
+    static const struct {
+        enum lab_text text;
+        const char *source;
+    } verdicts[LAB_VERDICTS] = {
+#define VERDICT(name, source) {SAY_WHY_##name, source},
+#include "tui/lab/frame/verdicts.def"
+#undef VERDICT
+    };
+    const struct lab_outcome *outcome = &message->outcome;
+    if (outcome->raises_term)
+        fill_message(out,
+                     outcome->was == RAFT_LEADER     ? SAY_STEPS_DOWN
+                     : outcome->was == RAFT_FOLLOWER ? SAY_TAKES_TERM
+                                                     : SAY_GIVES_UP,
+                     message);
+    /* The usual reason would not be true. */
+    for (unsigned rule = 0; rule < LAB_RULES; rule++) {
+        if ((outcome->rules_missed >> rule & 1) == 0) continue;
+        fill_message(out, rules[rule].missed, message);
+        return;
+    }
+    const char *source = verdicts[outcome->verdict].source;
+    fill_message(out, verdicts[outcome->verdict].text, message);
+    if (outcome->is_joint && outcome->voters > 0) lab_say(out, SAY_TWO_MAJORITIES);
+    if (source != NULL)
+        lab_say(out, strncmp(source, "§", strlen("§")) == 0 ? SAY_IN_PAPER : SAY_IN_THESIS, source);
+}
+
+/* ---- clients and events ---- */
+
+void lab_call_answer(const struct lab_call *call, struct buf *out)
+{
+    static const enum lab_text texts[] = {
+        [LAB_CALL_WAITS] = SAY_CALL_WAITS,     [LAB_CALL_OK] = SAY_CALL_OK,
+        [LAB_CALL_VALUE] = SAY_CALL_VALUE,     [LAB_CALL_NO_KEY] = SAY_CALL_NO_KEY,
+        [LAB_CALL_TIMEOUT] = SAY_CALL_TIMEOUT, [LAB_CALL_STOPPED] = SAY_CALL_STOPPED,
+        [LAB_CALL_FAILED] = SAY_CALL_FAILED};
+    lab_say(out, texts[call->state], call->value);
+}
+
+void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, struct buf *out)
+{
+    static const enum lab_text texts[] = {
+        [LAB_NOTE_NONE] = SAY_NOTE_NONE,
+        [LAB_NOTE_DELIVERED] = SAY_NOTE_DELIVERED,
+        [LAB_NOTE_REFUSED] = SAY_NOTE_REFUSED,
+        [LAB_NOTE_CANDIDATE] = SAY_NOTE_CANDIDATE,
+        [LAB_NOTE_PRE_CANDIDATE] = SAY_NOTE_PRE_CANDIDATE,
+        [LAB_NOTE_LEADER] = SAY_NOTE_LEADER,
+        [LAB_NOTE_FOLLOWER] = SAY_NOTE_FOLLOWER,
+        [LAB_NOTE_DEPOSED] = SAY_NOTE_DEPOSED,
+        [LAB_NOTE_VOTE] = SAY_NOTE_VOTE,
+        [LAB_NOTE_COMMIT] = SAY_NOTE_COMMIT,
+        [LAB_NOTE_CUT_LOG] = SAY_NOTE_CUT_LOG,
+        [LAB_NOTE_ANSWER] = SAY_NOTE_ANSWER,
+        [LAB_NOTE_ACTION] = SAY_NOTE_ACTION,
+        [LAB_NOTE_SETTING] = SAY_NOTE_SETTING,
+        [LAB_NOTE_TOLD] = SAY_NOTE_TOLD,
+        [LAB_NOTE_FAILED] = SAY_NOTE_FAILED,
+        [LAB_NOTE_FENCED] = SAY_NOTE_FENCED,
+        [LAB_NOTE_REMOVED] = SAY_NOTE_REMOVED,
+        [LAB_NOTE_SNAPSHOT] = SAY_NOTE_SNAPSHOT,
+        [LAB_NOTE_JOINT] = SAY_NOTE_JOINT,
+        [LAB_NOTE_LEFT_JOINT] = SAY_NOTE_LEFT_JOINT,
+    };
+    if (note->kind == LAB_NOTE_BROKEN) {
+        lab_violation_text(frame, note->property, out);
+        return;
+    }
+    struct buf answer = {0};
+    lab_call_answer(&note->call, &answer);
+    const struct lab_value values[] = {{"member", lab_name(note->member)},
+                                       {"peer", lab_name(note->peer)},
+                                       {"term", LAB_NUMBER(note->term)},
+                                       {"index", LAB_NUMBER(note->index)},
+                                       {"text", note->text},
+                                       {"asked", note->call.asked},
+                                       {"answer", buf_string(&answer)},
+                                       {"message", lab_text(kinds[note->type].name)}};
+    /* The server's own words are English. */
+    bool is_quoted = lab_spoken() == LAB_ENGLISH || note->call.state == LAB_CALL_WAITS ||
+                     note->call.state == LAB_CALL_FAILED;
+    lab_fill(out, lab_text(is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT), values, COUNT(values));
+    buf_deinit(&answer);
+}
+
+/* ---- the whole ---- */
+
+static bool are_linked(const struct lab_frame *frame, size_t a, size_t b)
+{
+    return a == b || (!frame->cut[a][b] && !frame->cut[b][a]);
+}
+
+/* The first member that this one reaches. */
+static size_t part_of(const struct lab_frame *frame, size_t member)
+{
+    size_t first = 0;
+    while (!are_linked(frame, first, member)) first++;
+    return first;
+}
+
+void lab_cuts(const struct lab_frame *frame, struct buf *out)
+{
+    struct buf links = {0};
+    bool has_parts = true;
+    for (size_t a = 0; a < frame->members; a++)
+        for (size_t b = a + 1; b < frame->members; b++) {
+            has_parts = has_parts && are_linked(frame, a, b) == (part_of(frame, a) == part_of(frame, b));
+            if (!are_linked(frame, a, b))
+                buf_printf(&links, "%sS%zu-S%zu", links.size > 0 ? " " : "", a + 1, b + 1);
+        }
+    if (!has_parts) buf_append_bytes(out, buf_bytes(&links));
+    for (size_t part = 0; part < frame->members && has_parts && links.size > 0; part++)
+        for (size_t i = 0; i < frame->members; i++)
+            if (part_of(frame, i) == part)
+                buf_printf(out, "%sS%zu", i == 0 ? "" : i == part ? " | " : " ", i + 1);
+    buf_deinit(&links);
+}
+
+static void add_fact(struct buf *out, size_t start, enum lab_text text, const char *one, const char *other)
+{
+    if (out->size > start) lab_say(out, SAY_NEXT_FACT);
+    lab_say(out, text, one, other);
+}
+
+void lab_situation(const struct lab_frame *frame, struct buf *out)
+{
+    size_t start = out->size;
+    struct buf cuts = {0};
+    for (int i = 0; i < (int)frame->members; i++)
+        if (frame->member[i].life == LAB_UP && frame->member[i].role == RAFT_LEADER)
+            add_fact(out, start, SAY_FACT_LEADS, lab_name(i), LAB_NUMBER(frame->member[i].term));
+    if (out->size == start) lab_say(out, SAY_FACT_NO_LEADER);
+    for (int i = 0; i < (int)frame->members; i++) {
+        const struct lab_member *member = &frame->member[i];
+        if (member->life != LAB_UP || member->role == RAFT_CANDIDATE)
+            add_fact(out, start, SAY_FACT_ROLE, lab_name(i), lab_role_name(member));
+    }
+    lab_cuts(frame, &cuts);
+    if (cuts.size > 0) add_fact(out, start, SAY_FACT_CUT, buf_string(&cuts), NULL);
+    buf_deinit(&cuts);
+}

@@ -1,0 +1,44 @@
+/* outcome: what became of a message when it arrived.
+ *
+ * The stage watches the production code handle it (stage/hooks.h), and narration.h puts the result into
+ * words. */
+#ifndef TUI_LAB_FRAME_OUTCOME_H
+#define TUI_LAB_FRAME_OUTCOME_H
+
+#include "raft/raft.h"
+
+/* The rules of Raft that a class can switch off. */
+enum lab_rule {
+    LAB_RULE_ONE_VOTE,
+    LAB_RULE_VOTE_ON_DISK,
+    LAB_RULE_UP_TO_DATE,
+    LAB_RULE_PREVIOUS_ENTRY,
+    LAB_RULE_OWN_TERM,
+    LAB_RULE_MAJORITY,
+    LAB_RULE_CONFIRM_READ,
+    LAB_RULE_ONE_CHANGE,
+    LAB_RULES
+};
+
+enum lab_verdict {
+#define VERDICT(name, source) LAB_##name,
+#include "tui/lab/frame/verdicts.def"
+#undef VERDICT
+    LAB_VERDICTS
+};
+
+/* "The receiver" is as it was when the message arrived. */
+struct lab_outcome {
+    enum lab_verdict verdict;
+    bool raises_term;       /* the receiver takes the message's term, and so is a follower */
+    enum raft_role was;     /* its role before */
+    bool is_joint;          /* it needs two majorities */
+    unsigned rules_missed;  /* a bit for each rule that is off and would have decided otherwise */
+    uint64_t term;          /* its term before */
+    int other;              /* the member that it has voted for, or follows */
+    uint64_t index;         /* the entry that the verdict is about */
+    uint64_t index_term;    /* the term of the receiver's entry there; 0: it has none */
+    unsigned count, voters; /* votes or copies, this one included */
+};
+
+#endif

@@ -1,0 +1,17 @@
+/* grade: replays the saved runs in a folder, and says for each whether it does its homework.
+ *
+ * A run counts if it begins as the homework does, and reaches the goal within the limits. Nothing in its file is
+ * taken on trust but the predictions. */
+#ifndef TUI_LAB_GRADE_H
+#define TUI_LAB_GRADE_H
+
+#include "tui/lab/session/session.h"
+
+#include <stdio.h>
+
+/* Prints a table. `name` is the homework as for lesson_open; "": the installed one that each run names. A run that
+ * fails is a row of the table, not an error. */
+struct error *grade_folder(struct session *session, const char *folder, const char *name, FILE *out)
+    __attribute__((warn_unused_result));
+
+#endif

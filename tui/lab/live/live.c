@@ -1,0 +1,485 @@
+#include "tui/lab/live/live.h"
+
+#include "api/message.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "client/client.h"
+#include "net/loop.h"
+#include "tui/lab/frame/arguments.h"
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/entry_text.h"
+#include "tui/lab/frame/notes.h"
+#include "tui/lab/live/links.h"
+#include "tui/lab/live/processes.h"
+#include "wal/wal.h"
+
+#include "rpc.pb-c.h"
+#include "tui/lab/words/words.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LOOK_INTERVAL (300 * MILLISECOND)
+#define TURN          (5 * MILLISECOND)
+#define ANSWER_TIME   (2 * SECOND)  /* for reading the state; after that, the member counts as silent */
+#define CLIENT_TIME   (10 * SECOND) /* for requests of the class */
+
+struct live;
+
+struct live_member {
+    struct live *live;
+    struct process *process;
+    uint64_t id; /* 0: not yet known */
+    struct lab_member shown;
+    uint64_t first_entry;   /* index of shown.entries[0] */
+    uint64_t answered_term; /* of shown.role and shown.leader; shown.term and shown.vote are from the log */
+    bool asks_status, asks_keys;
+    bool is_frozen; /* by the laboratory */
+};
+
+struct live {
+    struct loop *loop;
+    struct client *client;
+    struct live_member members[LAB_MEMBERS_MAX];
+    struct process processes[LAB_MEMBERS_MAX];
+    size_t count;
+    int64_t began, next_look;
+    struct lab_notes notes;
+    unsigned numbers; /* counts puts without a value, which store the next number */
+    bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX];
+    bool has_cut; /* at least one link is cut */
+    uint64_t committed;
+};
+
+static struct lab_note *note(struct live *live, enum lab_note_kind kind, int member)
+{
+    return lab_notes_add(&live->notes, (struct lab_note){.at = clock_monotonic() - live->began,
+                                                         .event = live->notes.count + 1,
+                                                         .kind = kind,
+                                                         .member = member,
+                                                         .peer = LAB_NOBODY});
+}
+
+/* ---- what they have on disk ---- */
+
+static int place_of(const struct live *live, uint64_t id)
+{
+    for (size_t i = 0; id != 0 && i < live->count; i++)
+        if (live->members[i].id == id) return (int)i;
+    return LAB_NOBODY;
+}
+
+static void show_log(struct live_member *member, const struct wal_content *content)
+{
+    struct lab_member *shown = &member->shown;
+    const struct raft_entries *entries = &content->entries;
+    size_t skipped = entries->count > LAB_ENTRIES_MAX ? entries->count - LAB_ENTRIES_MAX : 0;
+    uint64_t ids[LAB_MEMBERS_MAX];
+    for (size_t i = 0; i < member->live->count; i++) ids[i] = member->live->members[i].id;
+    memset(shown->entries, 0, sizeof(shown->entries));
+    for (size_t i = skipped; i < entries->count; i++) {
+        shown->entries[i - skipped].term = entries->items[i].term;
+        lab_entry_text(&entries->items[i], ids, member->live->count, shown->entries[i - skipped].text);
+    }
+    if (entries->count > 0) {
+        member->first_entry = entries->items[skipped].index;
+        shown->first = entries->items[0].index;
+        shown->last = shown->stored = entries->items[entries->count - 1].index;
+        shown->last_term = entries->items[entries->count - 1].term;
+    }
+    shown->term = content->hard_state.term;
+    shown->vote = place_of(member->live, content->hard_state.vote);
+    shown->commit = content->hard_state.commit;
+}
+
+/* Reads the log from the newest snapshot on. If the log is being cut at this moment, it is read next time. */
+static void read_log(struct live_member *member)
+{
+    const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
+    struct wal_snapshots snapshots = {0};
+    struct wal_content content = {0};
+    /* the member has not run since the laboratory started */
+    if (member->process->data_directory[0] == 0) return;
+    char *directory = mem_printf("%s/member/wal", member->process->data_directory);
+    struct error *error = wal_valid_snapshots(&options, directory, 0, &snapshots);
+    if (error == NULL) {
+        const struct wal_snapshot *newest =
+            snapshots.count > 0 ? &snapshots.items[snapshots.count - 1] : NULL;
+        error = wal_read(&options, directory, newest == NULL ? 0 : newest->index,
+                         newest == NULL ? 0 : newest->term, &content);
+    }
+    if (error == NULL) show_log(member, &content);
+    error_free(error);
+    wal_content_deinit(&content);
+    wal_snapshots_deinit(&snapshots);
+    free(directory);
+}
+
+/* ---- what they answer ---- */
+
+static struct client_call_options bounded(const struct live_member *member, int64_t time)
+{
+    return (struct client_call_options){.endpoint = member->process->client_url,
+                                        .deadline = client_deadline_after(time)};
+}
+
+static void on_status(void *context, struct client_reply *reply)
+{
+    struct live_member *member = context;
+    struct live *live = member->live;
+    const Etcdserverpb__StatusResponse *status = (const void *)reply->response;
+    int self = (int)(member - live->members), leader = LAB_NOBODY;
+    member->asks_status = false;
+    if (status != NULL) {
+        member->id = status->header->member_id;
+        member->answered_term = status->raftterm;
+        member->shown.applied = status->raftappliedindex;
+        member->shown.is_learner = status->islearner;
+        leader = place_of(live, status->leader);
+    }
+    enum raft_role role = leader == self ? RAFT_LEADER : RAFT_FOLLOWER;
+    if (role == RAFT_LEADER && member->shown.role != RAFT_LEADER)
+        note(live, LAB_NOTE_LEADER, self)->term = status->raftterm;
+    member->shown.leader = leader;
+    member->shown.role = role;
+    member->shown.is_voter = !member->shown.is_learner;
+}
+
+static void copy_text(char text[LAB_TEXT], ProtobufCBinaryData data)
+{
+    snprintf(text, LAB_TEXT, "%.*s", (int)data.len, (const char *)data.data);
+}
+
+static void on_keys(void *context, struct client_reply *reply)
+{
+    struct live_member *member = context;
+    const Etcdserverpb__RangeResponse *range = (const void *)reply->response;
+    member->asks_keys = false;
+    if (range == NULL) return;
+    memset(member->shown.keys, 0, sizeof(member->shown.keys));
+    member->shown.key_count = (size_t)range->count;
+    for (size_t i = 0; i < range->n_kvs && i < LAB_KEYS_MAX; i++) {
+        copy_text(member->shown.keys[i].key, range->kvs[i]->key);
+        copy_text(member->shown.keys[i].value, range->kvs[i]->value);
+    }
+}
+
+static void ask(struct live_member *member)
+{
+    struct client_call_options options = bounded(member, ANSWER_TIME);
+    if (!member->asks_status) {
+        Etcdserverpb__StatusRequest status = ETCDSERVERPB__STATUS_REQUEST__INIT;
+        member->asks_status = true;
+        client_call(member->live->client, CLIENT_STATUS, &status.base, &options, on_status, member);
+    }
+    if (!member->asks_keys) {
+        Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+        range.key = range.range_end = message_binary(bytes_of("\0", 1));
+        range.limit = LAB_KEYS_MAX;
+        range.serializable = true;
+        member->asks_keys = true;
+        client_call(member->live->client, CLIENT_RANGE, &range.base, &options, on_keys, member);
+    }
+}
+
+static void look(struct live *live)
+{
+    uint64_t committed = live->committed;
+    client_connect_now(live->client);
+    for (size_t i = 0; i < live->count; i++) {
+        struct live_member *member = &live->members[i];
+        member->shown.life = process_life(member->process);
+        read_log(member);
+        if (member->shown.commit > committed) committed = member->shown.commit;
+        if (member->shown.life == LAB_UP) ask(member);
+        if (member->shown.life == LAB_DOWN) member->shown.role = RAFT_FOLLOWER;
+    }
+    /* Members that were restarted have new sockets. */
+    if (live->has_cut) error_free(links_set(live->processes, live->count, live->cut));
+    if (committed > live->committed && live->committed != 0)
+        note(live, LAB_NOTE_COMMIT, 0)->index = committed;
+    live->committed = committed;
+}
+
+static void let_pass(struct live *live)
+{
+    int64_t now = clock_monotonic();
+    if (now >= live->next_look) {
+        live->next_look = now + LOOK_INTERVAL;
+        look(live);
+    }
+    for (int64_t end = now + TURN; now < end; now = clock_monotonic()) loop_run_once(live->loop, end - now);
+}
+
+/* ---- life ---- */
+
+struct error *live_new(const char *folder, struct live **made)
+{
+    const char *endpoints[LAB_MEMBERS_MAX];
+    size_t endpoint_count = 0;
+    struct live *live = mem_zalloc(1, sizeof(*live));
+    struct error *error = processes_find(folder, live->processes, &live->count);
+    if (error != NULL) {
+        free(live);
+        return error;
+    }
+    live->began = clock_monotonic();
+    for (size_t i = 0; i < live->count; i++) {
+        struct live_member *member = &live->members[i];
+        *member = (struct live_member){.live = live, .process = &live->processes[i]};
+        member->shown.vote = member->shown.leader = member->shown.transfer_to = LAB_NOBODY;
+        if (member->process->client_url[0] != 0) endpoints[endpoint_count++] = member->process->client_url;
+    }
+    live->loop = loop_new();
+    const struct client_options options = {.endpoints = endpoints, .endpoint_count = endpoint_count};
+    error = client_new(live->loop, &options, &live->client);
+    if (error == NULL)
+        *made = live;
+    else
+        live_free(live);
+    return error;
+}
+
+void live_free(struct live *live)
+{
+    if (live == NULL) return;
+    for (size_t i = 0; i < live->count; i++)
+        if (live->members[i].is_frozen) error_free(process_signal(live->members[i].process, SIGCONT));
+    memset(live->cut, 0, sizeof(live->cut));
+    if (live->has_cut) error_free(links_set(live->processes, live->count, live->cut));
+    client_free(live->client);
+    loop_free(live->loop);
+    free(live);
+}
+
+/* The log and the last answer are from different moments. What the one with the older term says is over. */
+static void show_newest_term(struct lab_member *shown, uint64_t answered_term)
+{
+    if (answered_term > shown->term) {
+        shown->term = answered_term;
+        shown->vote = LAB_NOBODY;
+    } else if (answered_term < shown->term) {
+        shown->role = RAFT_FOLLOWER;
+        shown->leader = LAB_NOBODY;
+    }
+}
+
+void live_observe(const struct live *live, struct lab_frame *frame)
+{
+    *frame = (struct lab_frame){
+        .is_live = true,
+        .now = clock_monotonic() - live->began,
+        .event = live->notes.count,
+        .members = live->count,
+        .pre_vote = true,
+        .check_quorum = true,
+        .committed = live->committed,
+    };
+    uint64_t last = 0;
+    for (size_t i = 0; i < live->count; i++)
+        if (live->members[i].shown.last > last) last = live->members[i].shown.last;
+    frame->first_entry = last > LAB_ENTRIES_MAX ? last - LAB_ENTRIES_MAX + 1 : 1;
+    for (size_t i = 0; i < live->count; i++) {
+        const struct live_member *member = &live->members[i];
+        struct lab_member *shown = &frame->member[i];
+        *shown = member->shown;
+        show_newest_term(shown, member->answered_term);
+        memset(shown->entries, 0, sizeof(shown->entries));
+        for (uint64_t k = 0; k < LAB_ENTRIES_MAX; k++) {
+            uint64_t index = frame->first_entry + k;
+            if (index >= member->first_entry && index < member->first_entry + LAB_ENTRIES_MAX)
+                shown->entries[k] = member->shown.entries[index - member->first_entry];
+        }
+    }
+    memcpy(frame->cut, live->cut, sizeof(frame->cut));
+    lab_notes_show(&live->notes, frame);
+}
+
+/* ---- links ---- */
+
+static struct error *change_links(struct live *live, const bool *one, const bool *other, bool cut)
+{
+    live->has_cut = false;
+    for (size_t a = 0; a < live->count; a++)
+        for (size_t b = 0; b < live->count; b++) {
+            if (a != b && ((one[a] && other[b]) || (one[b] && other[a]))) live->cut[a][b] = cut;
+            live->has_cut = live->has_cut || live->cut[a][b];
+        }
+    return links_set(live->processes, live->count, live->cut);
+}
+
+static struct error *run_cut(struct live *live, struct lab_words *words)
+{
+    struct lab_frame frame;
+    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
+    live_observe(live, &frame);
+    TRY(lab_parse_groups(&frame, words, 0, one, other));
+    return change_links(live, one, other, true);
+}
+
+static struct error *run_heal(struct live *live, struct lab_words *words)
+{
+    struct lab_frame frame;
+    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
+    live_observe(live, &frame);
+    if (words->count > 0) {
+        TRY(lab_parse_groups(&frame, words, 0, one, other));
+    } else {
+        memset(one, true, sizeof(one));
+        memset(other, true, sizeof(other));
+    }
+    return change_links(live, one, other, false);
+}
+
+/* ---- members and clients ---- */
+
+static struct error *find_member(struct live *live, const char *name, struct live_member **member)
+{
+    struct lab_frame frame;
+    size_t found;
+    live_observe(live, &frame);
+    TRY(lab_parse_member(&frame, name, &found));
+    *member = &live->members[found];
+    return NULL;
+}
+
+static struct error *run_crash(struct live *live, struct lab_words *words)
+{
+    struct live_member *member;
+    TRY(find_member(live, lab_word(words, 0), &member));
+    return process_signal(member->process, SIGKILL);
+}
+
+static struct error *run_freeze(struct live *live, struct lab_words *words)
+{
+    struct live_member *member;
+    TRY(find_member(live, lab_word(words, 0), &member));
+    member->is_frozen = true;
+    return process_signal(member->process, SIGSTOP);
+}
+
+static struct error *run_restart(struct live *live, struct lab_words *words)
+{
+    struct live_member *member;
+    TRY(find_member(live, lab_word(words, 0), &member));
+    enum lab_life life = process_life(member->process);
+    if (life == LAB_UP) return lab_error(ERROR_INVALID, SAY_RUNS_ALREADY, member->process->name);
+    member->is_frozen = false;
+    return life == LAB_FROZEN ? process_signal(member->process, SIGCONT) : process_start(member->process);
+}
+
+/* A request of the class that has no answer yet. */
+struct question {
+    struct live *live;
+    int member;
+    char asked[LAB_ANSWER];
+};
+
+static void on_answer(void *context, struct client_reply *reply)
+{
+    struct question *question = context;
+    struct buf text = {0};
+    const Etcdserverpb__RangeResponse *range = (const void *)reply->response;
+    bool is_range = range != NULL && range->base.descriptor == &etcdserverpb__range_response__descriptor;
+    buf_printf(&text, "%s: ", question->asked);
+    if (reply->error != NULL)
+        buf_append_string(&text, reply->error->message);
+    else if (is_range && range->n_kvs > 0)
+        buf_append_bytes(&text, message_bytes(range->kvs[0]->value));
+    else
+        buf_append_string(&text, is_range ? "no such key" : "OK");
+    snprintf(note(question->live, LAB_NOTE_ANSWER, question->member)->text, LAB_ANSWER, "%s",
+             buf_string(&text));
+    buf_deinit(&text);
+    free(question);
+}
+
+static void ask_for_class(struct live_member *member, enum client_rpc rpc, const ProtobufCMessage *request,
+                          const char *asked)
+{
+    struct question *question = mem_zalloc(1, sizeof(*question));
+    struct client_call_options options = bounded(member, CLIENT_TIME);
+    question->live = member->live;
+    question->member = (int)(member - member->live->members);
+    snprintf(question->asked, sizeof(question->asked), "%s", asked);
+    client_call(member->live->client, rpc, request, &options, on_answer, question);
+}
+
+static struct error *run_put(struct live *live, struct lab_words *words)
+{
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    struct lab_request request;
+    struct live_member *member;
+    char number[LAB_TEXT], asked[LAB_ANSWER];
+    TRY(lab_parse_put(words, &request));
+    TRY(find_member(live, request.member, &member));
+    snprintf(number, sizeof(number), "%u", request.value == NULL ? ++live->numbers : 0);
+    put.key = message_binary(bytes_from_string(request.key));
+    put.value = message_binary(bytes_from_string(request.value == NULL ? number : request.value));
+    snprintf(asked, sizeof(asked), "put %s=%s", request.key, request.value == NULL ? number : request.value);
+    ask_for_class(member, CLIENT_PUT, &put.base, asked);
+    return NULL;
+}
+
+static struct error *run_get(struct live *live, struct lab_words *words)
+{
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct lab_request request;
+    struct live_member *member;
+    char asked[LAB_ANSWER];
+    TRY(lab_parse_get(words, &request));
+    TRY(find_member(live, request.member, &member));
+    range.key = message_binary(bytes_from_string(request.key));
+    range.serializable = request.serializable;
+    snprintf(asked, sizeof(asked), "%s %s", request.serializable ? "get --serializable" : "get", request.key);
+    ask_for_class(member, CLIENT_RANGE, &range.base, asked);
+    return NULL;
+}
+
+static struct error *run_transfer(struct live *live, struct lab_words *words)
+{
+    Etcdserverpb__MoveLeaderRequest move = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
+    struct live_member *to, *leader;
+    TRY(find_member(live, lab_word(words, 0), &to));
+    TRY(find_member(live, "leader", &leader));
+    move.targetid = to->id;
+    ask_for_class(leader, CLIENT_MOVE_LEADER, &move.base, "transfer");
+    return NULL;
+}
+
+static const struct live_command {
+    const char *name;
+    struct error *(*run)(struct live *live, struct lab_words *words);
+} live_commands[] = {
+    {"crash", run_crash}, {"freeze", run_freeze},     {"restart", run_restart}, {"put", run_put},
+    {"get", run_get},     {"transfer", run_transfer}, {"cut", run_cut},         {"heal", run_heal},
+};
+
+static const struct live_command *find_command(const char *name)
+{
+    for (size_t i = 0; i < sizeof(live_commands) / sizeof(live_commands[0]); i++)
+        if (strcmp(live_commands[i].name, name) == 0) return &live_commands[i];
+    return NULL;
+}
+
+bool live_knows(const char *name)
+{
+    return find_command(name) != NULL;
+}
+
+struct error *live_do(struct live *live, const char *name, const char *line)
+{
+    struct lab_words words;
+    lab_words_split(line, &words);
+    const struct live_command *found = find_command(name);
+    struct error *error = NULL;
+    if (found != NULL)
+        error = found->run(live, &words);
+    else if (strcmp(name, "time") != 0)
+        error = lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, name);
+    if (error == NULL && found != NULL)
+        snprintf(note(live, LAB_NOTE_ACTION, 0)->text, LAB_ANSWER, "%s", line);
+    let_pass(live);
+    return error;
+}

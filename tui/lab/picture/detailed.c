@@ -1,0 +1,276 @@
+/* The detailed picture: the members, each above its own line, with all messages between these lines; below them
+ * the logs, with what the leader knows of each. */
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/picture/draw_internal.h"
+#include "tui/screen/bar.h"
+
+#include <stdio.h>
+
+enum { MEMBER_ROWS = 4, MESSAGE_ROWS_MIN = 3, MESSAGE_ROWS_MAX = 12, TIMER_COLUMNS = 10 };
+
+static void center(struct canvas *canvas, int x, int columns, int y, enum style style, struct buf *text)
+{
+    int width = canvas_text_width(canvas, buf_bytes(text));
+    int indent = width < columns ? (columns - width) / 2 : 0;
+    canvas_put(canvas, x + indent, y, columns - indent - 1, style, buf_bytes(text));
+    buf_clear(text);
+}
+
+/* ---- members ---- */
+
+/* Writes which members have answered a candidate, and how. */
+static void append_votes(const struct lab_frame *frame, const struct lab_member *member,
+                         const struct signs *signs, struct buf *out)
+{
+    for (size_t i = 0; i < frame->members; i++) {
+        if (!frame->member[i].is_voter) continue;
+        const char *sign = member->votes[i] == RAFT_VOTE_YES  ? signs->yes
+                           : member->votes[i] == RAFT_VOTE_NO ? signs->no
+                                                              : "?";
+        buf_printf(out, "%sS%zu%s", out->size == 0 ? "" : " ", i + 1, sign);
+    }
+}
+
+/* For real processes, only the last answer is known. */
+static void draw_live(const struct lab_member *member, struct canvas *canvas, int x, int columns, int y)
+{
+    struct buf text = {0};
+    if (member->role == RAFT_LEADER)
+        lab_say(&text, SAY_HEARTBEATS);
+    else if (member->leader != LAB_NOBODY)
+        lab_say(&text, SAY_FOLLOWS, lab_name(member->leader));
+    else
+        lab_say(&text, SAY_HEARS_NO_LEADER);
+    center(canvas, x, columns, y, member->leader == LAB_NOBODY ? STYLE_WARNING : STYLE_DIM, &text);
+    buf_deinit(&text);
+}
+
+static void draw_timer(const struct lab_picture *picture, const struct lab_member *member,
+                       struct canvas *canvas, int x, int columns, int y)
+{
+    const struct signs *signs = signs_of(canvas);
+    struct buf text = {0};
+    if (member->role == RAFT_CANDIDATE || member->role == RAFT_PRE_CANDIDATE) {
+        append_votes(picture->frame, member, signs, &text);
+        if (canvas_text_width(canvas, buf_bytes(&text)) >= columns) {
+            buf_clear(&text);
+            draw_votes(picture->frame, member, signs, &text);
+        }
+        center(canvas, x, columns, y, STYLE_WARNING, &text);
+    } else if (member->role == RAFT_LEADER) {
+        if (member->transfer_to != LAB_NOBODY)
+            buf_printf(&text, "%s S%d", canvas->glyphs->arrow, member->transfer_to + 1);
+        else
+            lab_say(&text, SAY_HEARTBEATS);
+        center(canvas, x, columns, y, STYLE_GOOD, &text);
+    } else if (draw_time_left(picture->frame, member) >= 0) {
+        int64_t left = member->waits - member->has_waited;
+        int bar = columns >= TIMER_COLUMNS + 10 ? TIMER_COLUMNS : columns - 10;
+        int start = x + (columns - bar - 6) / 2;
+        double part = draw_time_left(picture->frame, member);
+        bar_draw(canvas, start, y, bar, part < TIMER_SHORT ? STYLE_WARNING : STYLE_GRAPH, part);
+        canvas_printf(canvas, start + bar, y, STYLE_DIM, " %.1f s", (double)left / 1e9);
+    }
+    buf_deinit(&text);
+}
+
+/* Writes what the member has stored and whom it cannot reach. */
+static void draw_last_row(const struct lab_frame *frame, size_t number, struct canvas *canvas, int x,
+                          int columns, int y)
+{
+    const struct lab_member *member = &frame->member[number];
+    struct buf keys = {0}, cut = {0};
+    for (size_t i = 0; i < LAB_KEYS_MAX && member->keys[i].key[0] != 0; i++)
+        buf_printf(&keys, "%s=%s ", member->keys[i].key, member->keys[i].value);
+    for (size_t i = 0; i < frame->members; i++)
+        if (i != number && (frame->cut[number][i] || frame->cut[i][number]))
+            buf_printf(&cut, "%sS%zu", cut.size == 0 ? signs_of(canvas)->no : " ", i + 1);
+    int width = canvas_text_width(canvas, buf_bytes(&keys)) + canvas_text_width(canvas, buf_bytes(&cut));
+    int start = x + (width < columns ? (columns - width) / 2 : 0), end = x + columns - 1;
+    int room = end - start - canvas_text_width(canvas, buf_bytes(&cut));
+    if (room > 0) start += canvas_put(canvas, start, y, room, STYLE_ACCENT, buf_bytes(&keys));
+    canvas_put(canvas, start, y, end - start, STYLE_BAD, buf_bytes(&cut));
+    buf_deinit(&keys);
+    buf_deinit(&cut);
+}
+
+static void draw_member(const struct lab_picture *picture, size_t number, struct canvas *canvas, int x,
+                        int columns, int y)
+{
+    const struct lab_member *member = &picture->frame->member[number];
+    bool is_selected = picture->member == (int)number;
+    struct buf text = {0};
+    buf_printf(&text, "%s%sS%zu %s", is_selected ? canvas->glyphs->cursor : "",
+               member->life == LAB_UP && member->role == RAFT_LEADER ? canvas->glyphs->leader : "",
+               number + 1, columns < 20 ? draw_short_role(member) : lab_role_name(member));
+    center(canvas, x, columns, y, is_selected ? STYLE_SELECTED : draw_role_style(member), &text);
+    if (member->life == LAB_DOWN || member->life == LAB_REMOVED) {
+        buf_deinit(&text);
+        return;
+    }
+    lab_say(&text, SAY_TERM, LAB_NUMBER(member->term));
+    if (member->vote != LAB_NOBODY) lab_say(&text, SAY_VOTED_FOR, lab_name(member->vote));
+    center(canvas, x, columns, y + 1, STYLE_NORMAL, &text);
+    if (picture->frame->is_live)
+        draw_live(member, canvas, x, columns, y + 2);
+    else
+        draw_timer(picture, member, canvas, x, columns, y + 2);
+    draw_last_row(picture->frame, number, canvas, x, columns, y + 3);
+    buf_deinit(&text);
+}
+
+/* ---- messages ---- */
+
+static int life_line(int column, size_t member)
+{
+    return column * (int)member + column / 2;
+}
+
+/* Whether no member to the left can reach any member to the right. */
+static bool is_wall(const struct lab_frame *frame, size_t right)
+{
+    for (size_t a = 0; a < right; a++)
+        for (size_t b = right; b < frame->members; b++)
+            if (!frame->cut[a][b] || !frame->cut[b][a]) return false;
+    return right > 0;
+}
+
+static void draw_life_lines(const struct lab_frame *frame, struct canvas *canvas, int column, int y, int rows)
+{
+    const struct signs *signs = signs_of(canvas);
+    for (int row = 0; row < rows; row++)
+        for (size_t i = 0; i < frame->members; i++) {
+            bool is_up = frame->member[i].life == LAB_UP;
+            canvas_text(canvas, life_line(column, i), y + row, is_up ? STYLE_BORDER : STYLE_BAD,
+                        is_up ? signs->life_line : ":");
+            if (is_wall(frame, i)) canvas_text(canvas, column * (int)i, y + row, STYLE_BAD, signs->wall);
+        }
+}
+
+/* Draws the whole path, the part that the message has travelled, and its name in the middle. */
+static void draw_message(const struct lab_picture *picture, const struct lab_message *message,
+                         struct canvas *canvas, int column, int y)
+{
+    const struct signs *signs = signs_of(canvas);
+    bool to_right = message->to > message->from;
+    int from = life_line(column, (size_t)message->from), to = life_line(column, (size_t)message->to);
+    int left = (to_right ? from : to) + 1, length = (to_right ? to - from : from - to) - 1;
+    int done = (int)(length * draw_way_gone(picture, message));
+    int start = to_right ? left : left + length - done;
+    canvas_fill(canvas, left, y, length, STYLE_DIM, signs->way);
+    canvas_fill(canvas, start, y, done, STYLE_GRAPH, signs->gone);
+    canvas_text(canvas, to_right ? left + length - 1 : left, y, STYLE_GRAPH,
+                to_right ? signs->to_right : signs->to_left);
+    struct buf label = {0};
+    buf_append_byte(&label, ' ');
+    lab_message_label(message, &label);
+    buf_append_byte(&label, ' ');
+    int width = canvas_text_width(canvas, buf_bytes(&label));
+    int at = left + (length - width) / 2;
+    if (width > length - 2) {
+        buf_consume(&label, 1);
+        label.size--;
+        width = length - 1;
+        at = left + !to_right;
+    }
+    bool is_explained = lab_explained(picture) == message;
+    canvas_put(canvas, at, y, width, is_explained ? STYLE_SELECTED : STYLE_NORMAL, buf_bytes(&label));
+    buf_deinit(&label);
+}
+
+static void draw_messages(const struct lab_picture *picture, struct canvas *canvas, int column, int y,
+                          int rows, struct lab_places *places)
+{
+    const struct lab_frame *frame = picture->frame;
+    size_t hidden = frame->message_count;
+    draw_life_lines(frame, canvas, column, y, rows);
+    for (size_t i = 0; i < lab_messages_shown(frame); i++) {
+        const struct lab_message *message = &frame->messages[i];
+        if (message->row >= rows) continue;
+        draw_message(picture, message, canvas, column, y + message->row);
+        int from = life_line(column, (size_t)message->from), to = life_line(column, (size_t)message->to);
+        draw_add_place(places, (struct lab_place){.x = from < to ? from : to,
+                                                  .y = y + message->row,
+                                                  .width = from < to ? to - from : from - to,
+                                                  .height = 1,
+                                                  .member = LAB_NOBODY,
+                                                  .message = message->number});
+        hidden--;
+    }
+    if (hidden > 0) canvas_printf(canvas, 0, y + rows - 1, STYLE_DIM, "+%zu", hidden);
+}
+
+/* ---- logs ---- */
+
+static const struct log_column {
+    enum lab_text title;
+    int width;
+} log_columns[] = {{SAY_COLUMN_COMMIT, 7},
+                   {SAY_COLUMN_APPLIED, 8},
+                   {SAY_COLUMN_MATCH, 6},
+                   {SAY_COLUMN_NEXT, 5}};
+
+enum { LOG_COLUMNS = sizeof(log_columns) / sizeof(log_columns[0]) };
+
+static int log_numbers_width(void)
+{
+    int width = 0;
+    for (size_t i = 0; i < LOG_COLUMNS; i++) width += log_columns[i].width;
+    return width;
+}
+
+static void draw_log_numbers(const struct lab_frame *frame, size_t number, struct canvas *canvas, int x,
+                             int y)
+{
+    const struct lab_member *member = &frame->member[number];
+    int leader = condition_newest_leader(frame);
+    uint64_t values[LOG_COLUMNS] = {member->commit, member->applied};
+    size_t known = 2;
+    bool is_told = leader != LAB_NOBODY && !frame->is_live;
+    if (is_told && leader != (int)number && member->life != LAB_REMOVED) {
+        values[2] = frame->member[leader].progress[number].match;
+        values[3] = frame->member[leader].progress[number].next;
+        known = LOG_COLUMNS;
+    }
+    for (size_t i = 0; i < LOG_COLUMNS; i++) {
+        char text[24];
+        bool is_known = i < known && (i >= 2 || member->life == LAB_UP || member->life == LAB_FROZEN);
+        snprintf(text, sizeof(text), "%llu", (unsigned long long)values[i]);
+        canvas_right(canvas, x, y, log_columns[i].width, is_known ? STYLE_NORMAL : STYLE_DIM,
+                     is_known ? text : canvas->glyphs->none);
+        x += log_columns[i].width;
+    }
+}
+
+/* ---- the whole ---- */
+
+int detailed_rows(const struct lab_frame *frame, int rows, int text)
+{
+    int fixed = MEMBER_ROWS + 1 + (int)frame->members;
+    int messages = rows - fixed - (text == 0 ? (rows - fixed) / 3 : text);
+    return fixed + (messages < MESSAGE_ROWS_MIN   ? MESSAGE_ROWS_MIN
+                    : messages > MESSAGE_ROWS_MAX ? MESSAGE_ROWS_MAX
+                                                  : messages);
+}
+
+void detailed_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
+                   struct lab_places *places)
+{
+    const struct lab_frame *frame = picture->frame;
+    int members = (int)frame->members, column = area.width / members;
+    int logs = area.y + area.height - 1 - members, numbers = area.width - 1 - log_numbers_width();
+    for (int i = 0; i < members; i++) {
+        draw_member(picture, (size_t)i, canvas, i * column, column, area.y);
+        draw_add_place(places, (struct lab_place){.x = i * column,
+                                                  .y = area.y,
+                                                  .width = column,
+                                                  .height = MEMBER_ROWS,
+                                                  .member = i});
+        draw_log_numbers(frame, (size_t)i, canvas, numbers, logs + 1 + i);
+    }
+    draw_messages(picture, canvas, column, area.y + MEMBER_ROWS, logs - area.y - MEMBER_ROWS, places);
+    draw_logs(frame, canvas, (struct area){.y = logs, .width = numbers},
+              area.width < 100 ? CELL_MIN : CELL_WIDE, places);
+    for (int i = 0, x = numbers; i < (int)LOG_COLUMNS; x += log_columns[i++].width)
+        canvas_right(canvas, x, logs, log_columns[i].width, STYLE_DIM, lab_text(log_columns[i].title));
+}

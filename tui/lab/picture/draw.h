@@ -1,0 +1,52 @@
+/* draw: draws a frame onto a canvas. The same frame always gives the same cells.
+ *
+ * From top to bottom: the time line; the cluster, in the plain picture or the detailed one; what will become of a
+ * message; a panel for a lesson or for recent events. The last row is left to the caller. */
+#ifndef TUI_LAB_PICTURE_DRAW_H
+#define TUI_LAB_PICTURE_DRAW_H
+
+#include "tui/lab/frame/frame.h"
+#include "tui/screen/canvas.h"
+
+enum { LAB_PARAGRAPHS_MAX = 4, LAB_BRANCHES_MAX = 9 };
+
+struct lab_paragraph {
+    enum style style;
+    const char *text;
+};
+
+struct lab_picture {
+    const struct lab_frame *frame;
+    int64_t clock;    /* the displayed time, which lies between the frame's event and the next */
+    uint64_t end;     /* the last event of this time line that was seen */
+    int member;       /* selected member */
+    uint64_t message; /* the explained message; 0: the next one to arrive */
+    bool is_plain, shows_heartbeats; /* the detailed picture always shows them */
+    size_t branch, branch_count;
+    uint64_t partings[LAB_BRANCHES_MAX]; /* the event after which each other branch leaves this one */
+    const char *title;
+    bool plays;
+    double speed;
+    struct lab_paragraph panel[LAB_PARAGRAPHS_MAX]; /* empty: the notes are shown */
+    size_t panel_count;
+};
+
+/* Positions of the parts, for the mouse. */
+struct lab_places {
+    int width, time_line, bottom;
+    struct lab_place {
+        int x, y, width, height;
+        int member; /* LAB_NOBODY: it is a message */
+        uint64_t message;
+    } items[LAB_MESSAGES_MAX + 2 * LAB_MEMBERS_MAX];
+    size_t count;
+    bool is_text_cut; /* there was no room for the whole text */
+};
+
+void lab_draw(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places);
+/* Routine messages are folded away in the plain picture. */
+bool lab_is_shown(const struct lab_picture *picture, const struct lab_message *message);
+/* The message that is explained; NULL: none is shown. */
+const struct lab_message *lab_explained(const struct lab_picture *picture);
+
+#endif

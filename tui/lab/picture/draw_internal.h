@@ -1,0 +1,50 @@
+/* draw_internal: what the plain picture and the detailed one share. */
+#ifndef TUI_LAB_PICTURE_DRAW_INTERNAL_H
+#define TUI_LAB_PICTURE_DRAW_INTERNAL_H
+
+#include "tui/lab/frame/narration.h"
+#include "tui/lab/picture/draw.h"
+
+enum { LOG_LABEL = 5, CELL_MIN = 6, CELL_WIDE = 8 };
+
+struct area {
+    int x, y, width, height;
+};
+
+/* Signs that only these pictures use. */
+struct signs {
+    const char *life_line, *way, *gone, *to_right, *to_left, *wall, *commit, *yes, *no, *pause, *play, *past,
+        *fork, *vote, *no_vote;
+};
+const struct signs *signs_of(const struct canvas *canvas);
+
+enum style draw_role_style(const struct lab_member *member);
+/* At most nine columns. */
+const char *draw_short_role(const struct lab_member *member);
+/* The time that it still waits, as a part of the longest election timeout: so the shortest bar runs out first.
+ * Negative: no timer runs. */
+#define TIMER_SHORT 0.15
+double draw_time_left(const struct lab_frame *frame, const struct lab_member *member);
+/* The part of its way that lies behind it. */
+double draw_way_gone(const struct lab_picture *picture, const struct lab_message *message);
+/* Writes a sign for each voter's answer to this candidate. */
+void draw_votes(const struct lab_frame *frame, const struct lab_member *member, const struct signs *signs,
+                struct buf *out);
+void draw_add_place(struct lab_places *places, struct lab_place place);
+/* A row of indexes, and one for each member. */
+void draw_logs(const struct lab_frame *frame, struct canvas *canvas, struct area area, int cell_width,
+               struct lab_places *places);
+/* Returns its width. */
+int draw_property(const struct lab_frame *frame, enum lab_property property, const char *name,
+                  struct canvas *canvas, int x, int y);
+
+/* How many of the rows the cluster takes, if the panel's text needs so many. */
+int plain_rows(const struct lab_frame *frame, int rows, int text);
+int detailed_rows(const struct lab_frame *frame, int rows, int text);
+/* Returns whether it had room for the properties. */
+bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
+                struct lab_places *places);
+void detailed_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
+                   struct lab_places *places);
+
+#endif

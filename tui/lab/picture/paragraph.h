@@ -1,0 +1,15 @@
+/* paragraph: text that is broken into lines. */
+#ifndef TUI_LAB_PICTURE_PARAGRAPH_H
+#define TUI_LAB_PICTURE_PARAGRAPH_H
+
+#include "tui/screen/canvas.h"
+
+/* The length of the text that fits into so many columns, and the start of the next line. Lines break at
+ * blanks, or between characters of scripts without blanks, but not before their punctuation. */
+size_t lab_wrap(const struct canvas *canvas, const char *text, int columns, const char **next);
+
+/* Paragraphs have the width of the canvas, less a column on each side. Both return the number of rows. */
+int paragraph_rows(const struct canvas *canvas, const char *text);
+int paragraph_draw(struct canvas *canvas, int y, int rows, enum style style, const char *text);
+
+#endif

@@ -1,0 +1,690 @@
+#include "tui/lab/session/command.h"
+
+#include "base/duration.h"
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/narration.h"
+#include "tui/lab/picture/paragraph.h"
+#include "tui/lab/session/player.h"
+#include "tui/lab/session/search.h"
+#include "tui/lab/words/words.h"
+#include "tui/screen/candidates.h"
+#include "tui/screen/canvas.h"
+#include "tui/screen/input.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define PATIENCE (60000 * MILLISECOND)
+
+/* Columns of the list of commands: the keys, and where the explanation begins. */
+enum { HELP_KEYS = 7, HELP_INDENT = 32 };
+
+static struct lab_frame *look(struct player *player, struct lab_frame *frame)
+{
+    stage_observe(player_stage(player), frame);
+    return frame;
+}
+
+/* ---- to begin with ---- */
+
+static struct error *begin_anew(struct player *player, const struct stage_options *options)
+{
+    history_begin(player_history(player), options);
+    return player_restart(player);
+}
+
+static struct error *run_members(struct player *player, struct lab_words *words)
+{
+    struct stage_options options = player_history(player)->journal.options;
+    uint64_t members;
+    TRY(lab_parse_number(lab_word(words, 0), 3, &members));
+    if (members < 1 || members > LAB_MEMBERS_MAX)
+        return lab_error(ERROR_INVALID, SAY_MEMBERS_RANGE, LAB_NUMBER(LAB_MEMBERS_MAX));
+    options.members = (size_t)members;
+    return begin_anew(player, &options);
+}
+
+static struct error *run_seed(struct player *player, struct lab_words *words)
+{
+    struct stage_options options = player_history(player)->journal.options;
+    TRY(lab_parse_number(lab_word(words, 0), 1, &options.seed));
+    return begin_anew(player, &options);
+}
+
+static struct error *run_snapshots(struct player *player, struct lab_words *words)
+{
+    struct stage_options options = player_history(player)->journal.options;
+    TRY(lab_parse_number(lab_word(words, 0), 0, &options.snapshot_count));
+    return begin_anew(player, &options);
+}
+
+static struct error *run_one_by_one(struct player *player, struct lab_words *words)
+{
+    struct stage_options options = player_history(player)->journal.options;
+    TRY(lab_parse_switch(lab_word(words, 0), options.one_by_one, &options.one_by_one));
+    return begin_anew(player, &options);
+}
+
+static struct error *run_log(struct player *player, struct lab_words *words)
+{
+    struct stage_options options = player_history(player)->journal.options;
+    size_t log;
+    TRY(lab_parse_choice(lab_word(words, 0), journal_logs, &log));
+    options.log = (enum lab_log)log;
+    return begin_anew(player, &options);
+}
+
+static struct error *run_timers(struct player *player, struct lab_words *words)
+{
+    struct stage_options options = player_history(player)->journal.options;
+    bool on;
+    TRY(lab_parse_switch(lab_word(words, 0), !options.holds_timers, &on));
+    options.holds_timers = !on;
+    return begin_anew(player, &options);
+}
+
+static struct error *run_extensions(struct player *player, struct lab_words *words)
+{
+    struct stage_options options = player_history(player)->journal.options;
+    TRY(lab_parse_switch(lab_word(words, 0), options.pre_vote, &options.pre_vote));
+    options.check_quorum = options.pre_vote;
+    return begin_anew(player, &options);
+}
+
+static struct error *run_reset(struct player *player, struct lab_words *words)
+{
+    struct history *history = player_history(player);
+    struct stage_options options = journal_defaults();
+    (void)words;
+    options.members = history->journal.options.members;
+    options.seed = history->journal.options.seed;
+    return begin_anew(player, &options);
+}
+
+/* ---- files ---- */
+
+static struct error *run_format(struct player *player, struct lab_words *words)
+{
+    uint64_t format;
+    (void)player;
+    TRY(lab_parse_number(lab_word(words, 0), 1, &format));
+    return format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, LAB_NUMBER(format));
+}
+
+static struct error *run_task(struct player *player, struct lab_words *words)
+{
+    struct history *history = player_history(player);
+    snprintf(history->task, sizeof(history->task), "%.*s", JOURNAL_LINE_MAX - 1, words->rest);
+    memset(history->predictions, 0, sizeof(history->predictions));
+    return NULL;
+}
+
+/* The first prediction counts. */
+static struct error *run_predicted(struct player *player, struct lab_words *words)
+{
+    uint64_t page, choice;
+    TRY(lab_parse_number(lab_word(words, 0), 0, &page));
+    TRY(lab_parse_number(lab_word(words, 1), 0, &choice));
+    if (page < 1 || page > JOURNAL_PAGES_MAX || choice < 1 || choice > UINT8_MAX)
+        return lab_error(ERROR_INVALID, SAY_NO_PREDICTION);
+    uint8_t *prediction = &player_history(player)->predictions[page - 1];
+    if (*prediction == 0) *prediction = (uint8_t)choice;
+    return NULL;
+}
+
+static struct error *run_begin(struct player *player, struct lab_words *words)
+{
+    (void)words;
+    return stage_begin(player_stage(player));
+}
+
+/* ---- rules ---- */
+
+static struct error *run_rule(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    enum lab_rule rule;
+    bool on;
+    TRY(lab_parse_rule(lab_word(words, 0), &rule));
+    TRY(lab_parse_switch(lab_word(words, 1), (look(player, &frame)->rules_off >> rule & 1) == 0, &on));
+    stage_set_rule(player_stage(player), rule, on);
+    return NULL;
+}
+
+static struct error *run_find(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    unsigned rules_off = words->count == 0 ? look(player, &frame)->rules_off : 0;
+    for (size_t i = 0; i < words->count; i++) {
+        enum lab_rule rule;
+        TRY(lab_parse_rule(words->items[i], &rule));
+        rules_off |= 1u << rule;
+    }
+    return search_violation(player, rules_off);
+}
+
+/* ---- time ---- */
+
+static struct error *no_more(bool happened)
+{
+    return happened ? NULL : lab_error(ERROR_TIMEOUT, SAY_NOTHING_MORE);
+}
+
+/* The request had a minute to succeed. For the user, that minute has not passed, but messages in flight
+ * arrive. */
+static struct error *end_in_peace(struct player *player, uint64_t event)
+{
+    TRY(player_go(player, event));
+    struct stage *stage = player_stage(player);
+    int64_t until = stage_now(stage) + PATIENCE;
+    while (!stage_is_quiet(stage) && stage_next(stage, until, NULL)) {
+    }
+    return NULL;
+}
+
+static struct error *repeat(struct player *player, struct lab_words *words, bool (*step)(struct stage *stage))
+{
+    uint64_t count;
+    TRY(lab_parse_number(lab_word(words, 0), 1, &count));
+    for (uint64_t i = 0; i < count; i++) {
+        uint64_t before = stage_event(player_stage(player));
+        struct error *error = no_more(step(player_stage(player)));
+        if (error == NULL) continue;
+        error_free(end_in_peace(player, before));
+        return error;
+    }
+    return NULL;
+}
+
+static struct error *run_step(struct player *player, struct lab_words *words)
+{
+    return repeat(player, words, stage_step);
+}
+
+static struct error *run_next(struct player *player, struct lab_words *words)
+{
+    return repeat(player, words, stage_step_sight);
+}
+
+static struct error *run_previous(struct player *player, struct lab_words *words)
+{
+    uint64_t count;
+    TRY(lab_parse_number(lab_word(words, 0), 1, &count));
+    return player_go(player, stage_sight_before(player_stage(player), (size_t)count));
+}
+
+static struct error *run_branch(struct player *player, struct lab_words *words)
+{
+    struct history *history = player_history(player);
+    uint64_t branch;
+    TRY(lab_parse_number(lab_word(words, 0), (history->branch + 1) % history->branch_count + 1, &branch));
+    if (history->branch_count == 1) return lab_error(ERROR_INVALID, SAY_ONE_BRANCH);
+    if (branch < 1 || branch > history->branch_count)
+        return lab_error(ERROR_INVALID, SAY_NO_BRANCH, LAB_NUMBER(history->branch_count));
+    history_switch(history, (size_t)branch - 1);
+    TRY(player_restart(player));
+    return player_go(player, history->journal.end);
+}
+
+static struct error *run_message(struct player *player, struct lab_words *words)
+{
+    return repeat(player, words, stage_step_message);
+}
+
+static struct error *run_change(struct player *player, struct lab_words *words)
+{
+    return repeat(player, words, stage_step_change);
+}
+
+static struct error *run_back(struct player *player, struct lab_words *words)
+{
+    uint64_t count;
+    TRY(lab_parse_number(lab_word(words, 0), 1, &count));
+    return player_go(player, stage_stop_before(player_stage(player), (size_t)count));
+}
+
+static struct error *run_to(struct player *player, struct lab_words *words)
+{
+    uint64_t event;
+    if (strcmp(lab_word(words, 0), "end") == 0) return player_go(player, player_history(player)->journal.end);
+    TRY(lab_parse_number(lab_word(words, 0), 0, &event));
+    return player_go(player, event);
+}
+
+/* Runs until that time, or until the condition holds, if there is one. It is checked whenever something
+ * visible has changed. */
+static struct error *go_on(struct player *player, int64_t until, const char *condition, bool *holds)
+{
+    struct stage *stage = player_stage(player);
+    bool is_new = true;
+    do {
+        struct lab_frame frame;
+        if (*condition == 0 || !is_new) continue;
+        stage_observe(stage, &frame);
+        TRY(condition_test(condition, &frame, holds));
+        if (*holds) return NULL;
+    } while (stage_next(stage, until, &is_new));
+    return NULL;
+}
+
+static struct error *run_run(struct player *player, struct lab_words *words)
+{
+    int64_t time;
+    bool holds;
+    TRY(lab_parse_time(lab_word(words, 0), 1000 * MILLISECOND, &time));
+    return go_on(player, stage_now(player_stage(player)) + time, "", &holds);
+}
+
+/* Advances the screen's clock; this is what playing consists of. */
+static struct error *run_time(struct player *player, struct lab_words *words)
+{
+    uint64_t until;
+    bool holds;
+    TRY(lab_parse_number(lab_word(words, 0), 0, &until));
+    const char *condition = words->rest + strcspn(words->rest, " ");
+    return go_on(player, (int64_t)(until & INT64_MAX), condition + strspn(condition, " "), &holds);
+}
+
+static struct error *run_until(struct player *player, struct lab_words *words)
+{
+    bool holds = false;
+    if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_CONDITION);
+    TRY(go_on(player, stage_now(player_stage(player)) + PATIENCE, words->rest, &holds));
+    return holds ? NULL : lab_error(ERROR_TIMEOUT, SAY_NOT_REACHED, words->rest);
+}
+
+/* ---- members ---- */
+
+static struct error *with_member(struct player *player, struct lab_words *words,
+                                 struct error *(*act)(struct stage *stage, size_t member))
+{
+    struct lab_frame frame;
+    size_t member;
+    TRY(lab_parse_member(look(player, &frame), lab_word(words, 0), &member));
+    return act(player_stage(player), member);
+}
+
+static struct error *run_crash(struct player *player, struct lab_words *words)
+{
+    return with_member(player, words, stage_crash);
+}
+
+static struct error *run_restart(struct player *player, struct lab_words *words)
+{
+    return with_member(player, words, stage_restart);
+}
+
+static struct error *run_wipe(struct player *player, struct lab_words *words)
+{
+    return with_member(player, words, stage_wipe);
+}
+
+static struct error *run_joint(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    bool voters[LAB_MEMBERS_MAX], others[LAB_MEMBERS_MAX];
+    TRY(lab_parse_groups(look(player, &frame), words, 0, voters, others));
+    if (words->count > 1) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBERS);
+    return stage_joint(player_stage(player), voters);
+}
+
+static struct error *run_freeze(struct player *player, struct lab_words *words)
+{
+    return with_member(player, words, stage_freeze);
+}
+
+static struct error *run_timeout(struct player *player, struct lab_words *words)
+{
+    return with_member(player, words, stage_time_out);
+}
+
+static struct error *run_transfer(struct player *player, struct lab_words *words)
+{
+    return with_member(player, words, stage_transfer);
+}
+
+static struct error *run_promote(struct player *player, struct lab_words *words)
+{
+    return with_member(player, words, stage_promote);
+}
+
+static struct error *run_remove(struct player *player, struct lab_words *words)
+{
+    return with_member(player, words, stage_remove);
+}
+
+static struct error *run_add(struct player *player, struct lab_words *words)
+{
+    (void)words;
+    return stage_add_learner(player_stage(player));
+}
+
+static struct error *run_pre_vote(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    bool on;
+    stage_observe(player_stage(player), &frame);
+    TRY(lab_parse_switch(lab_word(words, 0), frame.pre_vote, &on));
+    stage_set_pre_vote(player_stage(player), on);
+    return NULL;
+}
+
+static struct error *run_check_quorum(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    bool on;
+    stage_observe(player_stage(player), &frame);
+    TRY(lab_parse_switch(lab_word(words, 0), frame.check_quorum, &on));
+    stage_set_check_quorum(player_stage(player), on);
+    return NULL;
+}
+
+/* ---- links and messages ---- */
+
+static struct error *run_cut(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
+    TRY(lab_parse_groups(look(player, &frame), words, 0, one, other));
+    stage_cut(player_stage(player), one, other, true);
+    return NULL;
+}
+
+static struct error *run_heal(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
+    if (words->count == 0) {
+        stage_heal(player_stage(player));
+        return NULL;
+    }
+    TRY(lab_parse_groups(look(player, &frame), words, 0, one, other));
+    stage_cut(player_stage(player), one, other, false);
+    return NULL;
+}
+
+static struct error *run_slow(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX];
+    int64_t delay;
+    TRY(lab_parse_time(lab_word(words, 0), 0, &delay));
+    TRY(lab_parse_groups(look(player, &frame), words, 1, one, other));
+    stage_slow(player_stage(player), one, other, delay);
+    return NULL;
+}
+
+static struct error *run_drop(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    uint64_t message;
+    if (strcmp(lab_word(words, 0), "all") == 0) {
+        stage_drop_all(player_stage(player));
+        return NULL;
+    }
+    TRY(lab_parse_message(look(player, &frame), lab_word(words, 0), &message));
+    return stage_drop(player_stage(player), message);
+}
+
+static struct error *run_duplicate(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    uint64_t message;
+    TRY(lab_parse_message(look(player, &frame), lab_word(words, 0), &message));
+    return stage_duplicate(player_stage(player), message);
+}
+
+static struct error *run_delay(struct player *player, struct lab_words *words)
+{
+    struct lab_frame frame;
+    uint64_t message;
+    int64_t time;
+    TRY(lab_parse_message(look(player, &frame), lab_word(words, 0), &message));
+    TRY(lab_parse_time(lab_word(words, 1), 100 * MILLISECOND, &time));
+    return stage_delay(player_stage(player), message, time);
+}
+
+/* ---- clients ---- */
+
+static struct error *run_put(struct player *player, struct lab_words *words)
+{
+    struct lab_request request;
+    struct lab_frame frame;
+    size_t asked;
+    TRY(lab_parse_put(words, &request));
+    TRY(lab_parse_member(look(player, &frame), request.member, &asked));
+    return stage_put(player_stage(player), asked, request.key, request.value);
+}
+
+static struct error *run_get(struct player *player, struct lab_words *words)
+{
+    struct lab_request request;
+    struct lab_frame frame;
+    size_t asked;
+    TRY(lab_parse_get(words, &request));
+    TRY(lab_parse_member(look(player, &frame), request.member, &asked));
+    return stage_get(player_stage(player), asked, request.key, request.serializable);
+}
+
+static struct error *run_compact(struct player *player, struct lab_words *words)
+{
+    uint64_t revision;
+    TRY(lab_parse_number(lab_word(words, 0), 0, &revision));
+    return stage_compact(player_stage(player), (int64_t)(revision & INT64_MAX));
+}
+
+/* ---- the table ---- */
+
+/* Only for the `:` line and for files. */
+#define LINE(name, arguments, kind, run, help)                                                               \
+    {                                                                                                        \
+        name, arguments, kind, {0}, NULL, NULL, SAY_NOTHING, help, run                                       \
+    }
+/* With a key that types a line. With a label, the key is listed in the bottom line. */
+#define KEY(name, arguments, kind, run, first, second, shown, typed, label, help)                            \
+    {                                                                                                        \
+        name, arguments, kind, {first, second}, shown, typed, label, help, run                               \
+    }
+
+/* In the order of the bottom line and of the help page. */
+static const struct lab_command commands[] = {
+    KEY("play", "", LAB_SCREEN, NULL, ' ', 0, "Space", "play", SAY_KEY_PLAY, SAY_HELP_PLAY),
+    KEY("step", "[N]", LAB_TIME, run_step, INPUT_RIGHT, 's', "→ s", "%s", SAY_KEY_STEP, SAY_HELP_STEP),
+    KEY("back", "[N]", LAB_TIME, run_back, INPUT_LEFT, 'b', "← b", "%b", SAY_KEY_BACK, SAY_HELP_BACK),
+    LINE("next", "[N]", LAB_TIME, run_next, SAY_HELP_NEXT),
+    LINE("previous", "[N]", LAB_TIME, run_previous, SAY_HELP_PREVIOUS),
+    KEY("change", "[N]", LAB_TIME, run_change, 'n', 0, "n", "change", SAY_KEY_CHANGE, SAY_HELP_CHANGE),
+    KEY("message", "[N]", LAB_TIME, run_message, 'm', 0, "m", "message", SAY_NOTHING, SAY_HELP_MESSAGE),
+    KEY("until", "CONDITION", LAB_TIME, run_until, 'u', 0, "u", "until ", SAY_NOTHING, SAY_HELP_UNTIL),
+    LINE("run", "[TIME]", LAB_TIME, run_run, SAY_HELP_RUN),
+    KEY("to", "EVENT|end", LAB_TIME, run_to, INPUT_HOME, 0, "Home", "to 0", SAY_NOTHING, SAY_HELP_TO),
+    KEY("to", "end", LAB_TIME, run_to, INPUT_END, 0, "End", "to end", SAY_NOTHING, SAY_HELP_TO_END),
+    KEY("branch", "[N]", LAB_OTHER, run_branch, 'B', 0, "B", "branch", SAY_NOTHING, SAY_HELP_BRANCH),
+    LINE("time", "NS [CONDITION]", LAB_TIME, run_time, SAY_HELP_TIME),
+    KEY("speed", "slower", LAB_SCREEN, NULL, '[', 0, "[", "speed slower", SAY_NOTHING, SAY_HELP_SPEED),
+    KEY("speed", "faster", LAB_SCREEN, NULL, ']', 0, "]", "speed faster", SAY_NOTHING, SAY_HELP_SPEED_FASTER),
+
+    KEY("crash", "MEMBER", LAB_CHANGE, run_crash, 'k', 0, "k", "crash %m", SAY_KEY_CRASH, SAY_HELP_CRASH),
+    KEY("restart", "MEMBER", LAB_CHANGE, run_restart, 'r', 0, "r", "restart %m", SAY_KEY_RESTART,
+        SAY_HELP_RESTART),
+    KEY("cut", "A [B]", LAB_CHANGE, run_cut, 'c', 0, "c", "cut %m", SAY_KEY_CUT, SAY_HELP_CUT),
+    KEY("heal", "[A [B]]", LAB_CHANGE, run_heal, 'h', 0, "h", "heal", SAY_KEY_HEAL, SAY_HELP_HEAL),
+    KEY("put", "[KEY=VALUE] [MEMBER]", LAB_CHANGE, run_put, 'p', 0, "p", "put %m", SAY_KEY_PUT, SAY_HELP_PUT),
+    KEY("get", "[KEY] [MEMBER] [serializable]", LAB_CHANGE, run_get, 'g', 0, "g", "get x %m", SAY_KEY_GET,
+        SAY_HELP_GET),
+    KEY("get", "x MEMBER serializable", LAB_CHANGE, run_get, 'G', 0, "G", "get x %m serializable",
+        SAY_NOTHING, SAY_HELP_GET_SERIALIZABLE),
+    KEY("timeout", "MEMBER", LAB_CHANGE, run_timeout, 't', 0, "t", "timeout %m", SAY_KEY_TIMEOUT,
+        SAY_HELP_TIMEOUT),
+    KEY("wipe", "MEMBER", LAB_CHANGE, run_wipe, 'W', 0, "W", "wipe %m", SAY_NOTHING, SAY_HELP_WIPE),
+    KEY("freeze", "MEMBER", LAB_CHANGE, run_freeze, 'z', 0, "z", "freeze %m", SAY_NOTHING, SAY_HELP_FREEZE),
+    LINE("slow", "TIME A [B]", LAB_CHANGE, run_slow, SAY_HELP_SLOW),
+    KEY("transfer", "MEMBER", LAB_CHANGE, run_transfer, 'l', 0, "l", "transfer %m", SAY_NOTHING,
+        SAY_HELP_TRANSFER),
+    KEY("add", "", LAB_CHANGE, run_add, 'a', 0, "a", "add", SAY_NOTHING, SAY_HELP_ADD),
+    KEY("promote", "MEMBER", LAB_CHANGE, run_promote, 'o', 0, "o", "promote %m", SAY_NOTHING,
+        SAY_HELP_PROMOTE),
+    KEY("remove", "MEMBER", LAB_CHANGE, run_remove, 'R', 0, "R", "remove %m", SAY_NOTHING, SAY_HELP_REMOVE),
+    LINE("joint", "S1,S4,S5", LAB_CHANGE, run_joint, SAY_HELP_JOINT),
+    KEY("compact", "[REVISION]", LAB_CHANGE, run_compact, 'C', 0, "C", "compact", SAY_NOTHING,
+        SAY_HELP_COMPACT),
+    KEY("drop", "MESSAGE|all", LAB_CHANGE, run_drop, 'x', 0, "x", "drop %p", SAY_NOTHING, SAY_HELP_DROP),
+    KEY("delay", "MESSAGE [TIME]", LAB_CHANGE, run_delay, 'y', 0, "y", "delay %p 100ms", SAY_NOTHING,
+        SAY_HELP_DELAY),
+    KEY("duplicate", "MESSAGE", LAB_CHANGE, run_duplicate, 'd', 0, "d", "duplicate %p", SAY_NOTHING,
+        SAY_HELP_DUPLICATE),
+    KEY("pre-vote", "[on|off]", LAB_CHANGE, run_pre_vote, 'v', 0, "v", "pre-vote", SAY_NOTHING,
+        SAY_HELP_PRE_VOTE),
+    KEY("check-quorum", "[on|off]", LAB_CHANGE, run_check_quorum, 'V', 0, "V", "check-quorum", SAY_NOTHING,
+        SAY_HELP_CHECK_QUORUM),
+
+    KEY("rules", "", LAB_SCREEN, NULL, 'X', 0, "X", "rules", SAY_KEY_RULES, SAY_HELP_RULES),
+    LINE("rule", "RULE [on|off]", LAB_CHANGE, run_rule, SAY_HELP_RULE),
+    KEY("find", "[RULE]", LAB_OTHER, run_find, 'F', 0, "F", "find", SAY_NOTHING, SAY_HELP_FIND),
+
+    LINE("members", "N", LAB_SETUP, run_members, SAY_HELP_MEMBERS),
+    LINE("seed", "N", LAB_SETUP, run_seed, SAY_HELP_SEED),
+    LINE("snapshots", "N", LAB_SETUP, run_snapshots, SAY_HELP_SNAPSHOTS),
+
+    LINE("one-by-one", "[on|off]", LAB_SETUP, run_one_by_one, SAY_HELP_ONE_BY_ONE),
+
+    LINE("log", "full|plain|paper", LAB_SETUP, run_log, SAY_HELP_LOG),
+    LINE("timers", "[on|off]", LAB_SETUP, run_timers, SAY_HELP_TIMERS),
+    LINE("extensions", "[on|off]", LAB_SETUP, run_extensions, SAY_HELP_EXTENSIONS),
+    LINE("reset", "", LAB_SETUP, run_reset, SAY_HELP_RESET),
+    LINE("begin", "", LAB_CHANGE, run_begin, SAY_HELP_BEGIN),
+    LINE("format", "N", LAB_OTHER, run_format, SAY_HELP_FORMAT),
+    LINE("task", "NAME", LAB_OTHER, run_task, SAY_HELP_TASK),
+    LINE("predicted", "PAGE CHOICE", LAB_OTHER, run_predicted, SAY_HELP_PREDICTED),
+
+    KEY("picture", "[plain|detailed]", LAB_SCREEN, NULL, 'P', 0, "P", "picture", SAY_KEY_PICTURE,
+        SAY_HELP_PICTURE),
+    KEY("heartbeats", "[on|off]", LAB_SCREEN, NULL, 'H', 0, "H", "heartbeats", SAY_NOTHING,
+        SAY_HELP_HEARTBEATS),
+    KEY("select", "next|MEMBER", LAB_SCREEN, NULL, INPUT_TAB, 0, "Tab", "select next", SAY_NOTHING,
+        SAY_HELP_SELECT),
+    KEY("pick", "next|MESSAGE", LAB_SCREEN, NULL, INPUT_DOWN, 0, "↓", "pick next", SAY_NOTHING,
+        SAY_HELP_PICK),
+    KEY("pick", "previous", LAB_SCREEN, NULL, INPUT_UP, 0, "↑", "pick previous", SAY_NOTHING,
+        SAY_HELP_PICK_PREVIOUS),
+    KEY("lesson", "[NAME]", LAB_SCREEN, NULL, 'L', 0, "L", "lesson", SAY_KEY_LESSON, SAY_HELP_LESSON),
+    KEY("go", "", LAB_SCREEN, NULL, INPUT_ENTER, 0, "Enter", "go", SAY_NOTHING, SAY_HELP_GO),
+    KEY("hint", "", LAB_SCREEN, NULL, 'i', 0, "i", "hint", SAY_NOTHING, SAY_HELP_HINT),
+    KEY("again", "", LAB_SCREEN, NULL, INPUT_BACKSPACE, 0, "Bksp", "again", SAY_NOTHING, SAY_HELP_AGAIN),
+    KEY("show", "", LAB_SCREEN, NULL, 'w', 0, "w", "show", SAY_NOTHING, SAY_HELP_SHOW),
+    KEY("save", "FILE", LAB_SCREEN, NULL, 'S', 0, "S", "save ", SAY_NOTHING, SAY_HELP_SAVE),
+    KEY("help", "", LAB_SCREEN, NULL, '?', INPUT_F(1), "? F1", "help", SAY_KEY_HELP, SAY_HELP_HELP),
+    KEY("quit", "", LAB_SCREEN, NULL, 'q', INPUT_F(10), "q F10", "quit", SAY_KEY_QUIT, SAY_HELP_QUIT),
+};
+
+enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
+
+size_t lab_command_count(void)
+{
+    return COMMANDS;
+}
+
+const struct lab_command *lab_command_at(size_t position)
+{
+    return &commands[position];
+}
+
+struct error *lab_command_find(const char *line, const struct lab_command **command)
+{
+    while (*line == ' ') line++;
+    size_t size = strcspn(line, " ");
+    for (size_t i = 0; i < COMMANDS; i++) {
+        if (strlen(commands[i].name) != size || strncmp(commands[i].name, line, size) != 0) continue;
+        *command = &commands[i];
+        return NULL;
+    }
+    char name[LAB_LINE_MAX];
+    snprintf(name, sizeof(name), "%.*s", (int)size, line);
+    return lab_error(ERROR_INVALID, SAY_NO_COMMAND, name);
+}
+
+const struct lab_command *lab_command_of_key(uint32_t key)
+{
+    for (size_t i = 0; i < COMMANDS; i++)
+        for (size_t k = 0; k < LAB_BINDING_KEYS; k++)
+            if (commands[i].keys[k] == key && key != INPUT_NONE) return &commands[i];
+    return NULL;
+}
+
+struct error *lab_command_act(struct player *player, const char *line)
+{
+    const struct lab_command *command = NULL;
+    struct lab_words words;
+    TRY(lab_command_find(line, &command));
+    lab_words_split(line, &words);
+    return command->run(player, &words);
+}
+
+void lab_command_complete(struct bytes before, struct buf *addition, struct buf *choices)
+{
+    static const char *const members[] = {"S1", "S2", "S3",     "S4",       "S5",
+                                          "S6", "S7", "leader", "follower", "down"};
+    size_t start = before.size;
+    while (start > 0 && before.data[start - 1] != ' ') start--;
+    struct candidates candidates = {.partial = bytes_of(before.data + start, before.size - start),
+                                    .choices = choices};
+    if (start == 0) {
+        for (size_t i = 0; i < COMMANDS; i++)
+            if (i == 0 || strcmp(commands[i].name, commands[i - 1].name) != 0)
+                candidates_offer(&candidates, commands[i].name);
+    } else if (bytes_starts_with(before, BYTES_LITERAL("rule ")) ||
+               bytes_starts_with(before, BYTES_LITERAL("find "))) {
+        for (enum lab_rule i = 0; i < LAB_RULES; i++) candidates_offer(&candidates, lab_rule_name(i));
+    } else {
+        if (bytes_starts_with(before, BYTES_LITERAL("until "))) condition_offer(&candidates);
+        for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
+            candidates_offer(&candidates, members[i]);
+    }
+    candidates_finish(&candidates, addition);
+}
+
+/* Pads the text to that width. Arrows have more bytes than columns. */
+static void append_column(struct buf *out, const char *text, size_t width, bool ascii)
+{
+    const struct canvas canvas = {.glyphs = glyphs_get(ascii)};
+    size_t columns = (size_t)canvas_text_width(&canvas, bytes_from_string(text));
+    buf_append_string(out, text);
+    for (; columns < width; columns++) buf_append_byte(out, ' ');
+}
+
+/* Wraps the text, so that a line of it and the columns before it fit into 80. */
+static void append_help(struct buf *out, const char *text)
+{
+    for (bool is_first = true; text[0] != 0; is_first = false) {
+        const char *line = text;
+        size_t size =
+            lab_wrap(&(const struct canvas){.glyphs = glyphs_get(false)}, line, 80 - HELP_INDENT, &text);
+        buf_printf(out, "%*s%.*s\n", is_first ? 0 : HELP_INDENT, "", (int)size, line);
+    }
+}
+
+void lab_command_help(bool ascii, struct buf *out)
+{
+    for (size_t i = 0; i < COMMANDS; i++) {
+        char line[64];
+        snprintf(line, sizeof(line), "%s %s", commands[i].name, commands[i].arguments);
+        buf_append_string(out, "  ");
+        append_column(out, commands[i].shown == NULL ? "" : commands[i].shown, HELP_KEYS, ascii);
+        append_column(out, line, HELP_INDENT - HELP_KEYS - 2, ascii);
+        /* After a long command, the text begins on the next line. */
+        if (strlen(line) >= HELP_INDENT - HELP_KEYS - 2) buf_printf(out, "\n%*s", HELP_INDENT, "");
+        append_help(out, lab_text(commands[i].help));
+    }
+    lab_say(out, SAY_HEADING_RULES);
+    for (enum lab_rule i = 0; i < LAB_RULES; i++) {
+        buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_rule_name(i));
+        append_help(out, lab_rule_text(i));
+    }
+    lab_say(out, SAY_HEADING_PROPERTIES);
+    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++) {
+        buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_property_name(i));
+        append_help(out, lab_property_text(i));
+    }
+    lab_say(out, SAY_HEADING_CONDITIONS);
+    condition_help(out);
+}

@@ -1,0 +1,54 @@
+/* command: the table of all commands of the laboratory.
+ *
+ * It is used for the `:` line, the keys and the bottom line, the help page, session files and lessons. A key
+ * types the `typed` line of its row, in which %m stands for the selected member and %p for the selected
+ * message; %s and %b are the commands that step forward and back in the present picture. A line that ends in a blank stays on the prompt, so that the user can complete it. */
+#ifndef TUI_LAB_SESSION_COMMAND_H
+#define TUI_LAB_SESSION_COMMAND_H
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "tui/lab/frame/arguments.h"
+#include "tui/lab/words/words.h"
+
+struct player;
+
+enum lab_command_kind {
+    LAB_SETUP,  /* starts the cluster anew */
+    LAB_TIME,   /* moves in time; not written to the journal */
+    LAB_OTHER,  /* changes neither the cluster nor the course of events that is played */
+    LAB_CHANGE, /* changes the course of events */
+    LAB_SCREEN, /* is carried out by the terminal (lab.c) */
+};
+
+enum { LAB_BINDING_KEYS = 2 };
+
+struct lab_command {
+    const char *name;
+    const char *arguments; /* for the help page */
+    enum lab_command_kind kind;
+    uint32_t keys[LAB_BINDING_KEYS];
+    const char *shown;   /* the keys as text; NULL: none */
+    const char *typed;   /* the line that they type */
+    enum lab_text label; /* for the bottom line; SAY_NOTHING: not listed */
+    enum lab_text help;
+    struct error *(*run)(struct player *player, struct lab_words *words); /* NULL for LAB_SCREEN */
+};
+
+size_t lab_command_count(void);
+const struct lab_command *lab_command_at(size_t position);
+/* Finds the command by the first word of the line. Fails if there is none. */
+struct error *lab_command_find(const char *line, const struct lab_command **command)
+    __attribute__((warn_unused_result));
+/* NULL: the key has no command. */
+const struct lab_command *lab_command_of_key(uint32_t key);
+/* Runs a line that is not for the screen, without writing it to the journal. */
+struct error *lab_command_act(struct player *player, const char *line) __attribute__((warn_unused_result));
+
+/* Completes commands and their arguments on a prompt (tui/screen/prompt.h). */
+void lab_command_complete(struct bytes before, struct buf *addition, struct buf *choices);
+
+/* Writes the whole table as text: keys, commands, rules, properties, conditions. */
+void lab_command_help(bool ascii, struct buf *out);
+
+#endif

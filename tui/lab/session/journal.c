@@ -1,0 +1,109 @@
+#include "tui/lab/session/journal.h"
+
+#include <inttypes.h>
+#include <stddef.h>
+
+const char *const journal_logs[] = {
+    [LAB_LOG_FULL] = "full", [LAB_LOG_PLAIN] = "plain", [LAB_LOG_PAPER] = "paper", NULL};
+
+struct stage_options journal_defaults(void)
+{
+    return (struct stage_options){.seed = 1, .members = 3, .pre_vote = true, .check_quorum = true};
+}
+
+static void copy(struct journal *to, const struct journal *from)
+{
+    memcpy(to, from, offsetof(struct journal, actions) + from->count * sizeof(from->actions[0]));
+}
+
+static bool have_same_options(const struct journal *one, const struct journal *other)
+{
+    const struct stage_options *a = &one->options, *b = &other->options;
+    return a->seed == b->seed && a->members == b->members && a->snapshot_count == b->snapshot_count &&
+           a->one_by_one == b->one_by_one && a->holds_timers == b->holds_timers && a->log == b->log &&
+           a->pre_vote == b->pre_vote;
+}
+
+static size_t count_same_actions(const struct journal *one, const struct journal *other)
+{
+    size_t same = 0;
+    while (same < one->count && same < other->count &&
+           one->actions[same].event == other->actions[same].event &&
+           strcmp(one->actions[same].line, other->actions[same].line) == 0)
+        same++;
+    return same;
+}
+
+uint64_t journal_parting(const struct journal *one, const struct journal *other)
+{
+    if (!have_same_options(one, other)) return 0;
+    size_t same = count_same_actions(one, other);
+    uint64_t here = same < one->count ? one->actions[same].event : UINT64_MAX;
+    uint64_t there = same < other->count ? other->actions[same].event : UINT64_MAX;
+    return here < there ? here : there;
+}
+
+bool journal_begins_with(const struct journal *journal, const struct journal *start)
+{
+    return have_same_options(journal, start) && count_same_actions(journal, start) == start->count;
+}
+
+void history_init(struct history *history)
+{
+    struct stage_options options = journal_defaults();
+    history_begin(history, &options);
+}
+
+void history_begin(struct history *history, const struct stage_options *options)
+{
+    history->journal.options = *options;
+    history->journal.count = 0;
+    history->journal.end = 0;
+    history->branch = 0;
+    history->branch_count = 1;
+    history->outcomes.course++;
+}
+
+void history_branch(struct history *history)
+{
+    copy(&history->branches[history->branch], &history->journal);
+    if (history->branch_count == JOURNAL_BRANCHES_MAX) {
+        history->branch_count--;
+        for (size_t i = history->branch == 0; i < history->branch_count; i++)
+            copy(&history->branches[i], &history->branches[i + 1]);
+    }
+    history->branch = history->branch_count++;
+}
+
+void history_switch(struct history *history, size_t branch)
+{
+    copy(&history->branches[history->branch], &history->journal);
+    copy(&history->journal, &history->branches[branch]);
+    history->branch = branch;
+    history->outcomes.course++;
+}
+
+void history_write(const struct history *history, uint64_t event, struct buf *out)
+{
+    const struct journal *journal = &history->journal;
+    const struct stage_options *options = &journal->options;
+    uint64_t at = 0;
+    buf_printf(out, "members %zu\nseed %" PRIu64 "\nformat %d\n", options->members, options->seed,
+               JOURNAL_FORMAT);
+    if (options->snapshot_count != 0) buf_printf(out, "snapshots %" PRIu64 "\n", options->snapshot_count);
+    if (options->one_by_one) buf_append_string(out, "one-by-one on\n");
+    if (!options->pre_vote) buf_append_string(out, "extensions off\n");
+    if (options->holds_timers) buf_append_string(out, "timers off\n");
+    if (options->log != LAB_LOG_FULL) buf_printf(out, "log %s\n", journal_logs[options->log]);
+    if (history->task[0] != 0) buf_printf(out, "task %s\n", history->task);
+    for (size_t page = 0; page < JOURNAL_PAGES_MAX; page++)
+        if (history->predictions[page] != 0)
+            buf_printf(out, "predicted %zu %u\n", page + 1, history->predictions[page]);
+    for (size_t i = 0; i < journal->count && journal->actions[i].event <= event; i++) {
+        const struct journal_action *action = &journal->actions[i];
+        if (action->event != at) buf_printf(out, "to %" PRIu64 "\n", action->event);
+        buf_printf(out, "%s\n", action->line);
+        at = action->event;
+    }
+    if (event != at) buf_printf(out, "to %" PRIu64 "\n", event);
+}

@@ -1,0 +1,78 @@
+/* journal: a session as plain data: the options, and each action with the event that it followed.
+ *
+ * Every action is a line of text (command.h), so a session file is also a list of commands:
+ *
+ *     members 3
+ *     seed 42
+ *     format 2
+ *     to 118
+ *     crash S1
+ *     to 240
+ */
+#ifndef TUI_LAB_SESSION_JOURNAL_H
+#define TUI_LAB_SESSION_JOURNAL_H
+
+#include "base/buf.h"
+#include "tui/lab/stage/stage.h"
+
+enum {
+    JOURNAL_FORMAT = 2, /* of sessions and lessons; files that name none have format 1 */
+    JOURNAL_ACTIONS_MAX = 2000,
+    JOURNAL_LINE_MAX = 160,
+    JOURNAL_BRANCHES_MAX = 9,
+    JOURNAL_PAGES_MAX = 64,
+};
+
+/* One course of events. */
+struct journal {
+    struct stage_options options; /* except for the callback and the outcomes */
+    uint64_t end;                 /* the last event that was seen */
+    size_t count;
+    struct journal_action {
+        uint64_t event;
+        char line[JOURNAL_LINE_MAX];
+    } actions[JOURNAL_ACTIONS_MAX];
+};
+
+/* What a search for a violation has done (search.h). */
+struct search_result {
+    bool has_found;
+    unsigned runs, moves;
+};
+
+/* All that a session knows. It outlives the process that plays it. */
+struct history {
+    struct journal journal;
+    /* The courses of events, the oldest first. The place of the present one, `branch`, is not up to date. */
+    struct journal branches[JOURNAL_BRANCHES_MAX];
+    size_t branch, branch_count;
+    char task[JOURNAL_LINE_MAX];            /* the homework that is being done; "": none */
+    uint8_t predictions[JOURNAL_PAGES_MAX]; /* for each of its pages the choice, from 1; 0: none */
+    uint64_t reached;                       /* the last event of the current run */
+    bool wants_process;          /* `reached` is in the past of a foreign run, so a new process must start */
+    struct search_result search; /* the last one */
+    bool has_outcomes;
+    struct stage_outcomes outcomes; /* of `journal` */
+};
+
+/* The options of a file that names none. */
+struct stage_options journal_defaults(void);
+/* The values of the command `log`, in the order of enum lab_log, and NULL. */
+extern const char *const journal_logs[];
+/* The event after which two courses differ. */
+uint64_t journal_parting(const struct journal *one, const struct journal *other);
+
+/* Whether the course has the same options as `start`, and begins with all its actions. */
+bool journal_begins_with(const struct journal *journal, const struct journal *start);
+
+/* The history must be zero-initialised. */
+void history_init(struct history *history);
+/* Begins a course without actions, and forgets all others. */
+void history_begin(struct history *history, const struct stage_options *options);
+/* Keeps the present course, and goes on in a copy of it. With too many, the oldest is forgotten. */
+void history_branch(struct history *history);
+void history_switch(struct history *history, size_t branch);
+/* Writes the present course up to `event` as text. */
+void history_write(const struct history *history, uint64_t event, struct buf *out);
+
+#endif

@@ -1,0 +1,30 @@
+/* player: a stage with its history (journal.h), which allows moving back and forth in time.
+ *
+ * Going back means running again from the seed. Going forward repeats the actions in the journal. A new action in
+ * the past begins another branch; the first future is kept. */
+#ifndef TUI_LAB_SESSION_PLAYER_H
+#define TUI_LAB_SESSION_PLAYER_H
+
+#include "tui/lab/session/journal.h"
+
+struct player;
+
+/* The history is borrowed. Its present content is the beginning of the session. */
+struct error *player_new(struct history *history, struct player **player) __attribute__((warn_unused_result));
+void player_free(struct player *player); /* Accepts NULL. */
+struct stage *player_stage(struct player *player);
+/* Starts again after the history was changed by others. */
+struct error *player_restart(struct player *player) __attribute__((warn_unused_result));
+struct history *player_history(struct player *player);
+
+/* Runs one line with a command for the cluster (command.h). */
+struct error *player_do(struct player *player, const char *line) __attribute__((warn_unused_result));
+/* Moves to the moment directly after that event. */
+struct error *player_go(struct player *player, uint64_t event) __attribute__((warn_unused_result));
+
+/* These two look into the future, in a copy of the process. The first finds out what becomes of the messages in
+ * flight, if the history is in shared memory. The second returns whether `until` would reach the condition. */
+void player_foresee(struct player *player);
+bool player_would_reach(struct player *player, const char *condition);
+
+#endif

@@ -1,0 +1,287 @@
+#include "tui/lab/session/search.h"
+
+#include "base/crc32c.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "tui/lab/frame/narration.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TICK_AND_VOTE (180 * MILLISECOND)
+#define ROUND_TRIPS   (400 * MILLISECOND)
+#define MOMENT        (10 * MILLISECOND)
+
+enum { MEMBERS = 3, ATTEMPTS = 3, MOVES_OF_A_STATE_MAX = 32 };
+
+enum move_kind {
+    MOVE_ELECT,  /* up to the moment in which it leads */
+    MOVE_SETTLE, /* the same, and on until it commits something */
+    MOVE_PUT,
+    MOVE_GET,
+    MOVE_RESTART,
+    MOVE_SHRINK, /* the leader is asked to remove both others */
+};
+
+struct move {
+    enum move_kind kind;
+    size_t member, helper; /* the same: it is alone */
+};
+
+/* The end of a run. */
+struct state {
+    struct move moves[SEARCH_MOVES_MAX];
+    size_t count;
+    uint32_t digest;
+    bool leads[MEMBERS];
+    bool is_behind[MEMBERS]; /* another member has a higher term */
+};
+
+struct search {
+    struct player *player;
+    unsigned rules_off;
+    struct state *states; /* in the order in which they were found */
+    size_t count;
+    unsigned runs;
+};
+
+/* ---- moves ---- */
+
+/* A command that makes no sense here changes nothing. */
+__attribute__((format(printf, 2, 3))) static void act(struct player *player, const char *format, ...)
+{
+    char line[JOURNAL_LINE_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(line, sizeof(line), format, arguments);
+    va_end(arguments);
+    error_free(player_do(player, line));
+}
+
+static bool leads(const struct stage_member *member, uint64_t unused)
+{
+    (void)unused;
+    return member->role == RAFT_LEADER;
+}
+
+static bool has_committed(const struct stage_member *member, uint64_t index)
+{
+    return member->commit >= index;
+}
+
+static bool has_applied(const struct stage_member *member, uint64_t index)
+{
+    return member->applied >= index;
+}
+
+/* Runs until the member has reached the goal, a property fails, or the time is over. */
+static bool reach(struct stage *stage, size_t member, bool (*goal)(const struct stage_member *, uint64_t),
+                  uint64_t index, int64_t time)
+{
+    int64_t until = stage_now(stage) + time;
+    while (stage_is_safe(stage) && !goal(stage_member(stage, member), index))
+        if (!stage_next(stage, until, NULL)) return false;
+    return true;
+}
+
+static void let_pass(struct stage *stage, int64_t time)
+{
+    reach(stage, 0, has_applied, UINT64_MAX, time);
+}
+
+/* `cut` is the member that is cut off so far; MEMBERS: none. */
+static void set_network(struct player *player, const struct move *move, size_t *cut)
+{
+    size_t wanted = move->member == move->helper ? move->member : MEMBERS - move->member - move->helper;
+    if (!stage_is_quiet(player_stage(player))) act(player, "drop all");
+    if (*cut == wanted) return;
+    if (*cut != MEMBERS) act(player, "heal");
+    act(player, "cut S%zu", wanted + 1);
+    *cut = wanted;
+}
+
+/* What it has in its log by now reaches its disk first. */
+static void restart(struct player *player, size_t member)
+{
+    let_pass(player_stage(player), MOMENT);
+    act(player, "crash S%zu", member + 1);
+    act(player, "restart S%zu", member + 1);
+}
+
+/* An old leader is restarted first. A candidate whose term is too low has a higher one at its next attempt. */
+static bool elect(struct player *player, size_t member)
+{
+    if (stage_member(player_stage(player), member)->role == RAFT_LEADER) restart(player, member);
+    for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
+        act(player, "timeout S%zu", member + 1);
+        if (reach(player_stage(player), member, leads, 0, TICK_AND_VOTE)) return true;
+    }
+    return false;
+}
+
+/* Returns false if the move has not done what it is for. */
+static bool make_move(struct player *player, const struct move *move, size_t *cut)
+{
+    struct stage *stage = player_stage(player);
+    const struct stage_member *member = stage_member(stage, move->member);
+    size_t number = move->member + 1;
+    uint64_t last = member->last;
+    if (move->kind == MOVE_RESTART) {
+        restart(player, move->member);
+        return true;
+    }
+    set_network(player, move, cut);
+    switch (move->kind) {
+    case MOVE_ELECT:
+        return elect(player, move->member);
+    case MOVE_SETTLE:
+        return elect(player, move->member) &&
+               reach(stage, move->member, has_committed, member->commit + 1, ROUND_TRIPS);
+    case MOVE_PUT:
+        act(player, "put S%zu", number);
+        return reach(stage, move->member, has_applied, last + 1,
+                     move->helper == move->member ? MOMENT : ROUND_TRIPS) ||
+               move->helper == move->member;
+    case MOVE_GET:
+        act(player, "get x S%zu", number);
+        let_pass(stage, MOMENT);
+        return true;
+    default:
+        act(player, "remove S%zu", MEMBERS - move->member - move->helper + 1);
+        act(player, "remove S%zu", move->helper + 1);
+        return reach(stage, move->member, has_applied, last + 2, ROUND_TRIPS);
+    }
+}
+
+/* Plays the moves from the start, in place of the player's present course. Returns whether the last one has done
+ * what it is for. */
+static bool play(struct player *player, const struct state *state, unsigned rules_off)
+{
+    struct journal *journal = &player_history(player)->journal;
+    size_t cut = MEMBERS;
+    bool has_worked = true;
+    journal->options = journal_defaults();
+    journal->options.log = LAB_LOG_PLAIN;
+    journal->options.holds_timers = journal->options.one_by_one = true;
+    journal->options.pre_vote = journal->options.check_quorum = false;
+    journal->count = journal->end = 0;
+    error_free(player_restart(player));
+
+    for (enum lab_rule rule = 0; rule < LAB_RULES; rule++)
+        if ((rules_off >> rule & 1) != 0) act(player, "rule %s off", lab_rule_name(rule));
+    for (size_t i = 0; i < state->count && stage_is_safe(player_stage(player)); i++)
+        has_worked = make_move(player, &state->moves[i], &cut);
+    journal->end = stage_event(player_stage(player));
+    return has_worked;
+}
+
+/* After the last move nothing can go wrong any more, so it is one that shows a violation by itself. */
+static size_t list_moves(const struct state *state, struct move *moves)
+{
+    size_t count = 0;
+    bool is_last = state->count + 1 == SEARCH_MOVES_MAX;
+    for (size_t member = 0; member < MEMBERS; member++) {
+        bool is_leader = state->leads[member], may_run = !is_leader || state->is_behind[member];
+        for (size_t helper = 0; helper < MEMBERS; helper++) {
+            if (helper == member) continue;
+            if (may_run && !is_last) moves[count++] = (struct move){MOVE_ELECT, member, helper};
+            if (may_run) moves[count++] = (struct move){MOVE_SETTLE, member, helper};
+            if (is_leader && !is_last) moves[count++] = (struct move){MOVE_PUT, member, helper};
+            if (is_leader && !is_last) moves[count++] = (struct move){MOVE_SHRINK, member, helper};
+        }
+        if (is_leader) moves[count++] = (struct move){MOVE_PUT, member, member};
+        if (is_leader) moves[count++] = (struct move){MOVE_GET, member, member};
+        if (!is_last) moves[count++] = (struct move){MOVE_RESTART, member, member};
+    }
+    return count;
+}
+
+/* ---- states ---- */
+
+/* The same for all orders of the members. Whom a member has voted for counts by that one's own state. */
+static uint32_t digest_of(const struct lab_frame *frame)
+{
+    uint32_t own[MEMBERS], sum = 0;
+    for (size_t i = 0; i < MEMBERS; i++) {
+        const struct lab_member *member = &frame->member[i];
+        const uint64_t facts[] = {member->life, member->role, member->term, member->commit, member->is_voter};
+        own[i] = crc32c(0, facts, sizeof(facts));
+        for (size_t k = 0; k < member->last && k < LAB_ENTRIES_MAX; k++) {
+            const uint64_t entry[] = {member->entries[k].term, (uint8_t)member->entries[k].text[0]};
+            own[i] = crc32c(own[i], entry, sizeof(entry));
+        }
+    }
+    for (size_t i = 0; i < MEMBERS; i++) {
+        int vote = frame->member[i].vote;
+        const uint32_t voted = vote == LAB_NOBODY ? 0 : vote == (int)i ? 1 : own[vote];
+        sum += crc32c(own[i], &voted, sizeof(voted));
+    }
+    return sum;
+}
+
+/* Keeps the state that the player has reached, unless one like it is known. */
+static void keep(struct search *search, struct state *state)
+{
+    struct lab_frame frame;
+    stage_observe(player_stage(search->player), &frame);
+    state->digest = digest_of(&frame);
+    for (size_t i = 0; i < MEMBERS; i++) {
+        state->leads[i] = frame.member[i].role == RAFT_LEADER;
+        state->is_behind[i] = false;
+        for (size_t k = 0; k < MEMBERS; k++)
+            state->is_behind[i] |= frame.member[k].term > frame.member[i].term;
+    }
+    for (size_t i = 0; i < search->count; i++)
+        if (search->states[i].digest == state->digest) return;
+    search->states = mem_realloc(search->states, (search->count + 1) * sizeof(*state));
+    search->states[search->count++] = *state;
+}
+
+static bool find(struct search *search, struct state *state)
+{
+    *state = (struct state){.count = 0};
+    play(search->player, state, search->rules_off);
+    keep(search, state);
+    for (size_t at = 0; at < search->count; at++) {
+        struct move moves[MOVES_OF_A_STATE_MAX];
+        size_t count = list_moves(&search->states[at], moves);
+        for (size_t i = 0; i < count; i++) {
+            *state = search->states[at];
+            state->moves[state->count++] = moves[i];
+            search->runs++;
+            bool has_worked = play(search->player, state, search->rules_off);
+            if (!stage_is_safe(player_stage(search->player))) return true;
+            if (has_worked && state->count < SEARCH_MOVES_MAX) keep(search, state);
+        }
+    }
+    return false;
+}
+
+struct error *search_violation(struct player *player, unsigned rules_off)
+{
+    struct history *history = player_history(player), *scratch = mem_zalloc(1, sizeof(*scratch));
+    struct search search = {.rules_off = rules_off};
+    struct state found = {.count = 0};
+    uint64_t event = stage_event(player_stage(player));
+    history_init(scratch);
+    struct error *error = player_new(scratch, &search.player);
+    bool has_found = error == NULL && find(&search, &found);
+    history->search =
+        (struct search_result){.has_found = has_found, .runs = search.runs, .moves = (unsigned)found.count};
+    player_free(search.player);
+    free(search.states);
+    free(scratch);
+    if (error != NULL) return error;
+    if (!has_found) {
+        TRY(player_restart(player));
+        return player_go(player, event);
+    }
+    if (history->journal.end > 0) history_branch(history);
+    play(player, &found, rules_off);
+    history_branch(history);
+    play(player, &found, 0);
+    history_switch(history, history->branch - 1);
+    TRY(player_restart(player));
+    return player_go(player, history->journal.end);
+}

@@ -1,0 +1,20 @@
+/* search: looks for a run in which a property fails, with the fewest moves.
+ *
+ * It plays three members of the production code whose timers are held. A move is what a person would try in one
+ * go: let a member be elected with the help of one other, let a client put or get at a leader, restart a member,
+ * or remove two members at once. Each move loses the messages in flight and cuts off who does not take part. The
+ * search is breadth-first, and follows only one of the states that are alike but for the members' names. It knows
+ * nothing about the rules. */
+#ifndef TUI_LAB_SESSION_SEARCH_H
+#define TUI_LAB_SESSION_SEARCH_H
+
+#include "tui/lab/session/player.h"
+
+enum { SEARCH_MOVES_MAX = 4 };
+
+/* Searches with these rules off, and writes the result to the player's history. If it finds a violation, the
+ * history gets two new branches: that run, at whose end the player then stands, and the same moves with all rules
+ * on. */
+struct error *search_violation(struct player *player, unsigned rules_off) __attribute__((warn_unused_result));
+
+#endif

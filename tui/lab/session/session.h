@@ -1,0 +1,34 @@
+/* session: runs the laboratory's cluster in a separate process.
+ *
+ * A failed assertion in the product ends the process that runs it. So a child process runs the player
+ * (player.h), and the frame, the journal and errors are in shared memory. If the child ends, the next one
+ * replays the journal up to the command that ended it, and the user is told why. */
+#ifndef TUI_LAB_SESSION_SESSION_H
+#define TUI_LAB_SESSION_SESSION_H
+
+#include "tui/lab/session/journal.h"
+
+struct session;
+
+/* `guest` (may be NULL) must outlive the session. */
+struct error *session_new(const struct stage_guest *guest, struct session **session)
+    __attribute__((warn_unused_result));
+/* Shows a running cluster of real processes instead (live.h). */
+struct error *session_attach(const char *folder, struct session **session)
+    __attribute__((warn_unused_result));
+void session_free(struct session *session); /* Accepts NULL. */
+
+/* Runs one line (command.h), which must not be for the screen, and waits for its end. */
+struct error *session_do(struct session *session, const char *line) __attribute__((warn_unused_result));
+/* The state after the last command. */
+const struct lab_frame *session_frame(const struct session *session);
+const struct history *session_history(const struct session *session);
+const struct journal *session_journal(const struct session *session);
+/* Completes the outcomes of the frame's messages. Nothing else changes. */
+void session_foresee(struct session *session);
+/* Whether the condition comes to hold within a minute if nobody interferes. */
+bool session_would_reach(struct session *session, const char *condition);
+/* Runs each line of a session file or script. Ignores empty lines and lines that begin with #. */
+struct error *session_read(struct session *session, const char *text) __attribute__((warn_unused_result));
+
+#endif

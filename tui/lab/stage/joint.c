@@ -1,0 +1,75 @@
+#include "tui/lab/stage/joint.h"
+
+#include "base/memory.h"
+#include "raft/codec.h"
+#include "raft/confchange.h"
+#include "raft/core.h"
+
+#include <stdlib.h>
+
+void joint_history_deinit(struct joint_history *history)
+{
+    for (size_t i = 0; i < history->count; i++) raft_conf_state_deinit(&history->items[i].state);
+    free(history->items);
+}
+
+enum raft_result joint_propose(struct raft *leader, const struct raft_ids *voters)
+{
+    struct raft_conf_change_single singles[RAFT_MEMBERS_MAX];
+    struct raft_conf_change_v2 change = {.transition = RAFT_TRANSITION_JOINT_IMPLICIT, .changes = singles};
+    for (size_t i = 0; i < leader->members.count; i++) {
+        uint64_t id = leader->members.items[i].id;
+        singles[change.count++] =
+            (struct raft_conf_change_single){.type = raft_ids_contain(voters, id)
+                                                         ? RAFT_CONF_CHANGE_ADD_NODE
+                                                         : RAFT_CONF_CHANGE_ADD_LEARNER_NODE,
+                                             .node_id = id};
+    }
+    return raft_propose_conf_change_v2(leader, &change);
+}
+
+void joint_fill_in(struct raft_entry *entry)
+{
+    struct buf data = {0};
+    if (entry->type != RAFT_ENTRY_CONF_CHANGE_V2 || entry->data != NULL) return;
+    raft_encode_conf_change_v2(&data, &(const struct raft_conf_change_v2){.context = BYTES_LITERAL("leave")});
+    entry->data = blob_from(buf_bytes(&data));
+    buf_deinit(&data);
+}
+
+struct error *joint_apply(struct raft *raft, const struct raft_entry *entry)
+{
+    struct raft_conf_change_v2 change = {0};
+    struct error *error = raft_conf_change_from_entry(&change, entry);
+    raft->config.step_down_on_removal = true;
+    if (error == NULL) error = raft_apply_conf_change(raft, &change, NULL);
+    raft->config.step_down_on_removal = false;
+    raft_conf_change_v2_deinit(&change);
+    return error;
+}
+
+void joint_remember(struct joint_history *history, const struct raft *raft, const struct raft_entry *entry)
+{
+    if (history->count == 0 ? entry->type != RAFT_ENTRY_CONF_CHANGE_V2
+                            : entry->index <= history->items[history->count - 1].index)
+        return;
+    history->items = mem_realloc(history->items, (history->count + 1) * sizeof(*history->items));
+    struct joint_state *newest = &history->items[history->count++];
+    *newest = (struct joint_state){.index = entry->index};
+    raft_conf_state_now(raft, &newest->state);
+}
+
+struct error *joint_restore(const struct joint_history *history, struct raft *raft, uint64_t applied)
+{
+    size_t count = history->count;
+    while (count > 0 && history->items[count - 1].index > applied) count--;
+    if (count == 0) return NULL;
+    struct raft_members empty, members = {0};
+    raft_members_init(&empty, raft->config.max_inflight_messages, raft->config.max_inflight_bytes);
+    struct error *error = raft_confchange_restore(&empty, raft_log_last_index(&raft->log),
+                                                  &history->items[count - 1].state, &members);
+    if (error == NULL) raft_switch_members(raft, &members);
+    raft_members_deinit(&members);
+    raft_members_deinit(&empty);
+    return error;
+}

@@ -1,0 +1,261 @@
+#include "tui/lab/stage/safety.h"
+
+#include "base/crc32c.h"
+#include "base/memory.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NEVER UINT64_MAX
+
+struct entry {
+    uint64_t term;
+    uint32_t content; /* a checksum */
+    uint32_t chain;   /* a checksum of the log up to here */
+    int member;       /* in the lists of the whole cluster: who was the first */
+    uint64_t in_term; /* and its term then */
+};
+
+/* Entry i is at i - 1. */
+struct entries {
+    struct entry *items;
+    size_t count;
+};
+
+struct member {
+    struct entries log;
+    uint64_t leads; /* this term; 0: it does not */
+    uint64_t commit, applied;
+};
+
+struct call {
+    int member;
+    bool is_put;
+    char *key, *value; /* value NULL: no such key */
+    uint64_t began,
+        ended; /* on the clock below. NEVER: it has not succeeded, but a put may yet take effect */
+};
+
+struct safety {
+    struct member members[LAB_MEMBERS_MAX];
+    struct entries committed, applied;
+    struct entries leaders; /* one for each election: term and member */
+    struct call *calls;
+    size_t call_count;
+    uint64_t clock; /* counts the beginnings and ends of calls */
+    struct lab_violation violations[LAB_PROPERTIES];
+};
+
+struct safety *safety_new(void)
+{
+    return mem_zalloc(1, sizeof(struct safety));
+}
+
+void safety_free(struct safety *safety)
+{
+    if (safety == NULL) return;
+    for (size_t i = 0; i < LAB_MEMBERS_MAX; i++) free(safety->members[i].log.items);
+    for (size_t i = 0; i < safety->call_count; i++) {
+        free(safety->calls[i].key);
+        free(safety->calls[i].value);
+    }
+    free(safety->committed.items);
+    free(safety->applied.items);
+    free(safety->leaders.items);
+    free(safety->calls);
+    free(safety);
+}
+
+const struct lab_violation *safety_violations(const struct safety *safety)
+{
+    return safety->violations;
+}
+
+static void report(struct safety *safety, enum lab_property property, struct lab_violation violation)
+{
+    violation.is_broken = true;
+    if (!safety->violations[property].is_broken) safety->violations[property] = violation;
+}
+
+/* ---- logs ---- */
+
+/* Makes room for one more in an array whose capacity is the next power of two. */
+static void *grown(void *items, size_t count, size_t size)
+{
+    return (count & (count - 1)) == 0 ? mem_realloc(items, (count == 0 ? 1 : 2 * count) * size) : items;
+}
+
+static void append(struct entries *entries, struct entry entry)
+{
+    const uint64_t link[] = {entries->count == 0 ? 0 : entries->items[entries->count - 1].chain, entry.term,
+                             entry.content};
+    entry.chain = crc32c(0, link, sizeof(link));
+    entries->items = grown(entries->items, entries->count, sizeof(entry));
+    entries->items[entries->count++] = entry;
+}
+
+static bool is_same(const struct entry *a, const struct entry *b)
+{
+    return a->term == b->term && a->content == b->content;
+}
+
+/* Brings the copy of a log up to date. Returns the first index that was replaced or removed; 0: none. */
+static uint64_t copy_log(struct safety *safety, struct member *member, const struct raft *raft,
+                         const struct raft_status *status)
+{
+    struct entries *log = &member->log;
+    size_t before = log->count;
+    size_t kept = member->commit < status->hard_state.commit ? member->commit : status->hard_state.commit;
+    while (kept < before && raft_term_at(raft, kept + 1) == log->items[kept].term) kept++;
+    log->count = kept;
+    /* A snapshot stands for committed entries. */
+    while (log->count + 1 < status->first_index)
+        append(log, log->count < safety->committed.count ? safety->committed.items[log->count]
+                                                         : (struct entry){0});
+    struct raft_entries fresh = {0};
+    if (log->count < status->last_index)
+        (void)raft_entries_between(raft, log->count + 1, status->last_index + 1, RAFT_NO_LIMIT, &fresh);
+    for (size_t i = 0; i < fresh.count; i++) {
+        struct bytes data = blob_bytes(fresh.items[i].data);
+        append(log, (struct entry){.term = fresh.items[i].term, .content = crc32c(0, data.data, data.size)});
+    }
+    raft_entries_deinit(&fresh);
+    return kept < before && kept + 1 >= status->first_index ? kept + 1 : 0;
+}
+
+static void check_matching(struct safety *safety, int one, int other)
+{
+    const struct entries *a = &safety->members[one].log, *b = &safety->members[other].log;
+    size_t index = a->count < b->count ? a->count : b->count;
+    while (index > 0 && a->items[index - 1].term != b->items[index - 1].term) index--;
+    if (index > 0 && a->items[index - 1].chain != b->items[index - 1].chain)
+        report(safety, LAB_LOG_MATCHING,
+               (struct lab_violation){
+                   .member = one, .other = other, .index = index, .term = a->items[index - 1].term});
+}
+
+/* ---- leaders ---- */
+
+static void check_complete(struct safety *safety, int leader, size_t from)
+{
+    const struct member *member = &safety->members[leader];
+    for (size_t i = from; i < safety->committed.count; i++) {
+        const struct entry *entry = &safety->committed.items[i];
+        if (entry->in_term >= member->leads ||
+            (i < member->log.count && is_same(entry, &member->log.items[i])))
+            continue;
+        report(safety, LAB_COMPLETENESS,
+               (struct lab_violation){
+                   .member = leader, .other = entry->member, .index = i + 1, .term = member->leads});
+    }
+}
+
+static void check_election(struct safety *safety, int leader, uint64_t term)
+{
+    for (size_t i = 0; i < safety->leaders.count; i++) {
+        const struct entry *earlier = &safety->leaders.items[i];
+        if (earlier->term == term && earlier->member != leader)
+            report(safety, LAB_ELECTION_SAFETY,
+                   (struct lab_violation){.member = leader, .other = earlier->member, .term = term});
+    }
+    append(&safety->leaders, (struct entry){.term = term, .member = leader});
+    check_complete(safety, leader, 0);
+}
+
+/* Adds what the member is the first to have, up to `last`, to a list of the whole cluster. */
+static void extend(struct entries *all, const struct entries *log, uint64_t last, int member, uint64_t term)
+{
+    while (all->count < last && all->count < log->count) {
+        struct entry entry = log->items[all->count];
+        entry.member = member;
+        entry.in_term = term;
+        append(all, entry);
+    }
+}
+
+void safety_look(struct safety *safety, int number, const struct raft *raft)
+{
+    struct member *member = &safety->members[number];
+    struct raft_status status = raft_status(raft);
+    uint64_t term = status.hard_state.term, led = member->leads;
+    uint64_t replaced = copy_log(safety, member, raft, &status);
+    member->leads = status.soft_state.role == RAFT_LEADER ? term : 0;
+    if (replaced != 0 && led != 0 && led == member->leads)
+        report(safety, LAB_APPEND_ONLY,
+               (struct lab_violation){.member = number, .index = replaced, .term = term});
+    if (member->leads != 0 && member->leads != led) check_election(safety, number, term);
+
+    size_t committed = safety->committed.count;
+    extend(&safety->committed, &member->log, status.hard_state.commit, number, term);
+    for (int other = 0; other < LAB_MEMBERS_MAX; other++) {
+        check_matching(safety, number, other);
+        check_complete(safety, other, committed);
+    }
+    extend(&safety->applied, &member->log, status.applied, number, term);
+    for (size_t i = member->applied; i < status.applied && i < member->log.count; i++)
+        if (!is_same(&member->log.items[i], &safety->applied.items[i]))
+            report(safety, LAB_STATE_MACHINE,
+                   (struct lab_violation){.member = number,
+                                          .other = safety->applied.items[i].member,
+                                          .index = i + 1});
+    member->commit = status.hard_state.commit;
+    member->applied = status.applied;
+}
+
+void safety_member_down(struct safety *safety, int member)
+{
+    safety->members[member].leads = safety->members[member].commit = safety->members[member].applied = 0;
+}
+
+/* ---- clients ---- */
+
+size_t safety_call(struct safety *safety, int member, const char *key, const char *value)
+{
+    safety->calls = grown(safety->calls, safety->call_count, sizeof(*safety->calls));
+    safety->calls[safety->call_count] = (struct call){.member = member,
+                                                      .is_put = value != NULL,
+                                                      .key = mem_strdup(key),
+                                                      .value = value == NULL ? NULL : mem_strdup(value),
+                                                      .began = ++safety->clock,
+                                                      .ended = NEVER};
+    return safety->call_count++;
+}
+
+static bool has_value_of(const struct call *a, const struct call *b)
+{
+    return a->value == NULL || b->value == NULL ? a->value == b->value : strcmp(a->value, b->value) == 0;
+}
+
+/* A get is stale if its value had certainly been stored by some moment, and a call with another value began after
+ * that moment and ended before the get began. */
+static void check_get(struct safety *safety, const struct call *get)
+{
+    uint64_t stored_by = 0, first_seen = NEVER, replaced_after = 0;
+    size_t puts = 0;
+    for (size_t i = 0; i < safety->call_count; i++) {
+        const struct call *call = &safety->calls[i];
+        if (strcmp(call->key, get->key) != 0 || (!call->is_put && call->ended == NEVER)) continue;
+        if (!has_value_of(call, get)) {
+            if (call->ended < get->began && call->began > replaced_after) replaced_after = call->began;
+        } else if (call->is_put) {
+            puts++;
+            if (call->ended > stored_by) stored_by = call->ended;
+        } else if (call->ended < first_seen) {
+            first_seen = call->ended;
+        }
+    }
+    if (puts == 1 && first_seen < stored_by) stored_by = first_seen;
+    if (replaced_after <= stored_by) return;
+    struct lab_violation violation = {.member = get->member};
+    snprintf(violation.key, sizeof(violation.key), "%s", get->key);
+    report(safety, LAB_LINEARIZABILITY, violation);
+}
+
+void safety_answer(struct safety *safety, size_t number, const char *value)
+{
+    struct call *call = &safety->calls[number];
+    call->ended = ++safety->clock;
+    if (call->is_put) return;
+    call->value = value == NULL ? NULL : mem_strdup(value);
+    check_get(safety, call);
+}

@@ -1,0 +1,147 @@
+/* stage: the laboratory's cluster: the production code in the simulator, its clients, and a record of events.
+ *
+ * Every action is a function here that returns an error if it makes no sense, so no input of a user can fail
+ * an assertion. The product's own assertions end the process; therefore a session runs its stage in a child
+ * process (session.h).
+ *
+ * The same seed and the same calls after the same events give the same run. A process has one stage at a
+ * time (hooks.h). */
+#ifndef TUI_LAB_STAGE_STAGE_H
+#define TUI_LAB_STAGE_STAGE_H
+
+#include "base/error.h"
+#include "tui/lab/frame/frame.h"
+
+struct stage;
+struct sim_cluster;
+struct sim_event;
+
+/* A cluster that another program controls (tests/sim/sim_lab.c). It can be observed but not changed. It lives
+ * as long as the process. */
+struct stage_guest {
+    uint64_t seed;
+    /* Starts the run, which then reports through stage_on_event and stage_tell. */
+    struct sim_cluster *(*begin)(void *context, struct stage *stage);
+    /* Runs to the next event. Returns false at the end of the run. */
+    bool (*step)(void *context);
+    void *context;
+};
+
+enum { STAGE_OUTCOMES = 1 << 16 };
+
+/* What became of the messages of one course of events, by their numbers. It is kept outside the stage, so that a
+ * stage can explain a message whose arrival only another run of the same course has seen. Zero-initialised is
+ * empty. */
+struct stage_outcomes {
+    uint64_t course; /* increase it when the course of events changes */
+    struct {
+        uint64_t course, number;
+        struct lab_outcome outcome;
+    } items[STAGE_OUTCOMES];
+};
+
+struct stage_options {
+    uint64_t seed;
+    size_t members;
+    bool pre_vote, check_quorum; /* etcd's default is true for both */
+    uint64_t snapshot_count;     /* 0: etcd's default */
+    bool one_by_one;             /* each message contains only one entry */
+    bool holds_timers;           /* elections begin only by stage_time_out */
+    enum lab_log log;
+    const struct stage_guest *guest; /* if not NULL, the options above are ignored */
+    struct stage_outcomes *outcomes; /* may be NULL */
+    /* Called before each event, to repeat the actions of a recorded session. */
+    void (*before_event)(void *context);
+    void *context;
+};
+
+/* All members are up and have received nothing yet. */
+struct error *stage_new(const struct stage_options *options, struct stage **stage)
+    __attribute__((warn_unused_result));
+void stage_free(struct stage *stage); /* Accepts NULL. */
+
+/* ---- time ---- */
+
+uint64_t stage_event(const struct stage *stage);
+/* Runs the next event, if there is one by `until`. Time always stands at an event, so its number identifies
+ * the state of a run. *is_new (may be NULL) is set if something visible has changed. */
+bool stage_next(struct stage *stage, int64_t until, bool *is_new);
+/* Runs to the next event that changes something visible. Returns false if there are no more events. */
+bool stage_step(struct stage *stage);
+/* Runs to the next thing that is worth seeing from the last row, with what follows from it at once. */
+bool stage_step_sight(struct stage *stage);
+/* Runs to the arrival of the next message. */
+bool stage_step_message(struct stage *stage);
+/* Runs to the next change of a role, a term or a commit index. */
+bool stage_step_change(struct stage *stage);
+/* Whether no message is in flight. */
+bool stage_is_quiet(const struct stage *stage);
+int64_t stage_now(const struct stage *stage);
+void stage_observe(const struct stage *stage, struct lab_frame *frame);
+/* The event where the run stood `count` stops earlier; 0: the beginning. */
+uint64_t stage_stop_before(const struct stage *stage, size_t count);
+/* The same for the stops of stage_step_sight. */
+uint64_t stage_sight_before(const struct stage *stage, size_t count);
+
+/* What can be known of a member much faster than a frame. Indexes count all entries. */
+struct stage_member {
+    bool is_up, is_joint;
+    enum raft_role role;
+    uint64_t term, vote, leader, last, last_term, stored, commit, applied;
+};
+const struct stage_member *stage_member(const struct stage *stage, size_t member);
+/* Whether no property is broken. */
+bool stage_is_safe(const struct stage *stage);
+
+/* ---- what happens to members, links and messages ---- */
+
+#define STAGE_ACTION __attribute__((warn_unused_result))
+
+STAGE_ACTION struct error *stage_crash(struct stage *stage, size_t member);
+STAGE_ACTION struct error *stage_restart(struct stage *stage, size_t member);
+/* Starts the member again with an empty disk. */
+STAGE_ACTION struct error *stage_wipe(struct stage *stage, size_t member);
+STAGE_ACTION struct error *stage_freeze(struct stage *stage, size_t member);
+STAGE_ACTION struct error *stage_thaw(struct stage *stage, size_t member);
+/* The member starts an election at its next tick. */
+STAGE_ACTION struct error *stage_time_out(struct stage *stage, size_t member);
+/* Cuts both directions between the members of the two groups. */
+void stage_cut(struct stage *stage, const bool *one, const bool *other, bool cut);
+void stage_heal(struct stage *stage);
+void stage_slow(struct stage *stage, const bool *one, const bool *other, int64_t delay);
+STAGE_ACTION struct error *stage_drop(struct stage *stage, uint64_t message);
+void stage_drop_all(struct stage *stage);
+STAGE_ACTION struct error *stage_duplicate(struct stage *stage, uint64_t message);
+STAGE_ACTION struct error *stage_delay(struct stage *stage, uint64_t message, int64_t time);
+/* Applies to members that start from now on; before the first event, to all. */
+void stage_set_pre_vote(struct stage *stage, bool on);
+void stage_set_check_quorum(struct stage *stage, bool on);
+/* Applies to all members at once. */
+void stage_set_rule(struct stage *stage, enum lab_rule rule, bool on);
+
+/* ---- clients: the answer becomes a note ---- */
+
+/* `value` NULL: the next number. */
+STAGE_ACTION struct error *stage_put(struct stage *stage, size_t member, const char *key, const char *value);
+STAGE_ACTION struct error *stage_get(struct stage *stage, size_t member, const char *key, bool serializable);
+STAGE_ACTION struct error *stage_transfer(struct stage *stage, size_t to);
+/* Asks the leader to add a learner, which is started at once. */
+STAGE_ACTION struct error *stage_add_learner(struct stage *stage);
+STAGE_ACTION struct error *stage_promote(struct stage *stage, size_t member);
+STAGE_ACTION struct error *stage_remove(struct stage *stage, size_t member);
+/* Asks the leader to make these members the voters, in one joint change. */
+STAGE_ACTION struct error *stage_joint(struct stage *stage, const bool *voters);
+/* 0: the present revision. */
+STAGE_ACTION struct error *stage_compact(struct stage *stage, int64_t revision);
+
+/* From now on actions and time are counted anew. Possible once. */
+STAGE_ACTION struct error *stage_begin(struct stage *stage);
+/* Records an action in the notes, and counts it. */
+void stage_note_action(struct stage *stage, const char *text);
+
+/* ---- for guests ---- */
+
+void stage_on_event(void *stage, const struct sim_event *event);
+void stage_tell(struct stage *stage, const char *text); /* Records a remark in the notes. */
+
+#endif

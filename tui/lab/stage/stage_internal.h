@@ -1,0 +1,85 @@
+/* stage_internal: declarations that the files of the stage share. */
+#ifndef TUI_LAB_STAGE_STAGE_INTERNAL_H
+#define TUI_LAB_STAGE_STAGE_INTERNAL_H
+
+#include "base/arena.h"
+#include "sim/sim_cluster.h"
+#include "tui/lab/frame/notes.h"
+#include "tui/lab/stage/hooks.h"
+#include "tui/lab/stage/joint.h"
+#include "tui/lab/stage/safety.h"
+#include "tui/lab/stage/stage.h"
+
+enum { STAGE_FLIGHTS_MAX = 512, STAGE_ROWS_MAX = 32, STAGE_ANSWERS_MAX = 16 };
+
+/* Events at which stepping stops, in their order. */
+struct stage_stops {
+    uint64_t *events;
+    size_t count, capacity;
+};
+
+/* A message in flight, which keeps its row on the screen. */
+struct stage_flight {
+    uint64_t number;
+    size_t left, right; /* the members between which it travels */
+    int row;
+    bool is_routine;
+};
+
+/* A client that waits for an answer. */
+struct stage_call;
+
+struct stage {
+    struct sim_cluster *cluster;
+    struct stage_options options;
+    struct node_limits limits; /* for added members, too */
+    struct hooks hooks;
+    struct joint_history joints;
+    struct safety *safety;     /* NULL for a guest */
+    unsigned noted_violations; /* a bit for each property */
+    struct lab_tally tally;
+    struct stage_call *calls;
+    struct lab_call shown_calls[LAB_CALLS_MAX]; /* call n is at n % LAB_CALLS_MAX */
+    size_t call_count;
+    bool is_fenced[LAB_MEMBERS_MAX];
+    unsigned numbers;                           /* counts puts without a value, which store the next number */
+    bool wants_to_join;                         /* a member was added and waits for its start */
+    struct stage_member known[LAB_MEMBERS_MAX]; /* after the last event, to detect changes */
+    struct lab_member remains[LAB_MEMBERS_MAX]; /* for members that are down: the content of their disk */
+    uint64_t remains_from[LAB_MEMBERS_MAX];     /* index of entries[0] of each */
+    uint64_t committed;
+    struct stage_flight flights[STAGE_FLIGHTS_MAX];
+    size_t flight_count;
+    uint64_t newest_flight;
+    struct lab_notes notes;
+    /* Answers to clients during the current event. They are noted after what has caused them. */
+    struct lab_note answers[STAGE_ANSWERS_MAX];
+    size_t answer_count;
+    struct lab_note last_event;
+    bool has_delivered;
+    struct lab_outcome outcome; /* of the message that leaves the network in the current event or action */
+    bool is_notable;            /* something has happened that is worth seeing */
+    bool has_arrival;           /* it is the arrival of a message */
+    struct stage_stops stops, sights;
+    int64_t sight_ends; /* events up to this time belong to the last sight */
+};
+
+/* The member with this raft id, or LAB_NOBODY. */
+int stage_place_of(const struct stage *stage, uint64_t id);
+struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t member);
+/* NULL if it is down. */
+struct raft *stage_raft(const struct stage *stage, size_t member);
+/* NULL if it is not in flight. */
+const struct stage_flight *stage_flight(const struct stage *stage, uint64_t number);
+/* Called after each event: records changes in the notes. Returns whether something visible has changed. */
+bool stage_look(struct stage *stage);
+/* Must be called before a member goes down. */
+void stage_keep_remains(struct stage *stage, size_t member);
+
+/* Applies pre-vote and check-quorum to members that start from now on; before the first event, to all. */
+void stage_apply_safeguards(struct stage *stage);
+/* Called by the cluster for each answer to a client. */
+void stage_on_reply(void *context, size_t member, struct node_request *request);
+void stage_free_calls(struct stage *stage);
+
+#endif

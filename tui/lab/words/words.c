@@ -1,0 +1,108 @@
+#include "tui/lab/words/words.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { VALUES_MAX = 8, NAME_SIZE = 16 };
+
+#define TEXT(name, text) [SAY_##name] = (text),
+static const char *const english[LAB_TEXTS] = {
+    [SAY_NOTHING] = "",
+#include "tui/lab/words/en.def"
+};
+static const char *const chinese[LAB_TEXTS] = {
+    [SAY_NOTHING] = "",
+#include "tui/lab/words/zh.def"
+};
+
+static enum lab_language spoken;
+
+bool lab_language_parse(const char *name, enum lab_language *language)
+{
+    bool is_chinese = strncmp(name, "zh", 2) == 0, is_english = strncmp(name, "en", 2) == 0;
+    *language = is_chinese ? LAB_CHINESE : LAB_ENGLISH;
+    return is_chinese || is_english;
+}
+
+void lab_speak(enum lab_language language)
+{
+    spoken = language;
+}
+
+enum lab_language lab_spoken(void)
+{
+    return spoken;
+}
+
+const char *lab_text(enum lab_text text)
+{
+    return (spoken == LAB_CHINESE ? chinese : english)[text];
+}
+
+const char *lab_digits(char digits[LAB_DIGITS], uint64_t number)
+{
+    snprintf(digits, LAB_DIGITS, "%" PRIu64, number);
+    return digits;
+}
+
+const char *lab_name(int member)
+{
+    static const char *const names[] = {"S1", "S2", "S3", "S4", "S5", "S6", "S7"};
+    return member >= 0 && member < (int)(sizeof(names) / sizeof(names[0])) ? names[member] : "?";
+}
+
+/* The value for the "{name}" with which the text begins; NULL: none. */
+static const struct lab_value *value_at(const char *text, const struct lab_value *values, size_t count)
+{
+    for (size_t i = 0; i < count && *text == '{'; i++) {
+        size_t size = strlen(values[i].name);
+        if (strncmp(text + 1, values[i].name, size) == 0 && text[size + 1] == '}') return &values[i];
+    }
+    return NULL;
+}
+
+void lab_fill(struct buf *out, const char *phrase, const struct lab_value *values, size_t count)
+{
+    while (*phrase != 0) {
+        const struct lab_value *value = value_at(phrase, values, count);
+        if (value == NULL) {
+            buf_append_byte(out, (uint8_t)*phrase++);
+            continue;
+        }
+        buf_append_string(out, value->text);
+        phrase += strlen(value->name) + 2;
+    }
+}
+
+void lab_say_list(struct buf *out, enum lab_text text, const char *const *values)
+{
+    char names[VALUES_MAX][NAME_SIZE];
+    struct lab_value named[VALUES_MAX];
+    size_t count = 0;
+    for (const char *at = strchr(english[text], '{'); at != NULL; at = strchr(at + 1, '{')) {
+        if (count == VALUES_MAX || values[count] == NULL || value_at(at, named, count) != NULL) continue;
+        snprintf(names[count], NAME_SIZE, "%.*s", (int)strcspn(at + 1, "}"), at + 1);
+        named[count] = (struct lab_value){.name = names[count], .text = values[count]};
+        count++;
+    }
+    lab_fill(out, lab_text(text), named, count);
+}
+
+struct error *lab_error_list(enum error_kind kind, enum lab_text text, const char *const *values)
+{
+    struct buf said = {0};
+    lab_say_list(&said, text, values);
+    struct error *error = error_new(kind, "%s", buf_string(&said));
+    buf_deinit(&said);
+    return error;
+}
+
+struct error *lab_error_in_list(struct error *error, enum lab_text place, const char *const *values)
+{
+    struct buf said = {0};
+    lab_say_list(&said, place, values);
+    error = error_wrap(error, "%s", buf_string(&said));
+    buf_deinit(&said);
+    return error;
+}

@@ -1,0 +1,54 @@
+/* words: all wording of the laboratory, in one catalogue for each language: en.def and zh.def.
+ *
+ * A text has {names} for its values. The language is that of the whole process. */
+#ifndef TUI_LAB_WORDS_WORDS_H
+#define TUI_LAB_WORDS_WORDS_H
+
+#include "base/buf.h"
+#include "base/error.h"
+
+enum lab_language { LAB_ENGLISH, LAB_CHINESE, LAB_LANGUAGES };
+
+enum lab_text {
+    SAY_NOTHING,
+#define TEXT(name, text) SAY_##name,
+#include "tui/lab/words/en.def"
+#undef TEXT
+    LAB_TEXTS
+};
+
+/* Accepts "en", "zh" or the name of a locale. Returns false for others. */
+bool lab_language_parse(const char *name, enum lab_language *language);
+/* It is English until this is called. */
+void lab_speak(enum lab_language language);
+enum lab_language lab_spoken(void);
+
+/* "" for SAY_NOTHING. */
+const char *lab_text(enum lab_text text);
+
+/* These take one string for each {name}, in the order in which the English text first uses the names. */
+#define lab_say(out, text, ...)         lab_say_list(out, text, LAB_LIST(__VA_ARGS__))
+#define lab_error(kind, text, ...)      lab_error_list(kind, text, LAB_LIST(__VA_ARGS__))
+#define lab_error_in(error, place, ...) lab_error_in_list(error, place, LAB_LIST(__VA_ARGS__))
+#define LAB_LIST(...)                   ((const char *const[]){"", __VA_ARGS__ __VA_OPT__(, ) NULL} + 1)
+void lab_say_list(struct buf *out, enum lab_text text, const char *const *values);
+struct error *lab_error_list(enum error_kind kind, enum lab_text text, const char *const *values)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Like error_wrap. */
+struct error *lab_error_in_list(struct error *error, enum lab_text place, const char *const *values)
+    __attribute__((returns_nonnull, warn_unused_result));
+
+/* A number as a string, valid until the end of the block. */
+enum { LAB_DIGITS = 24 };
+#define LAB_NUMBER(number) lab_digits((char[LAB_DIGITS]){0}, (uint64_t)(number))
+const char *lab_digits(char digits[LAB_DIGITS], uint64_t number);
+/* "S1" for member 0; "?" if it is no member. */
+const char *lab_name(int member);
+
+struct lab_value {
+    const char *name, *text;
+};
+/* Appends the phrase with its {names} replaced. Unknown names are copied unchanged. */
+void lab_fill(struct buf *out, const char *phrase, const struct lab_value *values, size_t count);
+
+#endif
