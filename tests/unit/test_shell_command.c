@@ -94,7 +94,7 @@ static void groups_and_help_print_help(void **state)
     assert_true(
         starts(&captured.out,
                "NAME:\n\tget - Reads one key, a range or a prefix\n\nUSAGE:\n\tetcdctl get [options] <key> "
-               "[range_end] [flags]\n\nOPTIONS:\n      --consistency=\"l\"\t\t\tl: linearizable"));
+               "[range_end] [flags]\n\nOPTIONS:\n      --at=\"\"\t\t\t\tas it was"));
     assert_int_equal(RUN("help", "nope"), 0);
     assert_string_equal(buf_string(&captured.err), "Unknown help topic [`nope`]\n");
     assert_true(starts(&captured.out, "NAME:\n\tetcdctl - "));
