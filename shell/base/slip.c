@@ -3,6 +3,8 @@
 #include "base/text.h"
 #include "shell/base/command.h"
 
+#include <ctype.h>
+
 enum sign { SIGN_OTHER, SIGN_DASH, SIGN_QUOTE, SIGN_BLANK, SIGN_PUNCTUATION };
 
 /* The first row that has a character counts. */
@@ -109,21 +111,40 @@ const char *slip_in_word(struct bytes word, const struct flag_set *flags, struct
     return NULL;
 }
 
-const char *slip_in_range_end(struct bytes word, const struct flag_set *flags, struct arena *arena)
+const char *slip_in_range_end(struct bytes key, struct bytes word, const struct flag_set *flags,
+                              struct arena *arena)
 {
+    /* prefix1 prefix5, order order0 */
+    if (word.size > 2 && bytes_starts_with(key, bytes_of(word.data, word.size - 1))) return NULL;
     static const char *const remarks[] = {"#", "//", "/*", "(", "%", "<"};
     const char *option = option_like(word, flags, word.size >= 5 ? 1 : 0, arena), *likely = NULL;
     if (option != NULL) likely = arena_printf(arena, "did you mean %s?", option);
     for (size_t i = 0; i < sizeof(remarks) / sizeof(remarks[0]); i++)
-        if (bytes_starts_with(word, bytes_from_string(remarks[i])))
+        if (bytes_starts_with(word, bytes_from_string(remarks[i])) &&
+            !bytes_starts_with(key, bytes_from_string(remarks[i])))
             likely = "a remark begins with # and a blank.";
     struct character first = character_at(word, 0);
     bool is_sign =
         first.size > 0 && (first.code_point <= ' ' || strchr("-*`\\=,.:!?&", word.data[0]) != NULL);
-    if (likely == NULL && (first.sign == SIGN_PUNCTUATION || (is_sign && word.size <= 2)))
+    bool begins_alike = first.code_point == character_at(key, 0).code_point;
+    if (likely == NULL && !begins_alike && (first.sign == SIGN_PUNCTUATION || (is_sign && word.size <= 2)))
         likely = "it does not look like a key.";
     if (likely == NULL) return NULL;
     return arena_printf(arena,
                         "this word would be the end of a range; %s If a range is meant, quote the word",
                         likely);
+}
+
+const char *slip_in_deletion_end(struct bytes key, struct bytes word)
+{
+    struct character start = character_at(key, 0), first = character_at(word, 0);
+    struct character second = character_at(word, first.size);
+    /* z, zzz and the like stand for the end of all keys. */
+    if (start.size == 0 || second.size == 0 || second.code_point == first.code_point) return NULL;
+    bool is_other_kind = first.code_point >= 0x80 ? first.size > 1 && start.code_point < 0x80
+                                                  : isalpha(word.data[0]) && start.code_point == '/';
+    if (!is_other_kind) return NULL;
+    return "this word would be the end of a range far beyond the key. A remark begins with # and a blank, "
+           "and a "
+           "key with a blank needs quotes. If a range is meant, quote the word";
 }

@@ -14,7 +14,10 @@ bool slip_begins_with_quote(struct bytes word);
 const char *slip_in_word(struct bytes word, const struct flag_set *flags, struct arena *arena);
 /* A value may be any text, so this finds only an option with a typographic dash. */
 const char *slip_in_value(struct bytes word, const struct flag_set *flags, struct arena *arena);
-/* For the word that would end a range, besides slip_in_word. */
-const char *slip_in_range_end(struct bytes word, const struct flag_set *flags, struct arena *arena);
+/* For the word that would end the range that begins at `key`, besides slip_in_word. */
+const char *slip_in_range_end(struct bytes key, struct bytes word, const struct flag_set *flags,
+                              struct arena *arena);
+/* For the end of a range that is deleted, besides that: a word of a remark, or the rest of a key with a blank. */
+const char *slip_in_deletion_end(struct bytes key, struct bytes word);
 
 #endif

@@ -78,6 +78,20 @@ static void keep_text(struct repl *repl, struct buf *text, const struct script *
     if (!is_secret) repl_remember(repl, buf_string(text));
 }
 
+/* The pasted start of a transaction goes to the editor, where the user can finish it. Returns false if the first
+ * line does not open the editor; else that line becomes the script. */
+static bool pass_to_editor(struct repl *repl, struct arena *arena, struct script *script)
+{
+    struct bytes text = script->text;
+    size_t size = (size_t)((const uint8_t *)memchr(text.data, '\n', text.size) - text.data) + 1;
+    struct script first;
+    if (repl_parse(repl, bytes_of(text.data, size), true, arena, &first) != LINE_COMPLETE) return false;
+    *script = first;
+    buf_clear(&repl->draft);
+    buf_append(&repl->pasted, text.data + size, text.size - size);
+    return true;
+}
+
 /* Reads a line or a paste together with its continuation lines, and runs it. Returns false if the user leaves. */
 static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *text, struct buf *line)
 {
@@ -99,6 +113,7 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
                      script.open == 't' ? "the transaction has no `end`" : "the text is not complete");
     }
     keep_text(repl, text, &script, outcome == LINE_COMPLETE);
+    if (script.is_unfinished_transaction && pass_to_editor(repl, arena, &script)) outcome = LINE_COMPLETE;
     if (outcome != LINE_COMPLETE) buf_clear(&repl->last_line);
     int status = outcome == LINE_COMPLETE ? repl_run_typed(repl, &script) : repl_refuse(repl, &script, NULL);
     /* The terminal has printed ^C and is still on that line. */

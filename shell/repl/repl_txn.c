@@ -345,16 +345,17 @@ static void edit_line(struct draft *draft, size_t number)
     buf_deinit(&reason);
 }
 
-/* Returns 'y', 'n', 'e' to edit all lines again, or '#' with the number of a line. */
+/* Returns 'y', 'n', 'e' to edit all lines again, or '#' with the number of a line. This is the last step of the
+ * editor and no warning, so Enter sends. */
 static char ask_to_send(struct draft *draft, size_t *number)
 {
     struct buf line = {0};
     char answer = 0;
     while (answer == 0) {
-        const char *word = repl_ask(draft->repl, "send? [y/n/e, or a line's number to edit it] ", &line);
+        const char *word = repl_ask(draft->repl, "send? [Y/n/e, or a line's number to edit it] ", &line);
         int64_t typed = 0;
         char first = word[0];
-        if (repl_is_yes(word)) answer = 'y';
+        if (first == 0 || repl_is_yes(word)) answer = 'y';
         if (first == 'n' || first == 'N') answer = 'n';
         if (first == 'e' || first == 'E') answer = 'e';
         if (text_parse_int64(word, 10, &typed, NULL) && typed > 0) answer = '#';

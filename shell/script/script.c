@@ -38,7 +38,7 @@ bool script_is_own(const struct words *words)
 
 /* ---- The spelling of commands ---- */
 
-/* Lines copied from a manual begin with "$ ETCDCTL_API=3 etcdctl". */
+/* Lines copied from a manual begin with "$ ETCDCTL_API=3 ./etcdctl". */
 static void drop_program_name(struct line_statement *statement)
 {
     struct words *words = &statement->words;
@@ -46,7 +46,9 @@ static void drop_program_name(struct line_statement *statement)
     while (at < words->count && (strcmp(word_string(words, at), "$") == 0 ||
                                  strncmp(word_string(words, at), "ETCDCTL_API=", 12) == 0))
         at++;
-    if (at == words->count || strcmp(word_string(words, at), "etcdctl") != 0) return;
+    if (at == words->count) return;
+    const char *path = word_string(words, at), *slash = strrchr(path, '/');
+    if (strcmp(slash != NULL ? slash + 1 : path, "etcdctl") != 0) return;
     *words = (struct words){words->items + at + 1, words->count - at - 1};
     statement->marks += at + 1;
 }
@@ -65,10 +67,12 @@ static void lower_name(struct words *words, struct arena *arena)
 /* They also have `export ENDPOINTS=...`, which is not about keys. */
 static void turn_export_into_set(struct line_statement *statement, struct arena *arena)
 {
-    if (statement->words.count != 2 || strcmp(word_string(&statement->words, 0), "export") != 0 ||
-        statement->marks[1].quote != 0 || statement->output_file != NULL || statement->program != NULL)
+    size_t at = statement->words.count == 3 && strcmp(word_string(&statement->words, 0), "$") == 0;
+    if (statement->words.count != at + 2 || strcmp(word_string(&statement->words, at), "export") != 0 ||
+        statement->marks[at + 1].quote != 0 || statement->output_file != NULL || statement->program != NULL)
         return;
-    struct bytes word = statement->words.items[1];
+    struct bytes word = statement->words.items[at + 1];
+    struct line_mark mark = statement->marks[at + 1];
     size_t size = line_name_size(word);
     if (size == 0 || word.data[size] != '=' ||
         strspn((const char *)word.data, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789") != size)
@@ -77,9 +81,11 @@ static void turn_export_into_set(struct line_statement *statement, struct arena 
     if (value.size > 1 && (value.data[0] == '"' || value.data[0] == '\'') &&
         value.data[value.size - 1] == value.data[0])
         value = bytes_of(value.data + 1, value.size - 2);
-    statement->words.items[0] = BYTES_LITERAL("\\set");
-    statement->words.items[1] = bytes_from_string(arena_string(arena, bytes_of(word.data, size)));
-    line_add_word(statement, arena, value, statement->marks[1]);
+    statement->words = (struct words){0};
+    statement->marks = NULL;
+    line_add_word(statement, arena, BYTES_LITERAL("\\set"), (struct line_mark){statement->at, 0});
+    line_add_word(statement, arena, bytes_of(word.data, size), mark);
+    line_add_word(statement, arena, value, mark);
 }
 
 static void respell(struct line_statement *statement, struct arena *arena)

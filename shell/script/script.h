@@ -42,6 +42,8 @@ struct script {
     struct script_remark mistake; /* also for LINE_OPEN */
     int status;                   /* the exit code for it */
     char open;                    /* as in struct line */
+    /* The only mistake is that the text ends within the blocks of a `txn` in its first line. */
+    bool is_unfinished_transaction;
 };
 
 struct script_context {

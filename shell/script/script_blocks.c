@@ -73,15 +73,17 @@ static bool read_item(struct script_parser *parser, struct bytes line, enum line
     return good;
 }
 
-/* Manuals show a transaction with the prompts of `txn -i`. */
-static void skip_prompt(struct script_parser *parser, enum line_part_name part)
+/* Manuals show a transaction with the prompts of `txn -i`. Returns whether the part has one. */
+static bool skip_prompt(struct script_parser *parser, enum line_part_name part)
 {
     static const char *const prompts[] = {"compares:", "success requests (", "failure requests ("};
     struct script_parser ahead = *parser;
     struct bytes line = BYTES_EMPTY;
     while (script_next_line(&ahead, &line) && part == LINE_IF && txn_trim(line).size == 0) {
     }
-    if (bytes_starts_with(txn_trim(line), bytes_from_string(prompts[part]))) parser->at = ahead.at;
+    if (!bytes_starts_with(txn_trim(line), bytes_from_string(prompts[part]))) return false;
+    parser->at = ahead.at;
+    return true;
 }
 
 static struct bytes key_of(enum line_part_name part, const struct line_statement *item)
@@ -111,12 +113,13 @@ static size_t count_writes(const struct line_part *parts, const struct line_part
 }
 
 /* The text has ended in this part. Editors drop a last blank line, so the third part may do without it, unless its
- * lines could as well be the next commands. */
+ * lines could as well be the next commands. Without comparisons there is no use for a third part. */
 static bool check_early_end(struct script_parser *parser, const struct line_statement *statement,
                             enum line_part_name part)
 {
     const struct line_part *last = &statement->parts[LINE_ELSE];
     size_t related = 0;
+    if (part == LINE_ELSE && last->count == 0 && statement->parts[LINE_IF].count == 0) return true;
     if (part != LINE_ELSE || last->count == 0)
         return script_refuse(
             parser, SHELL_BAD_INPUT, statement->at,
@@ -129,6 +132,17 @@ static bool check_early_end(struct script_parser *parser, const struct line_stat
         "the transaction lacks its last blank line. Add it at the end if this is its part for "
         "failure, or above this line if this is the next command; or write %s",
         EXPLICIT_FORM);
+}
+
+/* A terminal can leave the rest to the editor of transactions, which does not read prompts. */
+static bool end_early(struct script_parser *parser, const struct line_statement *statement,
+                      enum line_part_name part, bool has_prompt)
+{
+    if (check_early_end(parser, statement, part)) return true;
+    struct script *script = parser->script;
+    script->is_unfinished_transaction = script_check_transaction(parser, statement) && !has_prompt &&
+                                        memchr(script->text.data, '\n', statement->at) == NULL;
+    return false;
 }
 
 /* With an empty branch, what follows may be the part for failure after a blank line too many. */
@@ -147,13 +161,14 @@ static bool check_sequel(struct script_parser *parser, const struct line_part *p
         is_closed = line.size == 0;
         if (!is_closed && (operation_of(line) == NULL || !read_operation(&ahead, line, &sequel))) return true;
     }
-    if (is_closed && parts[LINE_ELSE].count > 0)
+    size_t related = 0, unused = 0, writes = count_writes(parts, &sequel, &related);
+    if (is_closed && parts[LINE_ELSE].count > 0 &&
+        writes + count_writes(parts, &parts[LINE_ELSE], &unused) > 0)
         return script_refuse(
             parser, SHELL_BAD_INPUT, parts[LINE_ELSE].items[0].at,
             "this would run if the comparisons fail, and nothing if they hold: is there a blank "
             "line too many above? If not, write %s",
             EXPLICIT_FORM);
-    size_t related = 0, writes = count_writes(parts, &sequel, &related);
     if (writes == 0 || (!is_closed && related < sequel.count)) return true;
     return script_refuse(
         parser, SHELL_BAD_INPUT, parser->at,
@@ -165,10 +180,13 @@ static bool check_sequel(struct script_parser *parser, const struct line_part *p
 bool script_read_blocks(struct script_parser *parser, struct line_statement *statement)
 {
     statement->parts = arena_zalloc(parser->arena, LINE_PARTS * sizeof(*statement->parts));
+    bool has_prompt = false;
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
-        skip_prompt(parser, part);
+        bool is_labelled = skip_prompt(parser, part);
+        has_prompt = has_prompt || is_labelled;
         for (struct bytes line;;) {
-            if (!script_next_line(parser, &line)) return check_early_end(parser, statement, part);
+            if (!script_next_line(parser, &line))
+                return (is_labelled && part == LINE_ELSE) || end_early(parser, statement, part, has_prompt);
             line = txn_trim(line);
             if (line.size == 0) break;
             if (!read_item(parser, line, part, &statement->parts[part])) return false;

@@ -165,6 +165,15 @@ static size_t range_end_of(const struct check *check)
     return end < own ? end : 0;
 }
 
+static const char *check_range_end(const struct invocation *line, size_t end, struct arena *arena)
+{
+    struct bytes key = line->words.items[end - 1], word = line->words.items[end];
+    const char *slip = slip_in_range_end(key, word, &line->flags, arena);
+    if (slip == NULL && line->separated.count == line->words.count - end)
+        slip = "after --, this word would be the end of a range; a remark begins with # and a blank";
+    return slip == NULL && line->command == &command_del ? slip_in_deletion_end(key, word) : slip;
+}
+
 static bool check_slips(struct check *check)
 {
     const struct invocation *line = &check->line;
@@ -182,9 +191,7 @@ static bool check_slips(struct check *check)
         if (is_value && line->words.count == 2) warn_of_quotes(check, index);
         const char *slip = is_value && line->words.count == 2 ? slip_in_value(word, &line->flags, arena)
                                                               : slip_in_word(word, &line->flags, arena);
-        if (slip == NULL && i > 0 && i == end) slip = slip_in_range_end(word, &line->flags, arena);
-        if (slip == NULL && i > 0 && i == end && line->separated.count == line->words.count - i)
-            slip = "after --, this word would be the end of a range; a remark begins with # and a blank";
+        if (slip == NULL && i > 0 && i == end) slip = check_range_end(line, end, arena);
         if (slip != NULL) return refuse(check, SHELL_BAD_ARGUMENTS, index, slip);
     }
     return true;

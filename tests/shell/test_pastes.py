@@ -71,15 +71,25 @@ def test_neither_typing_ahead_nor_pasting_is_an_answer(shell, server, sandbox):
     assert keys(server) == ["a"]
 
 
-def test_the_editor_of_transactions_sends_only_after_yes(shell, server):
+def test_the_editor_of_transactions_sends_only_after_a_typed_answer(shell, server):
     shell.run("v=1")
     shell.enter("txn", "").expect("success requests")
     shell.enter("del a \u2014prefix").expect("did you mean --prefix")
     shell.paste("put a $v\n\n\n\ny\n").expect(r"(?s)ahead is ignored.*send\? ")
-    shell.enter("").expect(r"send\? ")
+    shell.enter("yet").expect(r"send\? ")
+    assert keys(server) == []
+    assert "SUCCESS" in shell.run("")
+    assert shell.run("get a --raw") == "1\n"
+
+
+def test_the_pasted_start_of_a_transaction_is_finished_in_the_editor(shell, server):
+    shell.paste("txn\n\ndel a \u2014prefix\n").expect("(?s)did you mean --prefix.*Nothing of it was run")
+    shell.prompt()
+    shell.paste('txn -i\nversion("a") = "0"\n\nput a 1\n\nput b 2\n').expect(r"(?s)failure requests.*put b 2")
+    shell.enter("").expect(r"(?s)then  put a.*else  put b.*send\? ")
     assert keys(server) == []
     assert "SUCCESS" in shell.run("y")
-    assert shell.run("get a --raw") == "1\n"
+    assert keys(server) == ["a"]
 
 
 def test_a_transaction_is_typed_over_several_lines(shell, server):

@@ -45,7 +45,7 @@ def test_a_transaction_is_checked_shown_and_sent(shell):
     shell.enter("put flag new", "").expect("failure requests")
     shell.enter("get flag", "")
     shell.expect(r'1  if    value\("flag"\) = "old"\r\n  2  then  put flag \(3 bytes\)\r\n  3  else  get flag\r\n')
-    shell.expect(r"send\? \[y/n/e")
+    shell.expect(r"send\? \[Y/n/e")
     assert "SUCCESS" in shell.run("y")
     assert shell.run("get flag") == "flag\nnew\n"
 

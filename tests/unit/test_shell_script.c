@@ -109,7 +109,9 @@ static void a_slip_is_never_the_end_of_a_range(void **state)
                                         "*",
                                         "\xc2\xa0",
                                         "\\ ",
-                                        "\uff03old"};
+                                        "\uff03old",
+                                        "old",
+                                        "\u5220\u9664"};
     static const char *const places[] = {"del /a %s", "txn\n\ndel /a %s\n\n\n", "txn then del /a %s end"};
     for (size_t i = 0; i < sizeof(slips) / sizeof(slips[0]); i++)
         for (size_t j = 0; j < sizeof(places) / sizeof(places[0]); j++) {
@@ -136,10 +138,24 @@ static void what_was_right_keeps_its_meaning(void **state)
     MEANS("put a #\nput b #fff\nput c \u2014\nput d $HOME\nput txn if",
           "<put><a><#><put><b><#fff><put><c><\u2014><put><d><$HOME><put><txn><if>");
     MEANS("del a # it's old", "<del><a>");
+    MEANS("del prefix1 prefix5; get order order0; del //a/ //b/; del / zzz; get /a old",
+          "<del><prefix1><prefix5><get><order><order0><del><//a/><//b/><del></><zzz><get></a><old>");
+    MEANS("txn\n\nput a 1\n\n", "<txn>\n\"put\" \"a\" \"1\"\n\n\n");
+    MEANS("txn\nmod(\"a\") > \"0\"\n\n\nget a\n\n\nget b\n",
+          "<txn>mod(\"a\") > \"0\"\n\n\n\"get\" \"a\"\n\n<get><b>");
     MEANS("user add u\npw 'x\npw 'x\n\\login u\npw\nget a --user=u\nexit\nnotes",
           "<user><add><u>pw 'x\npw 'x\n<\\login><u>pw\n<get><a><--user=u><exit>");
     MEANS("txn\nmod(\"a\") > \"0\"\n\nput a x;y\n\n\nput b 1\n",
           "<txn>mod(\"a\") > \"0\"\n\n\"put\" \"a\" \"x;y\"\n\n\n<put><b><1>");
+}
+
+static void lines_of_a_manual_are_understood(void **state)
+{
+    (void)state;
+    MEANS("$ export AT=there\n$ ./etcdctl put a $AT\n/usr/bin/etcdctl get a", "<put><a><there><get><a>");
+    MEANS("txn\ncompares:\nmod(\"a\") > \"0\"\n\nsuccess requests (get, put, del):\n\n"
+          "failure requests (get, put, del):\ndel b\n",
+          "<txn>mod(\"a\") > \"0\"\n\n\n\"del\" \"b\"\n\n");
 }
 
 static void a_variable_stays_one_word_and_is_never_missing(void **state)
@@ -162,6 +178,7 @@ int main(void)
         cmocka_unit_test(a_transaction_in_doubt_is_refused),
         cmocka_unit_test(a_slip_is_never_the_end_of_a_range),
         cmocka_unit_test(what_was_right_keeps_its_meaning),
+        cmocka_unit_test(lines_of_a_manual_are_understood),
         cmocka_unit_test(a_variable_stays_one_word_and_is_never_missing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
