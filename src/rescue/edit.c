@@ -1,11 +1,14 @@
 #include "rescue/edit.h"
 
+#include "api/message.h"
 #include "auth/store.h"
 #include "base/text.h"
 #include "base/wire.h"
 #include "node/replay.h"
 #include "raft/memory_storage.h"
 #include "wal/snap.h"
+
+#include "raft_internal.pb-c.h"
 
 #define ROOT BYTES_LITERAL("root")
 
@@ -104,15 +107,44 @@ struct error *edit_root_password(struct edit *edit, struct bytes hash)
     return error;
 }
 
+/* An entry, not only a change of rows: whoever applies the log again must accept the writes that follow. */
+static struct error *log_disabling(struct edit *edit, uint64_t auth_revision)
+{
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
+    Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    struct buf data = {0};
+    uint64_t last = raft_memory_storage_last_index(edit->member.recovery.log);
+    if (backend_consistent_index(edit->member.backend) < last)
+        return error_new(ERROR_INVALID,
+                         "a change of the members is under way: start and stop the member first");
+    header.username = (char *)(uintptr_t)ROOT.data;
+    header.auth_revision = auth_revision;
+    request.header = &header;
+    request.auth_disable = &disable;
+    message_pack(&data, &request.base);
+    edit->hard_state.commit = last + 1;
+    raft_entries_append_owned(&edit->member.unsaved.entries,
+                              (struct raft_entry){.term = edit->hard_state.term,
+                                                  .index = last + 1,
+                                                  .data = blob_from(buf_bytes(&data))});
+    buf_deinit(&data);
+    return NULL;
+}
+
 struct error *edit_disable_auth(struct edit *edit, bool *was_enabled)
 {
     struct auth_store *auth;
     size_t members = cluster_member_count(edit->cluster);
     TRY(auth_store_open(edit->member.backend, &log_discard, &auth));
+    const struct auth_identity root = {.user = ROOT, .revision = auth_revision(auth)};
+    bool has_root = auth_check_admin(auth, &root) == API_OK;
     *was_enabled = auth_is_enabled(auth);
-    if (*was_enabled && members <= 1) auth_disable(auth);
     auth_store_close(auth);
-    if (!*was_enabled || members <= 1) return NULL;
+    if (!*was_enabled) return NULL;
+    if (!has_root)
+        return error_new(ERROR_INVALID, "the user root is lost: run `etcdutl auth reset-password` first");
+    if (members <= 1) return log_disabling(edit, root.revision);
     return error_new(
         ERROR_INVALID,
         "the cluster has %zu members, and their data would differ if one of them stopped checking "

@@ -2,8 +2,8 @@
  * or the members cannot reach each other.
  *
  * The directory is checked as at a start, and committed entries that the database lacks are applied first, so that
- * none of them undoes the change. The changes pass no log, so each is one that leaves all members applying later
- * entries alike.
+ * none of them undoes the change. The other members do not learn of a change, so each is one that leaves all members
+ * applying later entries alike.
  */
 #ifndef RESCUE_EDIT_H
 #define RESCUE_EDIT_H
@@ -25,7 +25,7 @@ struct error *edit_close(struct edit *edit, struct error *error) __attribute__((
 
 /* Gives root this bcrypt hash, on this member. Only the member that answers a login compares passwords. */
 struct error *edit_root_password(struct edit *edit, struct bytes hash) __attribute__((warn_unused_result));
-/* Refused if there are other members, which would go on refusing what this one accepts. */
+/* Adds an entry to the log, which the next start applies. Refused if there are other members. */
 struct error *edit_disable_auth(struct edit *edit, bool *was_enabled) __attribute__((warn_unused_result));
 /* Gives members new peer addresses. They are named as in --initial-cluster, or by their ids. */
 struct error *edit_peer_urls(struct edit *edit, const struct cluster_initial *moved)

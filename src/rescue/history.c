@@ -53,6 +53,11 @@ uint64_t history_reach_back(const struct history *history, uint64_t index)
     return index + 1;
 }
 
+void history_note_restore(struct history *history, uint64_t index)
+{
+    if (history->restored_index == 0 || index < history->restored_index) history->restored_index = index;
+}
+
 struct raft_entry history_raft_entry(const struct history_entry *entry)
 {
     return (struct raft_entry){.type = entry->type,
@@ -127,7 +132,7 @@ static void take_entry(struct reading *reading, const struct wal_salvaged *recor
 static void take_state(struct reading *reading, const struct wal_salvaged *record)
 {
     struct history *history = &reading->log->history;
-    if (record->term == CLUSTER_FIRST_TERM && record->vote != 0) history->restored_index = record->index;
+    if (record->term == CLUSTER_FIRST_TERM && record->vote != 0) history_note_restore(history, record->index);
     if (record->index >= reading->snapshot_index) drop_replaced_by_snapshot(reading);
     if (record->index > history->commit) history->commit = record->index;
 }
@@ -136,7 +141,7 @@ static void take_snapshot(struct reading *reading, const struct wal_salvaged *re
 {
     struct history *history = &reading->log->history;
     const struct history_entry *known = history_find(history, record->index);
-    if (record->term == CLUSTER_FIRST_TERM) history->restored_index = record->index;
+    if (record->term == CLUSTER_FIRST_TERM) history_note_restore(history, record->index);
     reading->snapshot_index = record->index;
     reading->is_received = record->index > history->commit && (known == NULL || known->term != record->term);
 }

@@ -58,6 +58,8 @@ uint64_t history_last_term(const struct history *history);
 uint64_t history_reach(const struct history *history, uint64_t index);
 /* The first of the entries that lead to `index` without a gap; index + 1 if that one is missing. */
 uint64_t history_reach_back(const struct history *history, uint64_t index);
+/* Takes note of a sign that the cluster was restored at this index. Offline edits leave such signs at later ones. */
+void history_note_restore(struct history *history, uint64_t index);
 /* With a reference to a copy of the data, which the caller drops. */
 struct raft_entry history_raft_entry(const struct history_entry *entry);
 

@@ -121,6 +121,17 @@ static struct error *read_back(struct rebuild *rebuild, struct state_file *file)
     return state_file_read(rebuild->options->fs, rebuild->path, rebuild->arena, file);
 }
 
+/* Unlike that of a deletion, it is stored twice and so is not changed by damage. */
+static int64_t last_put_revision(const struct state *state)
+{
+    const struct state_rows *rows = &state->buckets[BUCKET_KEY];
+    for (size_t i = rows->count; i > 0; i--) {
+        int64_t revision = state_row_change(&rows->items[i - 1]).key_value.modified;
+        if (revision != 0) return revision;
+    }
+    return 0;
+}
+
 /* A database of etcd that seems whole has no proof, but the log has. Its rows may be altered, but if it has other
  * changes, it is the replay that is wrong. */
 static bool fits_newest(struct rebuild *rebuild, const struct replay *replay)
@@ -128,7 +139,9 @@ static bool fits_newest(struct rebuild *rebuild, const struct replay *replay)
     const struct state *newest = rebuild->newest;
     const struct state_difference difference = state_compare(&rebuild->reference.states[0], newest);
     if (difference.altered + difference.foreign > DIFFERENCES_OF_DAMAGE) return false;
-    if (!state_is_whole(newest) || replay->index < newest->index) return true;
+    if (replay->index < newest->index) return true;
+    if (newest->proof != STATE_DISPROVEN && replay->revision < last_put_revision(newest)) return false;
+    if (!state_is_whole(newest)) return true;
     bool has_other_end = replay->noted_revision != 0 && replay->noted_revision != newest->revision;
     bool is_compacted_alike =
         !newest->is_compacting && rebuild->reference.states[0].compacted == newest->compacted;

@@ -142,7 +142,7 @@ static struct error *read_snap_names(struct examination *examination, char *cons
             if (file->fault == NULL && examination->received_index == 0) examination->received_index = index;
         } else if (snap_parse_name(names[i - 1], &term, &index)) {
             if (index > source->snap_index) source->snap_index = index;
-            if (term == CLUSTER_FIRST_TERM) source->log.history.restored_index = index;
+            if (term == CLUSTER_FIRST_TERM) history_note_restore(&source->log.history, index);
             has_intact = has_intact || read_snap_file(examination, path, index);
         }
     }

@@ -173,6 +173,10 @@ def test_you_are_locked_out(member, follow):
     member.kill()
     follow(member, only=slice(1, 2))
     assert count(member.start()) == KEYS
+    fill(member, b"later")
+    member.stop()
+    member.db.unlink()
+    assert count(member.start()) == 2 * KEYS  # the log alone leads to the same
 
 
 def test_the_cluster_has_moved(sandbox, cluster, follow):

@@ -221,6 +221,19 @@ def test_a_backup_of_another_cluster_is_left_out(sandbox, restored):
     assert "leave one out" in utl("doctor", restored.data, other.data, status=1).stderr
 
 
+def test_a_follower_that_has_repaired_itself_has_the_same_data_as_the_others(cluster):
+    leader = cluster.leader()
+    follower = cluster.others(leader)[0]
+    leader.client.put(b"marked", b"a mark")
+    write_some(leader.client, steps=40)
+    cluster.catch_up()
+    follower.stop()
+    zero_pages_with(follower.db, b"a mark")
+    write_some(leader.client, steps=10, compact=False)
+    assert follower.start().records("rebuilt the database")
+    cluster.catch_up()
+
+
 def test_members_fill_each_others_gaps(cluster):
     first, second, _ = cluster
     first.client.put(b"early", b"first-mark")
