@@ -22,9 +22,13 @@ void backlog_add_operation(struct backlog *backlog, const struct changes_operati
 
 void backlog_end_entry(struct backlog *backlog, const struct changes_entry *entry)
 {
+    bool makes_revision = entry->position.revision > backlog->to.position.revision;
     backlog->to = (struct changes_mark){entry->position, entry->time, 0};
     if (backlog->is_dropping) backlog_begin_at(backlog, &backlog->to);
     if (backlog->bytes.size > backlog->tail) changes_end_entry(&backlog->bytes, entry);
+    if (makes_revision) backlog->since_revision = 0;
+    if (makes_revision || backlog->since_revision > 0)
+        backlog->since_revision += (uint32_t)(backlog->bytes.size - backlog->tail);
     backlog->tail = backlog->bytes.size;
 }
 
@@ -40,6 +44,10 @@ void backlog_take(struct backlog *backlog, struct backlog *newer)
     if (changes_compare(backlog->to.position, newer->from.position) != 0 ||
         backlog_size(backlog) + backlog_size(newer) > BACKLOG_SIZE_MAX)
         backlog_begin_at(backlog, &newer->from);
+    if (newer->since_revision > 0 || backlog->since_revision > backlog_size(backlog))
+        backlog->since_revision = newer->since_revision;
+    else if (backlog->since_revision > 0)
+        backlog->since_revision += (uint32_t)backlog_size(newer);
     if (backlog_size(backlog) > 0) {
         buf_consume(&backlog->bytes, backlog->head);
         buf_append_bytes(&backlog->bytes, entries_of(newer));
@@ -58,7 +66,7 @@ void backlog_take(struct backlog *backlog, struct backlog *newer)
     backlog->head = 0;
     backlog->tail = backlog->bytes.size;
     backlog->to = newer->from = newer->to;
-    newer->tail = 0;
+    newer->tail = newer->since_revision = 0;
 }
 
 /* The first entries, up to an index or a size. */
@@ -99,11 +107,21 @@ enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark 
     return BACKLOG_FITS;
 }
 
+/* Usually it is all entries, and then they need not be parsed. */
 struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct changes_mark *mark)
 {
-    struct bytes entries = first_entries(backlog, UINT64_MAX, size, mark);
-    if (entries.size == backlog_size(backlog)) mark->position = backlog->to.position;
-    return entries;
+    struct bytes all = entries_of(backlog);
+    struct changes_entry entry;
+    if (all.size > size) {
+        struct bytes first = first_entries(backlog, UINT64_MAX, size, mark);
+        if (first.size < all.size) return first;
+    }
+    *mark = (struct changes_mark){backlog->to.position, backlog->to.time, backlog->from.digest};
+    if (backlog->since_revision == 0 || backlog->since_revision > all.size) return all;
+    struct bytes last = bytes_of(all.data + all.size - backlog->since_revision, backlog->since_revision);
+    mark->digest =
+        changes_next_entry(&last, &entry) ? changes_digest(entry.last_row_key, entry.last_row_value) : 0;
+    return all;
 }
 
 void backlog_drop(struct backlog *backlog, struct bytes entries, const struct changes_mark *mark)

@@ -12,8 +12,9 @@ struct backlog {
     struct changes_mark from, to; /* the states before and after the entries; `to` has no digest */
     /* These are private. */
     struct buf bytes;
-    size_t head, tail; /* the entries are between these; the operations of the next one follow */
-    bool is_dropping;  /* the next entry */
+    size_t head, tail;       /* the entries are between these; the operations of the next one follow */
+    uint32_t since_revision; /* bytes from the last entry that has made a revision to the tail; 0: none has */
+    bool is_dropping;        /* the next entry */
 };
 
 void backlog_deinit(struct backlog *backlog);

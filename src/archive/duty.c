@@ -19,7 +19,7 @@
 #define TIDY_INTERVAL_MAX   MINUTE
 #define BASE_RETRY_INTERVAL (10 * SECOND)
 
-enum { BLOCK_SIZE = 4 << 20 };
+enum { BLOCK_SIZE = 16 << 20 };
 
 struct duty {
     struct duty_config config;

@@ -35,7 +35,9 @@ static struct writer *writer_new(const struct writer_config *config, const struc
 
 static void close_file(struct writer *writer)
 {
-    if (writer->file != NULL) error_free(fs_file_close(writer->file));
+    if (writer->file == NULL) return;
+    fs_file_advise(writer->file, 0, INT64_MAX, FS_DONT_NEED);
+    error_free(fs_file_close(writer->file));
     writer->file = NULL;
 }
 
