@@ -203,7 +203,7 @@ struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
     skip_blanks(&text);
     size_t size = strlen(text);
     while (size > 0 && isspace((unsigned char)text[size - 1])) size--;
-    if (size < sizeof(bare)) memcpy(bare, text, size);
+    if (size < sizeof(bare)) snprintf(bare, sizeof(bare), "%.*s", (int)size, text);
     moment->is_relative = parse_ago(bare, now, &moment->time);
     if (moment->is_relative || parse_date(bare, &moment->time) ||
         parse_time_of_day(bare, now, &moment->time) || parse_seconds(bare, &moment->time))
