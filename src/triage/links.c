@@ -99,7 +99,8 @@ static double keepalive_rate(const struct model_member *member)
     const struct scrape *now = model_scrape(member, 0),
                         *first = model_scrape(member, member->scrape_count - 1);
     const struct scrape_peer *before = scrape_peer(first, 0), *after = scrape_peer(now, 0);
-    if (before == NULL || after == NULL || now->at - first->at < LINKS_WATCH_SECONDS * SECOND) return NAN;
+    if (before == NULL || after == NULL || now->at - first->at < LINKS_WATCH_SECONDS * SECOND - SECOND / 10)
+        return NAN;
     return scrape_rate(before->received, after->received, now->at - first->at);
 }
 
@@ -112,6 +113,9 @@ static bool misses_keepalives(const struct model *model, const struct model_memb
         most = fmax(most, keepalive_rate(model->members[i]));
         senders += model->members[i]->listed && model->members[i]->is_connected;
     }
+    bool is_watching =
+        member->has_metrics && scrape_peer(model_scrape(member, 0), 0) != NULL && model->interval >= SECOND;
+    if (is_watching && isnan(keepalive_rate(member))) return true; /* as far as is known yet */
     return senders > 1 && keepalive_rate(member) < most * (1 - 0.55 / senders);
 }
 

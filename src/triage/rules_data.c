@@ -383,17 +383,19 @@ void rule_backup_late(struct triage *triage)
 {
     const struct model *model = triage->model;
     struct triage_names failing = {.count = 0};
+    bool is_known = true;
     double interval = NAN, newest = 0, since = NAN, now = (double)model->wall / 1e9;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const struct scrape *scrape = model_scrape(member, 0);
+        if (member->listed && !member->has_metrics) is_known = false; /* it may have the newest one */
         if (!member->has_metrics || isnan(scrape->backup_interval)) continue;
         interval = fmin(interval, scrape->backup_interval);
         newest = fmax(newest, scrape->backup_at);
         since = fmin(since, scrape->started);
         if (scrape->backup_failed == 1) triage_name(&failing, member);
     }
-    bool is_late = now - (newest > 0 ? newest : since) > BACKUPS_MISSED * interval;
+    bool is_late = is_known && now - (newest > 0 ? newest : since) > BACKUPS_MISSED * interval;
     if (isnan(interval) || (!is_late && failing.count == 0)) return;
     struct model_finding *finding = newest > 0 ? triage_add(triage, is_late ? MODEL_WARNING : MODEL_NOTE, 0,
                                                             "the newest backup is %s old",

@@ -8,6 +8,7 @@
 enum {
     YOUNG_SECONDS = 5,
     DISK_HANGS_SECONDS = 3,
+    SYNC_TOO_SLOW_SECONDS = 1, /* for a vote to arrive within the usual election timeout */
 };
 
 const char *model_health_name(enum model_health health)
@@ -128,9 +129,9 @@ static bool is_dead(const struct model *model, const struct model_member *member
 static bool is_dependable(const struct model_member *member)
 {
     const struct experience *experience = &member->experience;
-    if (member->disk_hangs || member->is_isolated) return false;
+    if (member->disk_hangs || member->fsync > SYNC_TOO_SLOW_SECONDS || member->is_isolated) return false;
     if (member->report != NULL && (member->report->is_stopping || !member->report->is_serving)) return false;
-    if (!member->is_up) return member->is_connected && (member->trouble != MODEL_HANGS || member->report);
+    if (!member->is_up) return member->is_connected && member->trouble != MODEL_HANGS;
     return !experience->cannot_read && !experience->writes_are_stuck &&
            !(experience->reads_are_bad && experience->reads_failed > 0);
 }
