@@ -52,7 +52,7 @@ class Scene:
             thread.join()
 
     def some_others(self, victim):
-        """All others or the leader, whose link carries most; with the members that may be blamed for those links."""
+        """All others or one of them, and the members that may be blamed for those links."""
         others = self.cluster.others(victim)
         if self.rng.random() < 0.5:
             return others, [victim]
@@ -136,7 +136,6 @@ def inject(member, effect):
                                   "-e", f"inject=fdatasync,fsync:{effect}")
     strace.wait_for_log("attached")
     member.sandbox.defer(strace.kill)
-    member.tracer = strace
 
 
 @fault("disk", "slow")
@@ -280,7 +279,7 @@ def directory_of_another_cluster(scene, victim):
 
 
 @fault("data", "wrong")
-def file_damaged(scene, victim):
+def log_damaged(scene, victim):
     victim.kill()
     log = next((victim.data / "member/wal").glob("*.wal"))
     for path in scene.rng.choice([[victim.db, log], [log]]):  # with a sound log, it would rebuild its database

@@ -28,6 +28,8 @@ static struct told {
     double fsync;             /* duration of each sync in seconds */
     int64_t size;             /* size of the database in MiB; the quota is 100 */
     bool hides_metrics;
+    int64_t read;   /* how long a linearizable read takes; 0: none is made */
+    double odd;     /* a metric that no rule knows */
     bool is_closed; /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
         log_wait;
@@ -99,7 +101,9 @@ static void tell_metrics(struct model *model, size_t i)
         model_fail_metrics(model, i + 1, (struct model_failure){MODEL_OTHER_TROUBLE, "HTTP status 404"});
         return;
     }
-    scrape_read(&scrape, BYTES_EMPTY, now);
+    char page[100];
+    snprintf(page, sizeof(page), "# TYPE odd_things gauge\nodd_things %g\n", told[i].odd);
+    scrape_read(&scrape, bytes_from_string(page), now);
     for (size_t k = 0; k < MEMBERS; k++)
         if (k != i)
             scrape.peers[scrape.peer_count++] =
@@ -154,6 +158,8 @@ static void refresh(struct model *model)
     for (size_t i = 0; i < MEMBERS; i++) tell_status(model, i);
     if (model->members_up > 0 || rounds == 1) tell_members(model);
     for (size_t i = 0; i < MEMBERS; i++) tell_metrics(model, i);
+    for (size_t i = 0; i < MEMBERS; i++)
+        if (told[i].read > 0) model_apply_read(model, i + 1, (struct model_failure){0}, told[i].read, now);
     model_refresh(model, now, WALL + now);
 }
 
@@ -421,6 +427,75 @@ static void a_rolling_restart_is_reported_step_by_step(void **state)
     model_free(model);
 }
 
+static bool shows(const struct model_finding *finding, const char *part)
+{
+    for (size_t i = 0; i < finding->evidence_count; i++)
+        if (strstr(finding->evidence[i], part) != NULL) return true;
+    return false;
+}
+
+static void a_symptom_without_a_cause_is_a_finding(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].read = MILLISECOND;
+    for (int i = 0; i < 70; i++) refresh(model);
+    told[2].read = 900 * MILLISECOND;
+    refresh(model);
+    assert_int_equal(model->verdict.health, MODEL_HEALTHY); /* once is an accident */
+    told[2].odd = 500;
+    for (int i = 0; i < 10; i++) refresh(model);
+    assert_int_equal(model->verdict.health, MODEL_DEGRADED);
+    assert_true(shows(&model->findings[0], "odd_things is 500 at m3, 0 elsewhere"));
+    assert_true(shows(&model->findings[0], "odd_things is 500 at m3, 0 a minute ago"));
+    finds(model, "unexplained", "reads at m3 take 900ms; cause not identified");
+}
+
+static void a_fault_explains_only_the_symptoms_that_it_can_cause(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[1].fsync = 0.5;
+    told[1].read = told[2].read = 900 * MILLISECOND;
+    for (int i = 0; i < 3; i++) refresh(model);
+    assert_int_equal(model->finding_count, 2);
+    assert_true(shows(&model->findings[0], "reads at m2 take 900ms"));
+    assert_non_null(strstr(model->findings[1].text, "reads at m3"));
+    model_free(model);
+    model = new_cluster();
+    told[0].fsync = 0.5; /* the leader's */
+    told[1].read = told[2].read = 900 * MILLISECOND;
+    finds(model, "disk-slow", "m1");
+}
+
+static void no_member_may_fail_if_the_followers_do_not_reach_each_other(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[1].active[2] = 0;
+    refresh(model);
+    assert_int_equal(model->verdict.writes, MODEL_YES);
+    assert_int_equal(model->verdict.spare, 0);
+    model_free(model);
+}
+
+static void a_fault_that_comes_and_goes_stays_for_a_while(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (int i = 0; i < 30; i++) {
+        told[2].failure = i % 10 == 3 ? MODEL_UNREACHABLE : MODEL_ANSWERS;
+        told[0].active[2] = told[1].active[2] = told[2].failure == MODEL_ANSWERS;
+        refresh(model);
+        assert_int_equal(model->finding_count, i % 10 == 3 || i > 23);
+    }
+    assert_non_null(strstr(model->findings[0].text, "now and then, m3 is unreachable"));
+    assert_true(shows(&model->findings[0], "3 times"));
+    for (int i = 0; i < 60; i++) refresh(model);
+    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    model_free(model);
+}
+
 /* A name or address that comes from a member must not appear in a suggested command. */
 static void suggested_commands_never_contain_a_members_text(void **state)
 {
@@ -481,6 +556,10 @@ int main(void)
         cmocka_unit_test(endpoints_beyond_the_limit_are_told),
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),
         cmocka_unit_test(a_rolling_restart_is_reported_step_by_step),
+        cmocka_unit_test(a_symptom_without_a_cause_is_a_finding),
+        cmocka_unit_test(a_fault_explains_only_the_symptoms_that_it_can_cause),
+        cmocka_unit_test(no_member_may_fail_if_the_followers_do_not_reach_each_other),
+        cmocka_unit_test(a_fault_that_comes_and_goes_stays_for_a_while),
         cmocka_unit_test(suggested_commands_never_contain_a_members_text),
         cmocka_unit_test(the_guide_lists_every_rule),
     };

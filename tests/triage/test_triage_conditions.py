@@ -1,0 +1,74 @@
+"""What members tell of themselves, and who may hear it."""
+import re
+
+import pytest
+from diagnosis import first_is, look
+from harness import users
+from harness.client import put_op, refusal
+from harness.load import Worker
+from harness.programs import SOURCE
+from harness.waiting import wait_for
+
+CONDITIONS = "/cetcdpb.Conditions/Conditions"
+
+
+@pytest.mark.quick
+def test_each_row_of_the_warnings_is_about_a_message():
+    """A warning without a row raises a condition, too: tests/unit/test_conditions.c."""
+    sources = "".join(path.read_text() for folder in ("server", "src") for path in (SOURCE / folder).rglob("*.c")
+                      if path.parent.name != "triage")
+    texts = re.sub(r'"\s+"', "", sources)
+    rows = re.findall(r'^[A-Z_]+\("(.*?)", +(.*)\)$', (SOURCE / "server/conditions/warnings.def").read_text(), re.M)
+    assert len(rows) > 40
+    assert [text for text, meaning in rows if text not in texts or len(meaning) < 4] == []
+
+
+def test_conditions_need_a_login(sandbox):
+    member = sandbox.member("--bcrypt-cost=4").start()
+    assert b"election-timeout" in member.client.raw(CONDITIONS, b"")
+    users.enable(member, "secret")
+    assert "user name is empty" in refusal(member.client.raw, CONDITIONS, b"").details()
+    assert look([member], "--user=root:secret")["members"][0]["conditions"] is not None
+
+
+def test_the_volume_of_a_linked_database_is_watched(sandbox):
+    member, volume = sandbox.member().start(), sandbox.path("volume")
+    member.stop()
+    sandbox.small_disk(volume, 100)
+    (volume / "db").write_bytes(member.db.read_bytes())
+    member.db.unlink()
+    member.db.symlink_to(volume / "db")
+    first_is("disk-full", [member.start()], says="nearly full")
+
+
+def test_a_member_that_does_not_start_tells_the_others_why(sandbox):
+    cluster = sandbox.cluster().start()
+    victim = cluster.followers()[0]
+    victim.stop()
+    next((victim.data / "member/wal").glob("*.wal")).write_bytes(b"x" * 100_000)
+
+    def is_told():  # it waits only a moment for them
+        victim.start_refused()
+        return any(finding["id"] == "member-failed" for finding in look(cluster)["findings"])
+    wait_for("the others know", is_told)
+    assert first_is("member-failed", cluster, says="told the others")["member"] == victim.name
+
+
+def test_restarts_are_counted_though_nobody_has_watched(sandbox):
+    member = sandbox.member("--heartbeat-interval=20", "--election-timeout=200").start()
+    for _ in range(3):
+        member.kill()
+        member.start()
+    assert "killed" in first_is("restarts", [member], says="3 times")["cause"]
+
+
+class Transactions(Worker):
+    def act(self, client):
+        client.txn(success=[put_op(b"key")])
+
+
+def test_writes_in_transactions_are_counted(sandbox):
+    cluster = sandbox.cluster(1).start()
+    writer = Transactions(cluster, pause=0.02)
+    wait_for("a rate", lambda: look(cluster)["puts_per_second"] > 0)
+    writer.finish()

@@ -1,0 +1,191 @@
+"""Draws a resource, a way to harm it, a victim, and sometimes a second fault. A client at each member measures the truth, and
+`diagnose` is judged by it. Each draw prints a line; `--soak --seed=N --seconds=1 -s` repeats one."""
+import collections
+import json
+import random
+import re
+import shlex
+import threading
+import time
+
+import pytest
+from diagnosis import Overload
+from faults import FAULTS, Scene
+from harness import options
+from harness.certificates import Authority, Security
+from harness.client import Client, grpc
+from harness.programs import ETCD35, OPTIMIZED, OURS, run
+from harness.sandbox import Sandbox
+
+SETTLE = 7  # seconds between the fault and the diagnosis; etcd takes five to give up a connection
+SLOW = 0.5  # well above the 0.2 s of triage, so that a busy machine does not put the two on different sides
+DESTRUCTIVE = re.compile(r"member remove|force-new-cluster|replace the member|stop the member|restore the|data directory away")
+CHANGES = re.compile(r"compaction|defrag|alarm|member (remove|promote)|snapshot|downgrade")  # other tests run these
+
+
+class Witness(threading.Thread):
+    """Writes and reads at one member, and keeps when each call began, how long it took and whether it succeeded."""
+
+    def __init__(self, member, over):
+        super().__init__()
+        self.member, self.over, self.calls = member, over, []
+        self.start()
+
+    def run(self):
+        with Client(self.member, timeout=2) as client:
+            while not self.over.wait(0.25):
+                for call in lambda: client.put(b"witness/" + self.member.name.encode(), b"x" * 200), lambda: client.get(b"w"):
+                    begun, succeeded = time.monotonic(), True
+                    try:
+                        call()
+                    except grpc.RpcError:
+                        succeeded = False
+                    self.calls.append((begun, time.monotonic() - begun, succeeded))
+
+    def bad_share(self, begin, end):
+        """Of the calls in that time; 0 if only one was bad."""
+        bad = [took > SLOW or not succeeded for begun, took, succeeded in self.calls if begun < end and begun + took > begin]
+        return sum(bad) / len(bad) if sum(bad) > 1 else 0
+
+
+def draw_faults(rng, release):
+    usable = [fault for fault in FAULTS if release.ours or "ours" not in fault.needs]
+
+    def one():
+        resource = rng.choice(sorted({fault.resource for fault in usable} | {"link"}) + ["link", "link", "disk"])
+        return rng.choice([fault for fault in usable if fault.resource == resource])
+    return [one() for _ in range(2 if rng.random() < 0.15 else 1)]
+
+
+def start_cluster(sandbox, release, size, needs):
+    network, authority, settings = sandbox.network(slow="delay" in needs), None, {}
+    if "tls" in needs:
+        authority = Authority(sandbox.path("ca"), "authority")
+        prefix = network.peer_prefix if network.slow else network.prefix
+        pair = authority.issue("peer", names=",".join(f"IP:{prefix}.{number + 2}" for number in range(size)))
+        settings["security"] = Security(authority, pair, clients=False, peers=True)
+    flags = ["--quota-backend-bytes=60000000"] * ("quota" in needs)
+    cluster = sandbox.cluster([release] * size, *flags, network=network, **settings)
+    for member in cluster if "volume" in needs else ():
+        sandbox.small_disk(member.data, 1000)
+    return cluster.start(), authority
+
+
+def still_writes(cluster):
+    """At any member. A quota that is used up by now is not what is being proved."""
+    end = time.monotonic() + 25
+    while time.monotonic() < end:
+        for member in cluster.running():
+            with Client(member, timeout=2) as client:
+                try:
+                    return bool(client.put(b"p"))
+                except grpc.RpcError as error:
+                    if "space exceeded" in (error.details() or ""):
+                        return True
+        time.sleep(0.2)
+    return False
+
+
+def prove_may_fail(scene, count, victims):
+    """Stops those that hurt most: members that are not harmed, the leader first."""
+    sound = [member for member in scene.cluster if member not in victims]
+    scene.rng.shuffle(sound)
+    sound.sort(key=lambda member: member is not scene.leader)
+    for member in sound[:count]:
+        member.kill()
+    return still_writes(scene.cluster)
+
+
+def run_first_command(report, endpoints):
+    command = report["findings"][0]["next"] if report["findings"] else None
+    if command is None or CHANGES.search(command):
+        return
+    where = [] if command.startswith("--endpoints") else [f"--endpoints={endpoints}"]
+    done = run(OURS.etcdctl, "--command-timeout=300ms", *where, *shlex.split(command), status=None)
+    assert not re.search("unknown (flag|command)|Usage:|conflicting", done.stdout + done.stderr), done
+
+
+def judge(report, shares, blamed, resources, is_overloaded):
+    """On an overloaded machine, what is said about that at the members that were not harmed is passed over."""
+    found = [finding for finding in report["findings"] if not (is_overloaded and finding["id"] in Overload.FINDINGS and
+                                                              not any(finding["member"] in names for names in blamed))]
+    first = found[0] if found else collections.defaultdict(lambda: None)
+    is_harmful = any(DESTRUCTIVE.search(f"{finding['advice']} {finding['next']}") and shares.get(finding["member"], 1) == 0
+                     for finding in report["findings"])
+    is_right = any(first["member"] in names if names else first["resource"] == "clients" for names in blamed)
+    return {"said": first["id"], "health": report["health"], "suffering": max(shares.values()) >= 0.3, "member": is_right,
+            "resource": first["resource"] in resources, "harmless": not is_harmful, "may_fail": report["may_fail"],
+            "passed_over": found[:1] != report["findings"][:1]}
+
+
+def play(sandbox, release, seed, faults=None):
+    rng = random.Random(seed)
+    faults = faults or draw_faults(rng, release)
+    size = 5 if rng.random() < (0.7 if len(faults) > 1 else 0.1) else 3
+    cluster, authority = start_cluster(sandbox, release, size, set().union(*(fault.needs for fault in faults)))
+    scene = Scene(cluster, rng, authority)
+    scene.leader = cluster.leader()
+    victims = [scene.leader if rng.random() < 0.4 else rng.choice(cluster.followers())]
+    victims.append(rng.choice(cluster.others(victims[0])))
+    witnesses = [Witness(member, scene.over) for member in cluster]
+    overload = Overload(scene.over)
+    scene.threads += [*witnesses, overload]
+    try:
+        time.sleep(1.5)  # the members have told each other of themselves
+        blamed = []
+        # Faults that need a working cluster to be set up come first.
+        pairs = zip(faults, victims, strict=False)
+        for fault, victim in sorted(pairs, key=lambda pair: pair[0].resource in ("link", "disk", "processor", "process")):
+            named = fault.harm(scene, victim)
+            blamed.append([member.name for member in ([victim] if named is None else named)])
+        time.sleep(SETTLE)
+        begin = time.monotonic()
+        report = json.loads(run(OURS.etcdctl, f"--endpoints={cluster.endpoints}", "diagnose", "-w", "json", status=None).stdout)
+        end = time.monotonic()
+        run_first_command(report, cluster.endpoints)
+        time.sleep(max(0, end + 1 - time.monotonic()))
+        shares = {witness.member.name: witness.bad_share(begin - 3, end) for witness in witnesses}
+        result = judge(report, shares, blamed, {fault.resource for fault in faults}, overload.since(begin - SETTLE))
+        result["proved"] = not result["may_fail"] or prove_may_fail(scene, result["may_fail"], victims[:len(faults)])
+    finally:
+        scene.end()
+        for process in reversed(sandbox.processes):
+            if process.process is not None:
+                process.process.kill()
+        for process in reversed(sandbox.processes):
+            process.kill()
+    result["honest"] = not (result["suffering"] and result["health"] == "HEALTHY")
+    print("\ndraw", json.dumps({"seed": seed, "faults": [fault.harm.__name__ for fault in faults], "blamed": blamed,
+                                "leader": scene.leader.name, "size": size, **result}))
+    if not all(result[part] for part in ("honest", "member", "resource", "harmless", "proved")):
+        print(shares, json.dumps(report["findings"][:3], indent=1), victims[0].log()[-1500:])
+    return result
+
+
+def draw(release, seed, faults=None):
+    with Sandbox(in_memory=True) as sandbox:
+        return play(sandbox, release, seed, faults)
+
+
+def check(results, parts, least=1.0):
+    for part in parts:
+        assert sum(result[part] for result in results) >= int(least * len(results)), f"{part}: see the draws that were printed"
+
+
+@pytest.mark.timed
+def test_drawn_faults():
+    results = [draw(OPTIMIZED, seed) for seed in options.seeds([2, 5, 13, 26])]
+    check(results, ["honest", "harmless", "proved"])
+    check(results, ["member"], 0.95)
+    check(results, ["resource"], 0.8)
+
+
+@pytest.mark.soak
+def test_drawn_faults_of_etcd():
+    check([draw(ETCD35, seed) for seed in options.seeds([1])], ["honest", "harmless", "proved"])
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.harm.__name__)
+def test_each_fault(fault):
+    check([draw(OPTIMIZED, options.first_seed(), [fault])], ["honest", "member", "harmless", "proved"])

@@ -1,0 +1,135 @@
+/* What a member keeps of its warnings and its runs. */
+#include "base/duration.h"
+#include "base/rng.h"
+#include "server/conditions/conditions.h"
+#include "server/conditions/runs.h"
+#include "tests/unit/expect.h"
+
+#include "api/message.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static const struct logger *logger;
+static struct arena *arena;
+
+static int set_up(void **state)
+{
+    (void)state;
+    logger = conditions_open(&log_discard);
+    arena = arena_new();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    conditions_close();
+    arena_free(arena);
+    return 0;
+}
+
+static void any_warning_raises_a_condition_though_the_log_is_off(void **state)
+{
+    (void)state;
+    log_info(logger, "all is well");
+    log_warn(logger, "peer became inactive");
+    assert_int_equal(conditions_report(arena)->n_conditions, 0);
+    for (int i = 0; i < 100; i++)
+        log_warn(logger, "nobody has listed this", LOG_HEX("remote-peer-id", 0xab),
+                 LOG_STRING("error", "why"), LOG_DURATION("took", 2 * SECOND),
+                 LOG_STRING("request", "key:secret"));
+    log_error(logger, "the disk is full; free space on it");
+    const Cetcdpb__Report *report = conditions_report(arena);
+    assert_int_equal(report->n_conditions, 2);
+    const Cetcdpb__Condition *unlisted = report->conditions[0], *listed = report->conditions[1];
+    assert_string_equal(unlisted->detail, "why");
+    assert_true(unlisted->peer == 0xab && unlisted->count == 100 && unlisted->is_effect);
+    assert_true(unlisted->n_recent == CONDITIONS_RECENT_MAX && unlisted->recent[0]->took == 2000);
+    assert_true(listed->resource == CETCDPB__RESOURCE__DISK && !listed->is_effect);
+}
+
+static void a_report_stays_small_and_keeps_the_newest(void **state)
+{
+    (void)state;
+    char text[2000] = "";
+    struct buf packed = {0};
+    memset(text, 'x', sizeof(text) - 1);
+    for (uint64_t peer = 1; peer <= 1000; peer++)
+        for (int i = 0; i < 20; i++)
+            log_warn(logger, text, LOG_HEX("remote-peer-id", peer), LOG_STRING("error", text));
+    const Cetcdpb__Report *report = conditions_report(arena);
+    assert_int_equal(report->n_conditions, CONDITIONS_MAX);
+    for (size_t i = 0; i < CONDITIONS_MAX; i++)
+        assert_true(report->conditions[i]->peer > 1000 - CONDITIONS_MAX);
+    message_pack(&packed, &report->base);
+    assert_true(packed.size < CONDITIONS_REPORT_MAX / 2);
+    buf_deinit(&packed);
+}
+
+static void last_words_are_not_replaced_by_an_older_report(void **state)
+{
+    (void)state;
+    Cetcdpb__Report report = CETCDPB__REPORT__INIT, last;
+    report.member_id = 7;
+    report.started = 100;
+    last = report;
+    last.last_words = arena_printf(arena, "no space");
+    conditions_hear(&last);
+    conditions_hear(&report);
+    assert_string_equal(conditions_heard(7, arena)->last_words, "no space");
+    report.started = 101;
+    conditions_hear(&report);
+    assert_string_equal(conditions_heard(7, arena)->last_words, "");
+    assert_null(conditions_heard(8, arena));
+}
+
+static void each_end_of_a_run_is_told_apart(void **state)
+{
+    (void)state;
+    char folder[] = "/tmp/test-runs-XXXXXX";
+    struct runs runs;
+    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
+    assert_non_null(mkdtemp(folder));
+    for (int i = 1; i <= 20; i++) runs_begin(&runs, folder, i, 0);
+    runs_end(&runs, NULL);
+    runs_begin(&runs, folder, 21, 0);
+    runs_end(&runs, "no space\n1 2 3 more");
+    runs_begin(&runs, folder, 22, 0);
+    runs_begin(&runs, folder, 23, 1);
+    runs_report(&runs, &report, arena);
+    assert_int_equal(report.n_runs, RUNS_MAX - 1);
+    assert_int_equal(report.runs[0]->end, CETCDPB__RUN__END__OUT_OF_MEMORY);
+    assert_string_equal(report.runs[1]->error, "no space");
+    assert_int_equal(report.runs[2]->end, CETCDPB__RUN__END__STOPPED);
+    assert_true(report.runs[3]->end == CETCDPB__RUN__END__KILLED && report.runs[3]->started == 19);
+
+    struct rng rng; /* a damaged file costs only the memory of earlier runs */
+    rng_init(&rng, 1);
+    for (int64_t i = 100; i < 1000; i++) {
+        FILE *file = fopen(runs.path, "r+e");
+        assert_int_equal(fseek(file, (long)rng_below(&rng, 80), SEEK_SET), 0);
+        for (uint64_t count = rng_below(&rng, 400); count > 0; count--)
+            assert_true(fputc(i % 2 == 0 ? "9 -1\n"[rng_below(&rng, 5)] : (int)rng_below(&rng, 256), file) !=
+                        EOF);
+        assert_int_equal(fclose(file), 0);
+        runs_begin(&runs, folder, i, 0);
+        runs_begin(&runs, folder, i + 1, 0);
+        assert_int_equal(runs.rows[1].started, i);
+    }
+    assert_int_equal(unlink(runs.path) + rmdir(folder), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(any_warning_raises_a_condition_though_the_log_is_off, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_report_stays_small_and_keeps_the_newest, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(last_words_are_not_replaced_by_an_older_report, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(each_end_of_a_run_is_told_apart, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
