@@ -571,7 +571,8 @@ void rule_member_hangs(struct triage *triage)
                 "one of: a disk that does not respond, a defragmentation, a request that keeps it busy");
             SAY(finding, advice,
                 "on its host, iostat -x 1 shows a stuck disk, and top a busy process; its log says the rest");
-        } else if (member->last_report != NULL && member->report == NULL) {
+        } else if (member->last_report != NULL && member->report == NULL &&
+                   host_is_silent(triage->model, member) == MODEL_NO) {
             finding->resource = RESOURCE(PROCESS);
             triage_show(finding, "it has told the others nothing for %s, though its host takes connections",
                         units_age(triage->model->now - member->reported).text);
