@@ -54,8 +54,7 @@ static void both_forms_of_a_transaction_mean_the_same(void **state)
         "txn\r\nvalue(`a`) = `1`\r\nmod(\"b\") > \"0\" # why\r\n \r\nput a end # why\r\ndel b\r\n\r\nget a",
         "txn if value(a) = 1 and mod(b)>0 then put a 'end'; del b else get a end",
         "TXN IF value('a') == '1' && mod(b) > 0; THEN PUT a \"end\"; del b; ELSE get a; END",
-        "txn\n# it's\nif value(a) = 1\n\n  mod(b) > 0 # and\nthen\n\n\n  put a 'end' # so\n  del b\nelse get "
-        "a\nend\n",
+        "txn\n# it's\nif value(a) = 1\n\n mod(b)>0 # and\nthen\n\n\nput a 'end' # so\ndel b\nelse get a\nend",
     };
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)
         MEANS(forms[i], "<txn>value(\"a\") = \"1\"\nmod(\"b\") > \"0\"\n\n\"put\" \"a\" \"end\"\n\"del\" "
