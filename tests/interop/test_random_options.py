@@ -65,6 +65,8 @@ KNOWN = [
           "etcd starts and lets nobody in; the last release let everybody in"),
     Known("etcd", "start: refused .*(no such file|PEM|does not match|usable private key)", r"(?i)peer.client.cert.file|\n  client-cert-file",
           "etcd ignores the certificate for connections to members unless there is one to serve them"),
+    Known("etcd", "start: refused .*cannot set --experimental-warning-unary-request-duration and .* <> starts", "",
+          "etcd takes 0 for absent in this one pair of an old and a new name; we refuse every such pair alike"),
     # We take more.
     Known("etcd", r"listens on: .* <> .*('@'|'missing')|refused .*missing/.* <> starts|" + LENIENT + "(missing port|non-empty. authority)",
           r"(?i)unixs?:/*(\$D|s4|peer|missing)",
