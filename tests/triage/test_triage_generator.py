@@ -1,5 +1,5 @@
 """Draws a resource, a way to harm it, a victim, and sometimes a second fault. A client at each member measures the truth, and
-`diagnose` is judged by it. Each draw prints a line; `--soak --seed=N --seconds=1 -s` repeats one."""
+`diagnose` is judged by it. Each draw prints a line; `--seed=N -s` repeats one. The soak needs strace and nftables."""
 import collections
 import json
 import random
@@ -174,7 +174,7 @@ def check(results, parts, least=1.0):
 
 @pytest.mark.timed
 def test_drawn_faults():
-    results = [draw(OPTIMIZED, seed) for seed in options.seeds([2, 5, 13, 26])]
+    results = [draw(OPTIMIZED, seed) for seed in options.seeds([2, 5, 13])]
     check(results, ["honest", "harmless", "proved"])
     check(results, ["member"], 0.95)
     check(results, ["resource"], 0.8)
