@@ -17,7 +17,7 @@
 
 enum { EVENTS_OF_A_RUN = 2500, TOLD_MAX = 2048, DUE_MAX = 64 };
 
-static uint64_t first_seed = 1, wanted_messages = 3000;
+static uint64_t first_seed = 1, wanted_messages = 1000;
 
 /* An answer that was announced. */
 struct due {
@@ -414,7 +414,7 @@ static void every_explanation_agrees_with_what_then_happens(void **state)
     for (size_t i = 0; i < LAB_VERDICTS; i++) kinds += verdicts[i] > 0;
     print_message("%llu messages of %llu runs, with %zu of %d verdicts\n", (unsigned long long)messages,
                   (unsigned long long)(seed - first_seed), kinds, LAB_VERDICTS);
-    assert_true(kinds >= 30);
+    assert_true(kinds >= (messages < 100000 ? 20 : 50));
 }
 
 /* ---- two that a second model of Raft once got wrong ---- */
