@@ -105,16 +105,56 @@ static bool contains(struct bytes text, const char *part)
     return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
 }
 
-bool kubernetes_may_be_secret(struct bytes key, struct bytes value)
+bool kubernetes_contains_secret(json_t *tree)
 {
-    enum {
-        TYPE_END = 64
-    }; /* every encoding has the kind near its beginning, except for CBOR with its order */
-    if (contains(key, "/registry/secrets/") || contains(key, "/kubernetes.io/secrets/")) return true;
+    /* A reference to a Secret has no data. They are field 2 if the version is not known. */
+    if (tree_is(json_object_get(tree, "kind"), "Secret") &&
+        (json_object_get(tree, "data") != NULL || json_object_get(tree, "stringData") != NULL ||
+         json_object_get(tree, "2") != NULL))
+        return true;
+    for (size_t i = 0; i < json_array_size(tree); i++)
+        if (kubernetes_contains_secret(json_array_get(tree, i))) return true;
+    for (void *at = json_object_iter(tree); at != NULL; at = json_object_iter_next(tree, at))
+        if (kubernetes_contains_secret(json_object_iter_value(at))) return true;
+    return false;
+}
+
+bool kubernetes_is_key_of_secret(struct bytes key)
+{
+    return contains(key, "/registry/secrets/") || contains(key, "/kubernetes.io/secrets/");
+}
+
+static const uint8_t *skip_quotes_and_blanks(const uint8_t *at, const uint8_t *end)
+{
+    while (at < end && (isspace(*at) || *at == '"' || *at == '\'' || *at == '\\')) at++;
+    return at;
+}
+
+/* Whether text that looks like JSON or YAML has this field, with this word as its value unless that is "". */
+static bool has_field(struct bytes text, const char *name, const char *word)
+{
+    const uint8_t *end = text.data + text.size;
+    size_t size = strlen(word);
+    for (const uint8_t *at = text.data; (at = memmem(at, (size_t)(end - at), name, strlen(name))) != NULL;) {
+        bool begins_name = at == text.data || !isalnum(at[-1]);
+        at = skip_quotes_and_blanks(at + strlen(name), end);
+        if (!begins_name || at == end || *at != ':') continue;
+        if (size == 0) return true;
+        at = skip_quotes_and_blanks(at + 1, end);
+        bool matches = bytes_starts_with(bytes_of(at, (size_t)(end - at)), bytes_from_string(word));
+        if (matches && (at + size == end || !isalnum(at[size]))) return true;
+    }
+    return false;
+}
+
+bool kubernetes_may_be_secret(struct bytes value)
+{
+    enum { TYPE_END = 64 }; /* protobuf has the kind at its beginning */
     if (bytes_starts_with(value, TREE_CBOR_MAGIC)) return contains(value, "kindFSecret");
-    if (value.size > TYPE_END) value.size = TYPE_END;
-    if (bytes_starts_with(value, KUBERNETES_MAGIC)) return contains(value, "\x06Secret");
-    return contains(value, "\"kind\":\"Secret\"") && contains(value, "\"apiVersion\"");
+    if (bytes_starts_with(value, KUBERNETES_MAGIC))
+        return contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END), "\x06Secret");
+    return contains(value, "apiVersion") && has_field(value, "kind", "Secret") &&
+           (has_field(value, "data", "") || has_field(value, "stringData", ""));
 }
 
 static json_t *mask_of(const json_t *content, bool is_base64)

@@ -23,8 +23,12 @@ void kubernetes_describe(struct buf *out, const json_t *object);
 json_t *kubernetes_take_managed_fields(json_t *object);
 
 bool kubernetes_is_secret(const json_t *object);
-/* Whether a value that cannot be decoded must be taken for a Secret, by its key or by its beginning. */
-bool kubernetes_may_be_secret(struct bytes key, struct bytes value);
+/* Whether there is a Secret at any depth, as in a list or a template. */
+bool kubernetes_contains_secret(json_t *tree);
+/* Whether an API server keeps a Secret under this key. */
+bool kubernetes_is_key_of_secret(struct bytes key);
+/* Whether a value that is not decoded into one object must be taken to contain a Secret. */
+bool kubernetes_may_be_secret(struct bytes value);
 /* A copy of a Secret with "(masked, 12 bytes)" in place of all that may be secret. */
 json_t *kubernetes_mask(json_t *secret);
 

@@ -92,9 +92,14 @@ static bool is_json(struct bytes text)
            json_skip_blanks(bytes_of(text.data + used, text.size - used)).size == 0;
 }
 
+static bool contains(struct bytes text, const char *part)
+{
+    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
+}
+
 static bool names_a_version(struct bytes text)
 {
-    return text.size > 0 && memmem(text.data, text.size, "apiVersion", strlen("apiVersion")) != NULL;
+    return contains(text, "apiVersion");
 }
 
 /* A single line such as "note: hello" is rather text. */
@@ -107,7 +112,7 @@ static json_t *yaml_of(struct bytes text)
     return NULL;
 }
 
-/* Text stays as it was written, unless it is an object in JSON or has something to mask. */
+/* Text stays as it was written, unless it is an object in JSON or one Secret. */
 static void read_text(struct value *value, struct tree_budget *budget)
 {
     struct bytes text = without_mark(value->content);
@@ -118,7 +123,8 @@ static void read_text(struct value *value, struct tree_budget *budget)
     value->form = json ? VALUE_JSON : tree != NULL ? VALUE_YAML : VALUE_TEXT;
     if (json) value->content = text;
     bool has_metadata = json_is_object(json_object_get(tree, "metadata"));
-    if (kubernetes_is_secret(tree) || (json && has_metadata && kubernetes_is_object(tree)))
+    bool is_whole = json || !contains(text, "\n---"); /* the tree has only the first document */
+    if ((is_whole && kubernetes_is_secret(tree)) || (json && has_metadata && kubernetes_is_object(tree)))
         value->tree = tree;
     else
         json_decref(tree);
@@ -147,6 +153,13 @@ static void read_content(struct value *value)
     if (kubernetes_is_object(value->tree)) value->form = VALUE_KUBERNETES;
 }
 
+static bool contains_secret(const struct value *value, struct bytes key)
+{
+    if (kubernetes_is_key_of_secret(key)) return true;
+    return value->form == VALUE_KUBERNETES ? kubernetes_contains_secret(value->tree)
+                                           : kubernetes_may_be_secret(value->content);
+}
+
 static void hide(struct value *value, struct bytes key, const struct value_options *options)
 {
     if (value->form == VALUE_KUBERNETES && !options->shows_managed_fields)
@@ -154,7 +167,7 @@ static void hide(struct value *value, struct bytes key, const struct value_optio
     bool masks = !options->shows_secrets && value->form != VALUE_EMPTY;
     if (masks && kubernetes_is_secret(value->tree)) {
         value->shown = kubernetes_mask(value->tree);
-    } else if (masks && kubernetes_may_be_secret(key, value->content)) {
+    } else if (masks && contains_secret(value, key)) {
         value->form = VALUE_MASKED;
     } else {
         value->shown = json_incref(value->tree);
@@ -193,7 +206,7 @@ bool value_is_plain(struct bytes key, struct bytes stored)
 {
     return !bytes_starts_with(stored, BYTES_LITERAL("k8s")) && !bytes_starts_with(stored, GZIP_MAGIC) &&
            !bytes_starts_with(stored, TREE_CBOR_MAGIC) && !names_a_version(stored) &&
-           !kubernetes_may_be_secret(key, stored);
+           !kubernetes_is_key_of_secret(key);
 }
 
 bool value_holds_secret(struct bytes key, struct bytes stored)

@@ -4,8 +4,9 @@
  *                                                 └▶ JSON, indented; YAML and other text, as it is; hex
  *
  * Any bytes are safe. What is malformed, or exceeds the limits of tree.h, is shown as text or in hex. Secrets
- * are masked in all that these functions write, unless the options ask for them; one that cannot be decoded
- * is masked as a whole. The text may contain control characters, which a terminal must not get as they are.
+ * are masked in all that these functions write, unless the options ask for them; one that cannot be decoded,
+ * and a value with Secrets within it, is masked as a whole. The text may contain control characters, which a
+ * terminal must not get as they are.
  *
  * There is no global state. A decoded value borrows the stored bytes.
  */
@@ -29,7 +30,7 @@ enum value_form {
     VALUE_CBOR,
     VALUE_PROTOBUF,
     VALUE_ENCRYPTED, /* and there is no key for it */
-    VALUE_MASKED,    /* a Secret that cannot be decoded */
+    VALUE_MASKED,    /* a Secret that cannot be decoded, or is a part of the value */
 };
 
 /* Zero-initialised: masked and folded, without keys. */
