@@ -57,11 +57,13 @@ static void write_json(const struct comparison *comparison, const struct record 
     const struct record *sides[] = {before, after};
     for (size_t i = 0; i < 2 && !comparison->keys_only; i++) {
         if (sides[i] == NULL) continue;
-        if (value_holds_secret(sides[i]->key, sides[i]->value) &&
-            !comparison->shell->style.values.shows_secrets)
-            continue;
+        const char *name = i == 0 ? "before" : "after";
         buf_append_byte(out, ',');
-        record_write_member(out, i == 0 ? "before" : "after", sides[i]->value, RECORD_JSON);
+        if (!comparison->shell->style.values.shows_secrets &&
+            value_holds_secret(sides[i]->key, sides[i]->value))
+            buf_printf(out, "\"%s_masked\":true", name);
+        else
+            record_write_member(out, name, sides[i]->value, RECORD_JSON);
     }
     buf_append_byte(out, '}');
 }

@@ -198,9 +198,11 @@ static int show_raw(struct shell *shell, const Etcdserverpb__RangeRequest *reque
     if (range->n_kvs > 1)
         return shell_fail(shell, SHELL_FAILED, "one value was expected, but there are %lld keys",
                           (long long)range->count);
-    struct error *error =
-        shell_print_checked(shell,
-                            message_bytes(request->keys_only ? range->kvs[0]->key : range->kvs[0]->value));
+    struct bytes key = message_bytes(range->kvs[0]->key), value = message_bytes(range->kvs[0]->value);
+    if (shell->style.on_terminal && !shell->streams.is_captured && !shell->style.values.shows_secrets &&
+        value_holds_secret(key, value))
+        return shell_fail(shell, SHELL_FAILED, "this is a Secret: --show-secrets shows it, > FILE writes it");
+    struct error *error = shell_print_checked(shell, request->keys_only ? key : value);
     if (shell->style.on_terminal) shell_print(shell, "\n");
     return error == NULL ? SHELL_OK : shell_fail_error(shell, SHELL_FAILED, error);
 }

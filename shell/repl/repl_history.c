@@ -369,6 +369,11 @@ int repl_edit_key(struct repl *repl, const struct words *words)
         return repl_fail_call(repl, error);
     }
     const Mvccpb__KeyValue *before = response->n_kvs > 0 ? response->kvs[0] : NULL;
+    if (before != NULL && !values_of_session(repl->shell).shows_secrets &&
+        value_holds_secret(key, message_bytes(before->value))) {
+        arena_free(arena);
+        return repl_fail(repl, "editing would show the Secret: \\secrets on allows it");
+    }
     const char *folder = getenv("TMPDIR");
     char *path = arena_printf(arena, "%s/etcdctl-XXXXXX", folder != NULL && folder[0] != 0 ? folder : "/tmp");
     int descriptor = mkstemp(path), status = SHELL_FAILED;

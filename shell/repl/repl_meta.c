@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "shell/base/values.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/journal.h"
 
@@ -180,7 +181,11 @@ static int set_variable(struct repl *repl, const struct words *words)
     for (const struct variable *variable = repl->variables.first; variable != NULL;
          variable = variable->hh.next) {
         struct buf value = {0};
-        repl_format_value(repl, &value, buf_bytes(&variable->value), WIDTH);
+        if (!values_of_session(repl->shell).shows_secrets &&
+            value_holds_secret(BYTES_EMPTY, buf_bytes(&variable->value)))
+            buf_append_string(&value, "(masked; \\secrets on shows it)");
+        else
+            repl_format_value(repl, &value, buf_bytes(&variable->value), WIDTH);
         if (variable->is_set) repl_print(repl, "%s=%s\n", variable->name, buf_string(&value));
         buf_deinit(&value);
     }
