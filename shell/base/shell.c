@@ -183,6 +183,19 @@ static void write_sink(const struct shell_sink *sink, struct bytes bytes)
     if (bytes.size > 0) sink->write(sink->context, bytes);
 }
 
+/* A one-shot command prints stored bytes as etcd's does. But what it decodes stays text on a terminal. */
+static int write_shown(struct shell *shell, struct bytes bytes)
+{
+    struct buf visible = {0};
+    if (shell->streams.manner == SHELL_ONE_SHOT && shell->style.decodes && isatty(STDOUT_FILENO)) {
+        print_visible(&visible, bytes);
+        bytes = buf_bytes(&visible);
+    }
+    int failure = shell->streams.write_checked(shell->streams.out.context, bytes);
+    buf_deinit(&visible);
+    return failure;
+}
+
 /* etcd's commands succeed whatever becomes of their output, and scripts rely on their exit status. So a loss
  * is only told. In a session, the owner of the output sees its failures. */
 static void write_output(struct shell *shell, struct bytes bytes)
@@ -192,7 +205,7 @@ static void write_output(struct shell *shell, struct bytes bytes)
         write_sink(&streams->out, bytes);
         return;
     }
-    int failure = streams->write_checked(streams->out.context, bytes);
+    int failure = write_shown(shell, bytes);
     bool is_unwanted = failure == EPIPE || failure == EBADF;
     if (failure == 0 || is_unwanted || shell->has_lost_output) return;
     shell->has_lost_output = true;
@@ -229,7 +242,7 @@ struct error *shell_print_checked(struct shell *shell, struct bytes bytes)
         shell_print_bytes(shell, bytes);
         return NULL;
     }
-    int failure = shell->streams.write_checked(shell->streams.out.context, bytes);
+    int failure = write_shown(shell, bytes);
     return failure == 0 ? NULL : error_system(failure, "write the output");
 }
 

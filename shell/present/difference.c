@@ -1,6 +1,7 @@
 #include "shell/present/difference.h"
 
 #include "base/memory.h"
+#include "shell/present/printer.h"
 #include "shell/present/value_text.h"
 
 #include <stdlib.h>
@@ -8,6 +9,8 @@
 enum {
     /* For more pairs of lines than this, the whole changed part is shown. */
     PAIRS_MAX = 4 * 1000 * 1000,
+    /* Each line takes 40 bytes, and a few kilobytes of gzip may hold many millions. */
+    LINES_MAX = 2 * 1000 * 1000,
     COLUMNS = 80,
 };
 
@@ -18,11 +21,16 @@ struct lines {
     size_t count;
 };
 
+static size_t count_newlines(struct bytes text)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < text.size; i++) count += text.data[i] == '\n';
+    return count;
+}
+
 static struct lines split(struct bytes text)
 {
-    size_t newlines = 0;
-    for (size_t i = 0; i < text.size; i++) newlines += text.data[i] == '\n';
-    struct lines lines = {mem_zalloc(newlines + 1, sizeof(struct bytes)), 0};
+    struct lines lines = {mem_zalloc(count_newlines(text) + 1, sizeof(struct bytes)), 0};
     while (text.size > 0) {
         const uint8_t *end = memchr(text.data, '\n', text.size);
         size_t size = end == NULL ? text.size : (size_t)(end - text.data);
@@ -108,6 +116,10 @@ struct difference difference_of(struct bytes before, struct bytes after, size_t 
 
 void difference_lines(struct buf *out, struct bytes before, struct bytes after)
 {
+    if (count_newlines(before) + count_newlines(after) > LINES_MAX && !bytes_equal(before, after)) {
+        buf_append_string(out, "  (too many lines to compare)\n");
+        return;
+    }
     struct difference difference = difference_of(before, after, DIFFERENCE_CONTEXT, SIZE_MAX);
     for (size_t i = 0; i < difference.count; i++) {
         const struct difference_line *line = &difference.lines[i];
@@ -204,15 +216,28 @@ void difference_values(struct buf *out, struct bytes key, struct bytes before, s
     value_free(new);
 }
 
+/* As print_visible, but lines may end with CRLF. */
+static void append_visible(struct buf *out, struct bytes text)
+{
+    for (const uint8_t *end; text.size > 0 && (end = memmem(text.data, text.size, "\r\n", 2)) != NULL;) {
+        size_t size = (size_t)(end - text.data);
+        print_visible(out, bytes_of(text.data, size));
+        buf_append_string(out, "\r\n");
+        text = bytes_of(end + 2, text.size - size - 2);
+    }
+    print_visible(out, text);
+}
+
 void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after,
                     const struct value_options *options)
 {
-    buf_append_string(out, before == NULL ? "+ " : after == NULL ? "- " : "~ ");
-    value_format_line(key, out);
-    buf_append_byte(out, '\n');
-    if (before == NULL || after == NULL) return;
-    struct buf lines = {0};
-    difference_values(&lines, key, *before, *after, options, "→");
-    difference_indent(out, buf_bytes(&lines), 4);
+    struct buf text = {0}, lines = {0};
+    buf_append_string(&text, before == NULL ? "+ " : after == NULL ? "- " : "~ ");
+    value_format_line(key, &text);
+    buf_append_byte(&text, '\n');
+    if (before != NULL && after != NULL) difference_values(&lines, key, *before, *after, options, "→");
+    difference_indent(&text, buf_bytes(&lines), 4);
+    append_visible(out, buf_bytes(&text));
     buf_deinit(&lines);
+    buf_deinit(&text);
 }

@@ -22,7 +22,8 @@ struct difference difference_of(struct bytes before, struct bytes after, size_t 
 enum { DIFFERENCE_CONTEXT = 2 };
 
 /* Appends the lines of both texts, preceded by "-" (only before), "+" (only after) or " " (in both). Common
- * lines are only written near a change. Writes nothing if the texts are equal. */
+ * lines are only written near a change. Writes nothing if the texts are equal, and only a remark if they have
+ * millions of lines. */
 void difference_lines(struct buf *out, struct bytes before, struct bytes after);
 /* The same for two values of a key. Those with fields (value/value.h) get a line for each changed field, such as
  * "spec.replicas 3 → 5" with the given arrow. JSON is formatted first, with one member per line. Of values that
@@ -30,7 +31,7 @@ void difference_lines(struct buf *out, struct bytes before, struct bytes after);
 void difference_values(struct buf *out, struct bytes key, struct bytes before, struct bytes after,
                        const struct value_options *options, const char *arrow);
 /* Writes one changed key: "~ KEY" followed by the indented result of difference_values. Without `before` "+
- * KEY", without `after` "- KEY". */
+ * KEY", without `after` "- KEY". Control characters are made visible. */
 void difference_key(struct buf *out, struct bytes key, const struct bytes *before, const struct bytes *after,
                     const struct value_options *options);
 /* Appends the lines with so many blanks in front. */

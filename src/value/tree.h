@@ -56,7 +56,9 @@ void tree_write_json(struct buf *out, json_t *tree);
 
 /* Reads the first document, which must have no aliases. */
 struct error *tree_from_yaml(struct bytes text, json_t **tree) __attribute__((warn_unused_result));
-/* With the order, quotes and line breaks of `kubectl get -o yaml`. */
+/* With the order, quotes and line breaks of `kubectl get -o yaml`. It is cut after so many bytes, because the
+ * indentation of a deep tree can multiply its size by a hundred. */
+enum { TREE_YAML_MAX = 32 * 1024 * 1024 };
 void tree_write_yaml(struct buf *out, json_t *tree);
 
 /* Reads CBOR (RFC 8949) that begins with the tag "self-described", as Kubernetes writes it. */

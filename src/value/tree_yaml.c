@@ -102,9 +102,17 @@ static bool needs_quotes(const char *text)
 
 /* ---- writing ---- */
 
+struct output {
+    struct buf *text;
+    size_t room;
+};
+
 static int append_output(void *context, unsigned char *data, size_t size)
 {
-    buf_append(context, data, size);
+    struct output *output = context;
+    if (size > output->room) size = output->room;
+    buf_append(output->text, data, size);
+    output->room -= size;
     return 1;
 }
 
@@ -173,8 +181,9 @@ void tree_write_yaml(struct buf *out, json_t *tree)
 {
     yaml_emitter_t emitter;
     yaml_event_t event;
+    struct output output = {out, TREE_YAML_MAX};
     if (!yaml_emitter_initialize(&emitter)) return;
-    yaml_emitter_set_output(&emitter, append_output, out);
+    yaml_emitter_set_output(&emitter, append_output, &output);
     yaml_emitter_set_unicode(&emitter, 1);
     yaml_stream_start_event_initialize(&event, YAML_UTF8_ENCODING);
     emit(&emitter, &event);
@@ -185,6 +194,7 @@ void tree_write_yaml(struct buf *out, json_t *tree)
     yaml_document_end_event_initialize(&event, 1);
     emit(&emitter, &event);
     yaml_emitter_delete(&emitter);
+    if (output.room == 0) buf_append_string(out, "\n(the rest is too long to be shown)\n");
 }
 
 /* ---- reading ---- */

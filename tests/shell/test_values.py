@@ -53,9 +53,14 @@ def test_what_the_table_lacks_is_shown_by_number(server):
 
 
 AS_JSON = {"metadata": {"name": "db"}, "stringData": {"password": PASSWORD}, "kind": "Secret", "apiVersion": "v1"}
+AS_YAML = f"apiVersion: v1\nkind: Secret\nstringData:\n  password: {PASSWORD}\n"
+OTHER_YAML = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\n"
+WITHIN = {"/list": json.dumps({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": [AS_JSON]}),
+          "/first": f"{AS_YAML}---\n{OTHER_YAML}", "/second": f"{OTHER_YAML}---\n{AS_YAML}",
+          "/alias": AS_YAML + "a: &a 1\nb: *a\n", "/cut-json": json.dumps(AS_JSON)[:-1]}
 SECRETS = {DB: secret(), "/other/prefix": secret(), "/cut": secret()[:-30], "/gzip": gzip.compress(secret()),
            "/json": json.dumps(AS_JSON).encode(), "/registry/secrets/shop/odd": PASSWORD.encode(),
-           "/yaml": f"apiVersion: v1\nkind: Secret\nstringData:\n  password: {PASSWORD}\n".encode()}
+           "/yaml": AS_YAML.encode(), **{key: text.encode() for key, text in WITHIN.items()}}
 
 
 def test_secrets_are_masked_wherever_values_are_decoded(server):
@@ -70,6 +75,24 @@ def test_secrets_are_masked_wherever_values_are_decoded(server):
     assert not tells(changes)
     assert not tells(changes, "another-password")
     assert tells(server.ctl("diff", "/", f"--rev={last}", "--show-secrets", status=1).stdout)
+    assert json.loads(server.ctl("diff", DB, f"--rev={last}", "-wjson", status=1).stdout)["differences"] == [
+        {"change": "changed", "key": DB, "before_masked": True, "after_masked": True}]
+
+
+def cbor(item):
+    """Of short texts and small maps, as Kubernetes writes them."""
+    if isinstance(item, str):
+        return bytes([0x40 + len(item)]) + item.encode()
+    return bytes([0xa0 + len(item)]) + b"".join(cbor(name) + cbor(value) for name, value in item.items())
+
+
+def test_a_reference_to_a_secret_is_not_masked_and_no_document_is_dropped(server):
+    gateway = {"kind": "Gateway", "apiVersion": "g/v1", "metadata": {"name": "g"}, "spec": {"kind": "Secret", "name": "tls"}}
+    for value in b"\xd9\xd9\xf7" + cbor(gateway), json.dumps(gateway).encode(), b"apiVersion: g/v1\nmetadata:\nkind: Secret\nname: tls\n---\n":
+        put(server, "/gateway", value)
+        assert "name: tls" in decoded(server, "/gateway")
+    put(server, "/first", SECRETS["/first"])
+    assert decoded(server, "/first", "--show-secrets").strip() == WITHIN["/first"].strip()
 
 
 def test_the_shell_masks_secrets_in_every_format_until_it_is_told(server, shell):
@@ -77,14 +100,19 @@ def test_the_shell_masks_secrets_in_every_format_until_it_is_told(server, shell)
         put(server, key, value)
     put(server, DB, secret("hunter3-made-up"))
     for line in ("get --prefix /", "export", f"\\history {DB}", "\\history /registry/secrets/shop/odd", "get --prefix / --hex",
-                 *(f"get --prefix / -w {form}" for form in ("json", "table", "fields")), "del --prev-kv /json -w json"):
+                 *(f"get --prefix / -w {form}" for form in ("json", "table", "fields")), "get --raw /json", "x=$(get /json)", "\\set",
+                 "del --prev-kv /json -w json"):
         shell.run(line)
         assert not tells(shell.raw.decode(errors="replace")), line
     assert "masked" in shell.run("get /other/prefix")
+    assert "editing would show the Secret" in shell.run("\\e /yaml")
+    assert tells(shell.run("get --raw /yaml | cat"))
+    assert tells(shell.run("get --raw /yaml --show-secrets"))
     assert int(shell.run("get /other/prefix --print-value-only | wc -c")) == len(secret()) + 1
     assert tells(shell.run("get /other/prefix --show-secrets"))
     shell.run("\\secrets on")
     assert tells(shell.run("get /other/prefix"))
+    assert tells(shell.run("\\set"))
     assert tells(shell.run(f"\\history {DB}"))
     shell.run("\\secrets off")
     shell.run("watch --prefix / --prev-kv &")
@@ -157,3 +185,26 @@ def test_other_values_are_shown_by_their_kind(server):
     for key, (value, start) in values.items():
         put(server, key, value)
         assert decoded(server, key).startswith(start)
+
+
+def config_map(text):
+    return json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}, "data": {"file": text}}).encode()
+
+
+def test_what_is_decoded_cannot_command_the_terminal(server, sandbox):
+    first = put(server, "/a", config_map("a\r\nb\r\n"))
+    put(server, "/a", config_map("\x1b]0;title\x07\x9b2J\r\nb\r\n"))
+    assert b"+ \\x1b]0;title\\x07\\x9b2J\r\n" in server.ctl("diff", "/a", f"--rev={first}", status=1, text=False).stdout
+    put(server, "/b\x1b[2J", "text\x9b2J".encode())
+    sandbox.terminal(*server.ctl_command("get", "--decode", "--prefix", "/b")).wait("/b\\x1b[2J", "text\\x9b2J")
+
+
+def test_a_small_value_does_not_unfold_without_limit(server):
+    first = put(server, "/lines", gzip.compress(b"\n" * 1100000 + b"a"))
+    put(server, "/lines", gzip.compress(b"b" + b"\n" * 1100000))
+    assert server.ctl("diff", "/lines", f"--rev={first}", status=1).stdout == "~ /lines\n      (too many lines to compare)\n"
+    deep = "a\n" * 200000
+    for _ in range(100):
+        deep = {"a": deep}
+    put(server, "/deep", config_map(deep))
+    assert decoded(server, "/deep").endswith("\n(the rest is too long to be shown)\n")
