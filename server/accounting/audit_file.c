@@ -77,6 +77,7 @@ static void report_loss(struct audit_file *file)
 /* In pieces of whole lines, because the file is only rotated between two writes. */
 static void write_lines(struct audit_file *file, struct bytes lines)
 {
+    log_rotation_follow_path(file->output);
     report_loss(file);
     while (lines.size > 0 && !file->is_failing) {
         size_t size = lines.size < PIECE_MAX ? lines.size : PIECE_MAX;

@@ -214,6 +214,18 @@ def test_rotation_and_a_torn_end_lose_no_line(sandbox):
     assert (len(lines[-1]["keys"]), lines[-1]["keys_left_out"]) == (1000, 5)
 
 
+def test_a_file_that_is_renamed_or_removed_is_begun_again(sandbox):
+    member = start(sandbox, "--audit-log-events=changes,reads")
+    for key, take_away in (b"a", lambda path: path.rename(sandbox.path("old"))), (b"b", lambda path: path.unlink()):
+        member.client.put(key, b"")
+        wait_for("the line is written", lambda key=key: [key.decode()] in [line.get("keys") for line in lines_of(member)])
+        take_away(path_of(member))
+    member.ctl("du", "/app/")
+    member.stop()
+    assert brief(lines_of(member)[-1]) == {"event": "read", "operation": "Usage", "request": {"prefix": "/app/"}}
+    assert path_of(member).stat().st_mode & 0o777 == 0o600
+
+
 def test_a_write_that_the_quota_refuses_is_no_change(sandbox):
     member = start(sandbox, "--quota-backend-bytes=100000", "--audit-log-events=changes,refusals")
     refusal(member.client.put, b"large", b"v" * 200000)
