@@ -21,9 +21,14 @@ def browse(etcdtop, server):
     return start
 
 
+def in_tree(name):
+    """The pane beside the tree names keys, too."""
+    return like(f"^[^│\n]*{name}")
+
+
 def select(top, name):
     """Moves the cursor to the row with this name."""
-    top.wait(name)
+    top.wait(in_tree(name))
     top.send(HOME)
     at_cursor = like(f"^▸[^│\n]*{name}")
     wait_for(f"the cursor is at {name}", lambda: at_cursor.search(top.text()) or not top.send(DOWN), pause=0)
@@ -39,8 +44,8 @@ def test_the_tree_opens_and_shows_values(browse):
     top = browse()
     top.wait(like("▸ /app/ +\\S+B +2 │"), "/日本/", "plain")
     for opening, closing in (ENTER, ENTER), (RIGHT, LEFT):
-        select(top, "/app/").send(opening).wait("▾ /app/", "config", "name")
-        top.send(closing).wait("▸ /app/", absent="config")
+        select(top, "/app/").send(opening).wait("▾ /app/", in_tree("config"), in_tree("name"))
+        top.send(closing).wait(like("▸ /app/.*\n +/bin "))
     select(top.send(ENTER), "config").wait("/app/config", "JSON", '"rps": 500,', "version 1", "created rev")
     select(top, "/bin").wait("binary", "0000  00 01 ff")
     top.send("G").wait("│ plain", "text 4B")
