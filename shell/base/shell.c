@@ -338,12 +338,21 @@ int shell_fail_error(struct shell *shell, int code, struct error *error)
     return code;
 }
 
+static void explain_refusal(struct shell *shell, const struct client_error *error)
+{
+    if (client_error_is(error, API_ERROR_USER_EMPTY))
+        shell_hint(shell, "authentication is enabled: log in with \\login USER, or start with --user");
+    else if (client_error_is(error, API_ERROR_ROOT_USER_NOT_EXIST))
+        shell_hint(shell, "`user add root` creates it");
+}
+
 int shell_fail_call(struct shell *shell, int code, struct client_error *error)
 {
     note_timeout(shell, error);
     struct buf text = {0};
     client_error_format(&text, error);
     shell_fail(shell, code, "%s", buf_string(&text));
+    if (shell->streams.manner != SHELL_ONE_SHOT) explain_refusal(shell, error);
     buf_deinit(&text);
     client_error_free(error);
     return code;

@@ -59,7 +59,8 @@ static bool list_users_without_role(struct shell *shell, const Etcdserverpb__Aut
     return has_root;
 }
 
-/* Says who will be locked out, and asks. Without root, the server refuses anyway. */
+/* Says who will be locked out, and asks. Without root, or if a login is needed already, the server refuses
+ * anyway. */
 static bool confirm_enable(struct shell *shell)
 {
     if (shell->streams.confirm == NULL) return true;
@@ -69,8 +70,9 @@ static bool confirm_enable(struct shell *shell)
     struct client_error *error =
         shell_call(shell, CLIENT_USER_LIST, &request.base, SHELL_BOUNDED, NULL, &list);
     bool may_succeed =
-        error != NULL ||
-        list_users_without_role(shell, (const Etcdserverpb__AuthUserListResponse *)list, &names);
+        error != NULL
+            ? !client_error_is(error, API_ERROR_USER_EMPTY)
+            : list_users_without_role(shell, (const Etcdserverpb__AuthUserListResponse *)list, &names);
     client_error_free(error);
     if (may_succeed) {
         shell_print_error(

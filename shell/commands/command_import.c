@@ -37,6 +37,10 @@ static struct error *read_file(struct import *import, const struct invocation *l
                          : encoding[0] == 't' ? RECORD_TEXT
                                               : RECORD_BASE64,
                          shell->arena, &import->file));
+    if (import->file.overridden > 0)
+        shell_print_error(
+            shell, "Warning: the file repeats keys; the last record of each counts, and %zu %s left out\n",
+            import->file.overridden, import->file.overridden == 1 ? "is" : "are");
     bool drops_leases = flag_bool(&line->flags, "without-leases");
     for (size_t i = 0; i < import->file.records.count; i++) {
         struct record *record = &import->file.records.items[i];

@@ -19,6 +19,7 @@ struct repl_output {
     FILE *file;        /* for > or |; NULL: the terminal */
     const char *path;  /* for >; borrowed from the statement */
     bool is_own;       /* opened by this statement, which closes it */
+    bool is_stale;     /* the file still has its earlier content */
     bool is_program;   /* the file is the input of a program */
     volatile int pipe; /* descriptor of the pipe to that program, for the signal handler; else 0 */
     bool holds;        /* output is kept until the end, for the pager */

@@ -19,6 +19,14 @@ static bool to_terminal(const struct repl *repl)
     return repl->output.file == NULL && isatty(STDOUT_FILENO);
 }
 
+static void drop_stale_content(struct repl_output *output)
+{
+    /* EINVAL: a device or a pipe. */
+    if (output->is_stale && ftruncate(fileno(output->file), 0) != 0 && errno != EINVAL)
+        output->failure = errno;
+    output->is_stale = false;
+}
+
 void repl_write_out(void *context, struct bytes bytes)
 {
     struct repl *repl = context;
@@ -33,6 +41,7 @@ void repl_write_out(void *context, struct bytes bytes)
         print_visible(&visible, bytes);
         bytes = buf_bytes(&visible);
     }
+    if (bytes.size > 0) drop_stale_content(output);
     bool is_broken = output->file != NULL && output->failure != 0;
     if (!is_broken && (fwrite(bytes.data, 1, bytes.size, file) != bytes.size || fflush(file) != 0)) {
         output->failure = errno;
@@ -137,7 +146,9 @@ static const char *pager_program(void)
     return program_exists("less") ? "less" : NULL;
 }
 
-static bool open_target(struct repl *repl, const struct line_statement *statement)
+/* A file is emptied only when there is something to write or the command has succeeded, so that a command that
+ * is refused or finds no cluster does not cost the last export. An endless command may long stay silent. */
+static bool open_target(struct repl *repl, const struct line_statement *statement, bool endless)
 {
     struct repl_output *output = &repl->output;
     const char *path = statement->output_file;
@@ -146,8 +157,9 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         repl_fail(repl, "> and | are both there: > inside the program's part writes what it prints");
         return false;
     }
-    output->file =
-        path == NULL ? popen(statement->program, "we") : fopen(path, statement->appends ? "ae" : "we");
+    output->is_stale = path != NULL && !statement->appends && !endless;
+    const char *mode = statement->appends || output->is_stale ? "ae" : "we";
+    output->file = path == NULL ? popen(statement->program, "we") : fopen(path, mode);
     output->path = path;
     output->is_program = path == NULL;
     output->is_own = output->file != NULL;
@@ -162,7 +174,7 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
     *outer = *output;
     output->is_own = false;
     output->failure = 0;
-    if (!open_target(repl, statement)) {
+    if (!open_target(repl, statement, endless)) {
         *output = *outer;
         return false;
     }
@@ -237,6 +249,7 @@ int repl_output_close(struct repl *repl, const struct repl_output *outer, int st
         buf_clear(&output->held);
     }
     output->pipe = 0;
+    if (status == SHELL_OK) drop_stale_content(output);
     int target_status = output->is_own ? close_target(output) : SHELL_OK;
     if (target_status != SHELL_OK) status = target_status;
     /* A reader such as head may leave before the end. */

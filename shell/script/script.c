@@ -113,8 +113,20 @@ static bool asks_to_log_in(struct script_parser *parser, const char *user, bool 
     return asks;
 }
 
-static size_t count_questions(struct script_parser *parser, const struct words *words,
-                              const struct invocation *line)
+/* The number of lines that the command reads for a user's new password. */
+static size_t count_new_passwords(const struct invocation *line)
+{
+    if (line->command == NULL) return 0;
+    const struct flag_set *flags = &line->flags;
+    bool adds = strcmp(line->path, "user add") == 0 && line->words.count == 1 &&
+                strchr(word_string(&line->words, 0), ':') == NULL && !flag_bool(flags, "no-password") &&
+                flag_string(flags, "new-user-password")[0] == 0;
+    if (!adds && strcmp(line->path, "user passwd") != 0) return 0;
+    return flag_bool(flags, "interactive") ? 2 : 1;
+}
+
+static size_t count_logins(struct script_parser *parser, const struct words *words,
+                           const struct invocation *line)
 {
     if (line->command == NULL) {
         bool logs_in = words->count > 1 && words->items[0].size > 3 &&
@@ -127,19 +139,45 @@ static size_t count_questions(struct script_parser *parser, const struct words *
     if (line->command == &command_make_mirror)
         count += flag_changed(flags, "dest-user") && !flag_changed(flags, "dest-password") &&
                  strchr(flag_string(flags, "dest-user"), ':') == NULL;
-    bool adds = strcmp(line->path, "user add") == 0 && line->words.count == 1 &&
-                strchr(word_string(&line->words, 0), ':') == NULL && !flag_bool(flags, "no-password") &&
-                flag_string(flags, "new-user-password")[0] == 0;
-    if (adds || strcmp(line->path, "user passwd") == 0) count += flag_bool(flags, "interactive") ? 2 : 1;
     return count;
 }
 
-static struct bytes take_lines(struct script_parser *parser, size_t count)
+/* Whether it is the name of a command and more words. */
+static bool is_command_line(struct bytes line)
+{
+    const uint8_t *blank = line.size > 0 ? memchr(line.data, ' ', line.size) : NULL;
+    if (blank == NULL) return false;
+    struct bytes name = bytes_of(line.data, (size_t)(blank - line.data));
+    for (size_t i = 0; command_root.children[i] != NULL; i++)
+        if (bytes_equal(name, bytes_from_string(command_root.children[i]->name))) return true;
+    return bytes_equal(name, BYTES_LITERAL("etcdctl"));
+}
+
+static struct bytes take_line(struct script_parser *parser)
+{
+    struct bytes line;
+    script_next_line(parser, &line);
+    return txn_trim(line);
+}
+
+/* In a file, the lines after a command answer its questions for passwords. If the author forgot them, they are
+ * the next commands. */
+static bool take_passwords(struct script_parser *parser, struct script_statement *statement,
+                           const struct invocation *line)
 {
     size_t start = parser->at;
-    struct bytes line;
-    while (count > 0 && script_next_line(parser, &line)) count--;
-    return bytes_of(parser->script->text.data + start, parser->at - start);
+    for (size_t count = count_logins(parser, &statement->line.words, line); count > 0; count--)
+        take_line(parser);
+    size_t count = statement->line.input_file == NULL ? count_new_passwords(line) : 0;
+    struct bytes password = count > 0 ? take_line(parser) : BYTES_EMPTY;
+    if (count == 2 && !bytes_equal(password, take_line(parser)))
+        return script_refuse(parser, SHELL_BAD_ARGUMENTS, statement->line.at,
+                             "the next two lines must both be the password, but they differ");
+    if (count == 1 && is_command_line(password))
+        return script_refuse(parser, SHELL_BAD_ARGUMENTS, statement->line.at,
+                             "the next line must be the password, but it is a command");
+    statement->answers = bytes_of(parser->script->text.data + start, parser->at - start);
+    return true;
 }
 
 /* ---- Statements ---- */
@@ -160,8 +198,7 @@ static bool complete_statement(struct script_parser *parser, struct script_state
     struct invocation line;
     arena_reset(parser->scratch);
     if (!script_check_command(parser, typed, &line)) return false;
-    if (!parser->context->is_typed)
-        statement->answers = take_lines(parser, count_questions(parser, &typed->words, &line));
+    if (!parser->context->is_typed && !take_passwords(parser, statement, &line)) return false;
     bool is_edited = parser->context->is_typed && parser->script->is_one_line;
     if (line.command == &command_txn && typed->parts == NULL && typed->input_file == NULL && !is_edited &&
         !script_read_blocks(parser, typed))

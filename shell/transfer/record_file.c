@@ -548,7 +548,9 @@ struct error *record_file_parse(const char *name, struct bytes text, enum record
                          name);
     TRY(is_json(start) ? read_json(&reader) : read_yaml(&reader));
     TRY(finish_get(&reader, encoding));
+    size_t count = file->records.count;
     records_sort(&file->records, arena);
+    file->overridden = count - file->records.count;
     return NULL;
 }
 

@@ -15,6 +15,7 @@ enum record_encoding { RECORD_DETECT, RECORD_TEXT, RECORD_BASE64 };
 
 struct record_file {
     struct records records; /* sorted; of a key that comes twice, the later record */
+    size_t overridden;      /* the number of those earlier records */
     bool is_from_get;       /* so it does not have the times of its leases */
     bool is_partial;        /* get --limit has left out keys */
 };

@@ -77,10 +77,17 @@ def test_a_password_is_asked_for_once_for_each_user(start_shell, sandbox):
 def test_auth_enable_warns_who_will_be_locked_out(start_shell, sandbox):
     member = sandbox.member("--bcrypt-cost=4").start()
     shell = start_shell(on=member.address)
+    assert "`user add root` creates it" in shell.run("auth enable")
     shell.run("user add root:a; user add idle:b")
     shell.enter("auth enable").expect(r"(?s)locked out.*this shell.*no role: idle.*Enable authentication\? \[y/N\] ")
     shell.run("n")
     assert shell.run("put k v") == "OK\n"
+    shell.enter("auth enable").expect(r"\[y/N\] ")
+    shell.run("y")
+    for command in "get k", "auth enable":
+        assert "\\login USER" in shell.run(command)
+    shell.run("\\login root:a")
+    assert shell.run("get k") == "k\nv\n"
 
 
 def test_an_error_after_a_lost_quorum_says_so(cluster):

@@ -78,6 +78,34 @@ def test_ls_lists_what_is_below_a_folder(server):
     assert server.ctl(input="ls /app\nls /appl\n").stdout == "/app/a\n/app/b/\n/apple\n"
 
 
+def test_a_command_that_fails_at_once_leaves_its_file(server, sandbox):
+    path = sandbox.path("saved")
+    path.write_text("the last export")
+    server.ctl(input=f"export k --rev=999 > {path}\n", status=1)
+    assert path.read_text() == "the last export"
+    server.ctl(input=f"put k v\nget k > {path}\nget k >> {path}\nget k > /dev/null\n")
+    assert path.read_text() == "k\nv\n" * 2
+    server.ctl(input=f"get none > {path}\n")
+    assert path.read_text() == ""
+
+
+def test_commands_are_not_taken_for_a_forgotten_password(server, sandbox):
+    for command in "user add u", "user add u --interactive=false", "user passwd u":
+        done = server.ctl("--keep-going", input=f"put a 1\n{command}\nput b 1\nput c 1\nput d 1\n", status=128)
+        assert "line 2" in done.stderr
+    assert keys(server) == []
+    path = sandbox.path("password")
+    path.write_text("secret\n")
+    server.ctl(input=f"user add u\r\nput it here\r\nput it here\nuser add v --interactive=false < {path}\nput a 1\n")
+    assert keys(server) == [b"a"]
+
+
+def test_import_warns_of_a_key_that_comes_twice(server):
+    done = server.ctl("import", "-", input="- {key: a, value: old}\n- {key: a, value: new}\n")
+    assert "repeats keys" in done.stderr
+    assert server.client.get(b"a").kvs[0].value == b"new"
+
+
 def test_nothing_follows_a_command_whose_output_is_lost(shell, server):
     shell.run("put k v")
     for command in "export k", "get k", "watch k --rev=1":
