@@ -377,7 +377,7 @@ struct error *document_read(struct arena *arena, struct bytes text, const struct
     struct document_value *value = NULL;
     if (yaml_parser_initialize(&reader.parser) == 0)
         return error_new(ERROR_OTHER, "out of memory for the configuration file");
-    yaml_parser_set_input_string(&reader.parser, text.data, text.size);
+    yaml_parser_set_input_string(&reader.parser, text.size == 0 ? (const uint8_t *)"" : text.data, text.size);
     struct error *error = read_document(&reader, &value);
     yaml_event_delete(&reader.event);
     yaml_parser_delete(&reader.parser);
