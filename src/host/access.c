@@ -82,6 +82,10 @@ static bool find_url(const struct host *host, const struct host_member *member, 
             url->name = host_path(host, arena, url->name);
             return true;
         }
+        if (url->is_socket && url->name[0] != '/' && member->pid != 0) {
+            url->name = arena_printf(arena, "%s/proc/%d/cwd/%s", host->root, member->pid, url->name);
+            return true;
+        }
         struct words names = url->is_socket ? (struct words){0} : names_of(host, member, arena, url);
         for (size_t k = 0; k < names.count; k++) {
             url->name = word_string(&names, k);

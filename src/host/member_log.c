@@ -207,19 +207,26 @@ static void make_room(struct member_log *log)
     log->lines = arena_alloc(log->arena, (MEMBER_LOG_LINES_MAX + 1) * sizeof(*log->lines));
 }
 
+/* Zeros stand where a file was cut while it was open, or where a crash has lost the end of a line. */
+static bool ends_line(uint8_t byte)
+{
+    return byte == '\n' || byte == 0;
+}
+
 void member_log_parse(struct member_log *log, struct bytes text)
 {
     struct buf framed = {0}, whole = {0};
     make_room(log);
     size_t at = text.size;
     for (size_t lines = 0; at > 0; at--)
-        if (text.data[at - 1] == '\n' && at < text.size && ++lines == MEMBER_LOG_LINES_MAX) break;
+        if (ends_line(text.data[at - 1]) && at < text.size && text.data[at] != 0 &&
+            ++lines == MEMBER_LOG_LINES_MAX)
+            break;
     while (at < text.size) {
-        const uint8_t *start = text.data + at, *end = memchr(start, '\n', text.size - at);
-        size_t size = end == NULL ? text.size - at : (size_t)(end - start);
+        const uint8_t *start = text.data + at;
+        size_t size = 0;
+        while (at + size < text.size && !ends_line(start[size])) size++;
         at += size + 1;
-        /* A file that was cut while it was open begins with zeros. */
-        for (; size > 0 && *start == 0; size--) start++;
         if (size > 0 && start[size - 1] == '\r') size--;
         buf_clear(&framed);
         buf_append(&framed, start, size < LINE_MAX_SIZE ? size : LINE_MAX_SIZE);
@@ -236,23 +243,38 @@ void member_log_parse(struct member_log *log, struct bytes text)
 
 /* ---- Folding ---- */
 
+/* The size of the number that begins here; 0: none does. An address of IPv4 is a name, not a number. */
+static size_t number_size(const char *text)
+{
+    size_t size = isdigit((unsigned char)*text) ? strspn(text, "0123456789.") : 0, dots = 0;
+    for (size_t i = 0; i < size; i++) dots += text[i] == '.';
+    return dots < 3 ? size : 0;
+}
+
 static bool differ_only_in_numbers(const char *a, const char *b)
 {
-    for (; *a != 0 && *b != 0; a++, b++) {
-        if (isdigit((unsigned char)*a) && isdigit((unsigned char)*b)) {
-            a += strspn(a, "0123456789.") - 1;
-            b += strspn(b, "0123456789.") - 1;
-        } else if (*a != *b) {
-            return false;
+    while (*a != 0 && *b != 0) {
+        size_t in_a = number_size(a), in_b = number_size(b);
+        if (in_a == 0 || in_b == 0) {
+            in_a = in_b = isdigit((unsigned char)*a) ? strspn(a, "0123456789.") : 1;
+            if (strncmp(a, b, in_a) != 0) return false;
         }
+        a += in_a;
+        b += in_b;
     }
     return *a == *b;
+}
+
+static struct bytes peer_of(const struct member_log_line *line)
+{
+    const char *field = strstr(line->details, "remote-peer-id=");
+    return field == NULL ? BYTES_EMPTY : bytes_of(field, strcspn(field, " "));
 }
 
 static bool is_repeat(const struct member_log_line *a, const struct member_log_line *b)
 {
     return a->level == b->level && differ_only_in_numbers(a->message, b->message) &&
-           differ_only_in_numbers(a->error, b->error);
+           differ_only_in_numbers(a->error, b->error) && bytes_equal(peer_of(a), peer_of(b));
 }
 
 void member_log_fold(struct member_log *log)

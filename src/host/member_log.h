@@ -38,7 +38,8 @@ struct member_log {
 void member_log_read(struct member_log *log, const struct host *host, const struct host_member *member);
 /* Fills an empty log with the last MEMBER_LOG_LINES_MAX lines of the text. */
 void member_log_parse(struct member_log *log, struct bytes text);
-/* Lets the last of nearby lines that differ only in their numbers stand for them all. */
+/* Lets the last of nearby lines that differ only in their numbers stand for them all. Lines about different
+ * peers or addresses stay apart. */
 void member_log_fold(struct member_log *log);
 void member_log_deinit(struct member_log *log);
 

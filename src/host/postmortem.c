@@ -423,7 +423,9 @@ void postmortem_write(const struct host *host, const struct postmortem_subject *
     if (!subject->is_guess) obstacle = NULL;
     if (!subject->is_refused && obstacle == NULL) return;
     const struct host_member *member = host_member_at(host, subject->endpoint, subject->peer_url);
-    bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || host->denied == NULL);
+    /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */
+    bool has_others = host->denied != NULL || (host->count > 0 && host->members[0].pid != 0);
+    bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || !has_others);
     if (subject->is_refused && member != NULL && (is_known || obstacle == NULL)) {
         explain(host, member, out);
     } else if (obstacle != NULL) {

@@ -178,6 +178,14 @@ def test_of_several_clusters_none_is_guessed(host):
     assert "events at http://127.0.0.1:813" in said
 
 
+def test_a_unit_that_nobody_uses_is_not_blamed_while_members_run(sandbox, host):
+    set_up(host, "127.0.0.1:2379")
+    for pid, name in (812, "main"), (813, "events"):
+        host.process(pid, ["etcd", f"--name={name}", f"--listen-client-urls=http://127.0.0.1:{pid}"])
+    report = json.loads(in_own_host(sandbox, f"HOST_ROOT={host.root} etcdtop --once -d 200ms -o json || true").stdout)
+    assert report["findings"][0]["text"].startswith("several members run on this host")
+
+
 def test_a_key_that_needs_sudo_is_named(sandbox, host, secure):
     host.process(812, ["etcd", *as_flags(install(host, secure, "/pki"))])
     host.path("/pki/client.key").chmod(0)
@@ -214,6 +222,14 @@ def test_bare_tools_find_a_running_member_in_a_container(sandbox, host, secure):
     assert "wants TLS and a client certificate" in sandbox.path("plain.txt").read_text()
     with tarfile.open(sandbox.path("b.tar.gz")) as bundle:
         assert b"ready to serve client requests" in bundle.extractfile("etcd-bundle/host/node-1/log.txt").read()
+
+
+def test_a_socket_in_the_working_directory_of_a_member_is_found(sandbox):
+    done = in_own_host(sandbox, """
+        etcd --name near --listen-client-urls unix://localhost:7 --advertise-client-urls unix://localhost:7 2>log &
+        until etcdctl --endpoints unix://localhost:7 endpoint health >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done
+        cd /; etcdtop --once -d 200ms -o json || true""")
+    assert [(member["name"], member["up"]) for member in json.loads(done.stdout)["members"]] == [("near", True)]
 
 
 def test_a_plain_answer_at_the_default_endpoint_wins(sandbox, host, secure):
@@ -285,6 +301,13 @@ def test_the_end_of_the_last_run_is_told(sandbox, host, pod):
     assert ("kubelet" if pod else "systemctl restart etcd.service") in finding["advice"]
 
 
+def test_a_run_is_seen_behind_the_zeros_that_a_crash_has_left(sandbox, host):
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address)
+    host.journal(record("info", "Running: ") + '\n{"level":"in' + "\0" * 4096 + ENDS["its disk was full"][0] + "\n")
+    assert first_finding(host, address)["text"].endswith("its disk was full")
+
+
 def test_the_kernel_is_blamed_only_for_the_last_run(sandbox, host):
     address = f"127.0.0.1:{sandbox.port()}"
     set_up(host, address)
@@ -350,6 +373,15 @@ def test_the_dashboard_shows_the_log_and_records_the_explanation(sandbox, host, 
     replay.send("J").wait("a recording has no logs")
 
 
+def test_lines_about_different_peers_are_not_folded(sandbox, host, terminal):
+    set_up(host, f"127.0.0.1:{sandbox.port()}")
+    lost = [record("warn", "lost a peer", **{"remote-peer-id": peer}) for peer in ["a1", "a2", "a1"]]
+    dialled = [record("warn", "no answer", error=f"dial 192.0.2.{i % 2}:2380 after {i}.5s") for i in range(7)]
+    host.journal("\n".join([*lost, *dialled, ""]))
+    top = terminal(OURS.etcdtop, "--local", width=100, **host.env)
+    top.send("J").wait(like("2x +lost a peer +remote-peer-id=a1"), "remote-peer-id=a2", like(r"4x .*192\.0\.2\.0"), like(r"3x .*192\.0\.2\.1"))
+
+
 # ---- Contexts ----
 
 @pytest.fixture
@@ -387,6 +419,12 @@ def test_the_dashboard_and_the_shell_take_the_current_context(sandbox, ctl, term
     top = terminal(OURS.etcdtop, "--context=prod", XDG_CONFIG_HOME=sandbox.folder, ETCDCTL_CACERT="/missing", ETCDCTL_CONTEXT="test", width=200)
     top.wait("context prod", "★ leader")
     top.send(":member li", TAB, ENTER).wait(secure.peer_url)
+
+
+def test_an_empty_file_has_no_contexts(sandbox, ctl):
+    sandbox.path("etcdctl").mkdir()
+    sandbox.path("etcdctl/contexts.yaml").touch()
+    assert json.loads(ctl("context", "list", "-w", "json").stdout) == []
 
 
 @pytest.mark.parametrize(("text", "message"), [("version: 2\n", "needs a newer etcdctl"), ("contexts: [a]\n", "line 1: expected"),
