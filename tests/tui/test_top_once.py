@@ -24,6 +24,16 @@ def test_the_report_is_plain_text_as_wide_as_the_terminal(server):
     assert "APPLIED" in once("--endpoints", server.address, COLUMNS="160")
 
 
+@pytest.mark.parametrize(("width", "count"), [(80, 9), (100, 10), (120, 11), (250, 26)])
+def test_the_report_keeps_the_columns_and_lines_of_earlier_releases(server, width, count):
+    titles = ("MEMBER ENDPOINT ROLE VER LAG RTT FSYNC DB USE ID PEER APPLIED INDEX IN-USE FILES SLOW TERM PUT/s RANGE/s COMMIT WATCH RSS CPU "
+              "READ WRITE ERR")
+    text = once("--endpoints", server.address, COLUMNS=str(width))
+    assert text.split("\n")[3].split() == titles.split()[:count]
+    assert re.search(r"quota used +0% of 2\.0G", text)
+    assert re.search(r"^ events", text, re.MULTILINE)
+
+
 def test_an_option_overrides_its_variable(server, dead):
     assert "HEALTHY" in once("--endpoints", server.address, ETCDCTL_ENDPOINTS=dead)
 

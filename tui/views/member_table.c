@@ -272,14 +272,17 @@ static void cell_watchers(const struct source *from, struct cell *cell)
 enum {
     COLUMN_NAME,
     COLUMN_ENDPOINT,
-    COLUMN_LAG = 4,
+    COLUMN_ROLE,
+    COLUMN_VERSION,
+    COLUMN_LAG,
     COLUMN_READ,
     COLUMN_WRITE,
     COLUMN_ERRORS,
     COLUMN_FSYNC,
     COLUMN_DB,
     COLUMN_USE,
-    COLUMN_PEER = 12,
+    COLUMN_ID,
+    COLUMN_PEER,
     COLUMN_RTT,
     COLUMN_APPLIED,
     COLUMN_INDEX,
@@ -359,6 +362,25 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
         spare = x + width - 1 - layout->shown[gaps].x - layout->shown[gaps].width;
     if (spare > 2 * gaps) spare = 2 * gaps;
     for (int i = 1; i <= gaps && spare > 0; i++) layout->shown[i].x += spare * i / gaps;
+}
+
+void member_table_layout_report(struct table_layout *layout, int x, int width)
+{
+    enum { RANKED = 9 }; /* the others are added from left to right */
+    static const size_t order[MEMBER_TABLE_COLUMNS] = {
+        COLUMN_NAME,   COLUMN_ENDPOINT, COLUMN_ROLE,  COLUMN_VERSION, COLUMN_LAG,  COLUMN_RTT,
+        COLUMN_FSYNC,  COLUMN_DB,       COLUMN_USE,   COLUMN_ID,      COLUMN_PEER, COLUMN_APPLIED,
+        COLUMN_INDEX,  COLUMN_IN_USE,   COLUMN_FILES, COLUMN_SLOW,    COLUMN_TERM, COLUMN_PUTS,
+        COLUMN_RANGES, COLUMN_COMMIT,   COLUMN_WATCH, COLUMN_RSS,     COLUMN_CPU,  COLUMN_READ,
+        COLUMN_WRITE,  COLUMN_ERRORS};
+    struct table_column columns[MEMBER_TABLE_COLUMNS];
+    for (int i = 0; i < MEMBER_TABLE_COLUMNS; i++) {
+        columns[i] = member_table_columns[order[i]];
+        if (order[i] == COLUMN_RTT) columns[i].rank = member_table_columns[COLUMN_READ].rank;
+        if (i >= RANKED) columns[i].rank = i;
+    }
+    table_layout(layout, columns, MEMBER_TABLE_COLUMNS, x, width);
+    for (size_t i = 0; i < layout->count; i++) layout->shown[i].column = order[layout->shown[i].column];
 }
 
 struct sheet_value member_table_value(const void *context, size_t item, size_t column)

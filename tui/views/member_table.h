@@ -10,6 +10,8 @@ extern const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS];
 /* Like table_layout_without. */
 void member_table_layout(struct table_layout *layout, const struct model *model, const struct canvas *canvas,
                          uint32_t hidden, int x, int width);
+/* For --once, in which scripts count the columns: new ones come last. */
+void member_table_layout_report(struct table_layout *layout, int x, int width);
 void member_table_draw(const struct model *model, const struct model_member *member,
                        const struct table_layout *layout, struct canvas *canvas, int y);
 /* For sheet_order. The context is the model, the item a member's index. */

@@ -1,4 +1,5 @@
 /* The cluster at a glance: its members and leader, load, space, findings and recent events. */
+#include "triage/findings.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
 #include "tui/screen/chart.h"
@@ -107,17 +108,20 @@ static void draw_activity(const struct model *model, struct canvas *canvas)
 }
 
 static void draw_table(const struct overview *overview, const struct model *model, struct canvas *canvas,
-                       int y, int end, bool with_cursor)
+                       int y, int end, bool is_report)
 {
     struct table_layout layout;
-    member_table_layout(&layout, model, canvas, overview->sheet.hidden, TABLE_X, end - TABLE_X);
+    if (is_report)
+        member_table_layout_report(&layout, TABLE_X, end - TABLE_X);
+    else
+        member_table_layout(&layout, model, canvas, overview->sheet.hidden, TABLE_X, end - TABLE_X);
     sheet_draw_header(&overview->sheet, &layout, canvas, y++);
     for (size_t at = overview->members.top;
          at < overview->shown_count && at < overview->members.top + overview->members.height; at++, y++) {
         const struct model_member *member = model_member_by_serial(model, overview->shown[at]);
         if (member == NULL) continue;
         member_table_draw(model, member, &layout, canvas, y);
-        if (!with_cursor || at != overview->members.selected) continue;
+        if (is_report || at != overview->members.selected) continue;
         canvas_restyle(canvas, 1, y, end - 1, STYLE_SELECTED);
         canvas_text(canvas, 0, y, panel_member_style(model, member), canvas->glyphs->cursor);
     }
@@ -136,7 +140,7 @@ static void draw_members(const struct overview *overview, const struct model *mo
                  overview->shown_count);
     x = panel_remark(canvas, overview->table, x, STYLE_WARNING, text);
     if (overview->origin != NULL) panel_remark(canvas, overview->table, x, STYLE_DIM, overview->origin);
-    draw_table(overview, model, canvas, overview->table.y + 1, canvas->width - 1, true);
+    draw_table(overview, model, canvas, overview->table.y + 1, canvas->width - 1, false);
 }
 
 static void overview_draw(const struct view *view, const struct model *model, struct canvas *canvas)
@@ -306,10 +310,26 @@ static int print_load(const struct model *model, struct canvas *canvas, int y)
     return y + 4;
 }
 
+/* Of the fullest member. */
+static int print_quota(const struct model *model, struct canvas *canvas, int y)
+{
+    const struct model_member *fullest = NULL;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->quota_used > (fullest == NULL ? 0 : fullest->quota_used))
+            fullest = model->members[i];
+    if (fullest == NULL) return y;
+    int64_t left = findings_quota_full_in(model, fullest);
+    canvas_printf(canvas, 1, y, STYLE_NORMAL, "%-12s %6s of %s%s%s", "quota used",
+                  units_percent(fullest->quota_used).text,
+                  units_bytes((double)fullest->db_size / fullest->quota_used).text,
+                  left > 0 ? ", full in " : "", left > 0 ? units_age(left).text : "");
+    return y + 1;
+}
+
 void view_overview_print(const struct model *model, struct canvas *canvas, int width,
                          const struct glyphs *glyphs)
 {
-    enum { OTHER_ROWS = 16 };
+    enum { OTHER_ROWS = 17 };
     struct overview overview = {.sheet.view = {.type = &view_overview, .filter = (char[]){""}}};
     choose_members(&overview, model);
     selection_fit(&overview.members, overview.shown_count, overview.shown_count);
@@ -319,17 +339,18 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
     draw_activity(model, canvas);
     view_draw_verdict(canvas, model);
     view_draw_rule(canvas, HEADER_ROWS);
-    draw_table(&overview, model, canvas, HEADER_ROWS + 1, width, false);
-    int y = print_load(model, canvas, print_ids(model, canvas, HEADER_ROWS + 2 + members)) + 1;
+    draw_table(&overview, model, canvas, HEADER_ROWS + 1, width, true);
+    int y = print_load(model, canvas, print_ids(model, canvas, HEADER_ROWS + 2 + members));
+    y = print_quota(model, canvas, y) + 1;
     bool is_well = model->finding_count == 0 && model->verdict.health == MODEL_HEALTHY;
     canvas_printf(canvas, 1, y++, STYLE_HEADING, "findings (%zu)%s", model->finding_count,
                   is_well ? " all is well" : "");
     for (size_t i = 0; i < model->finding_count; i++)
         panel_draw_finding(canvas, (struct panel){2, y++, width - 3, 1}, model, &model->findings[i]);
-    if (events > 0) canvas_text(canvas, 1, ++y, STYLE_HEADING, "events");
+    canvas_text(canvas, 1, ++y, STYLE_HEADING, events > 0 ? "events" : "events none since the start");
     for (int i = 0; i < events; i++)
         panel_draw_event(canvas, (struct panel){2, ++y, width - 3, 1}, model_event_at(model, (size_t)i));
-    canvas->height = y + (events > 0);
+    canvas->height = y + 1;
 }
 
 /* ---- Keys ---- */
