@@ -70,7 +70,7 @@ def test_keys_are_filtered_reloaded_and_narrowed_to_a_prefix(browse, server):
         server.client.put(b"/new/%d" % count, b"1")
         top.send(reload).wait("▸ /new/", f"{count} keys")
     top.send("o").wait("prefix:")
-    top.send(CLEAR, "/app/n", ENTER).wait("keys  /app/n", "1 keys", absent="plain")
+    top.send(CLEAR, "/app/n", ENTER).wait("keys  /app/n", " 1 key ", absent="plain")
     top.send("o", CLEAR, ENTER).wait("keys  all", "plain")
 
 

@@ -6,7 +6,7 @@ import termios
 
 import pytest
 from harness.programs import OURS
-from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, RIGHT, UP, like
+from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, PAGE_DOWN, RIGHT, UP, like
 
 LEAVES_THE_SCREEN = b"\x1b[?1049l"
 
@@ -76,7 +76,8 @@ def test_a_filter_hides_members_until_escape(degraded, dead):
 
 def test_help_lists_the_keys_of_the_view(top):
     for key in "?", F1:
-        top.send(key).wait("Keys of this view (overview)", "browse the keys", "Everywhere", "run an etcdctl command")
+        top.send(key).wait("Keys of this view (overview)", "browse the keys")
+        top.send(PAGE_DOWN).wait("run an etcdctl command")
         top.send(ESCAPE).wait("findings")
     top.send("K").wait("keys  all")
     top.send("?").wait("Keys of this view (keys)", "show the key's earlier values")
@@ -110,10 +111,16 @@ def test_a_signal_gives_the_terminal_back(top):
     assert LEAVES_THE_SCREEN in top.raw
 
 
-def test_an_unknown_terminal_is_refused(etcdtop):
-    top = etcdtop(TERM="nonsense")
+def test_a_terminal_that_this_host_does_not_know_works(etcdtop):
+    top = etcdtop(TERM="xterm-of-next-year")
+    top.expect("HEALTHY")
+    assert top.send("q").ended() == 0
+
+
+def test_a_terminal_without_a_name_is_refused(etcdtop):
+    top = etcdtop(TERM="")
     assert top.ended() == 2
-    assert b'the terminal "nonsense" is not known' in top.raw
+    assert b'the terminal "" is not known' in top.raw
 
 
 @pytest.mark.parametrize(("arguments", "locale"), [([], "C"), (["--ascii"], "C.UTF-8")], ids=["locale", "option"])

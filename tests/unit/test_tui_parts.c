@@ -12,10 +12,12 @@
 #include "tui/data/recording.h"
 #include "tui/data/stream.h"
 #include "tui/data/txn_form.h"
+#include "tui/screen/chart.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/term_line.h"
 
 #include <fcntl.h>
+#include <math.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -683,6 +685,33 @@ static void terms_and_leaders_are_drawn_over_time(void **state)
     canvas_deinit(&canvas);
 }
 
+static void the_scale_of_a_chart_has_equal_steps(void **state)
+{
+    (void)state;
+    static const struct ring none;
+    struct chart chart = {.title = "", .if_empty = "", .format = units_count, .times = &none, .interval = 1};
+    struct canvas canvas = {.width = 0};
+    struct buf row = {0};
+    for (int height = CHART_HEIGHT_LEAST; height < 60; height += 3)
+        for (int top = 5; top < 60; top += 4) {
+            chart.floor = top;
+            canvas_resize(&canvas, 40, height, glyphs_get(true));
+            chart_draw(&canvas, (struct panel){0, 0, 40, height}, &chart);
+            double step = 0;
+            for (int y = height - 3, count = 0; y > 0; y--) {
+                buf_clear(&row);
+                canvas_row_text(&canvas, y, &row);
+                double number = strtod(buf_string(&row) + strspn(buf_string(&row), "| "), NULL);
+                if (number == 0) continue;
+                if (++count == 1) step = number;
+                assert_true(fabs(number - step * count) < 0.001);
+            }
+            assert_true(step > 0);
+        }
+    buf_deinit(&row);
+    canvas_deinit(&canvas);
+}
+
 /* ---- Every size ---- */
 
 static void every_view_draws_at_any_size_and_changes_nothing(void **state)
@@ -820,6 +849,7 @@ int main(void)
         cmocka_unit_test(hashes_show_which_member_differs),
         cmocka_unit_test(the_progress_of_members_is_read_from_the_leader),
         cmocka_unit_test(terms_and_leaders_are_drawn_over_time),
+        cmocka_unit_test(the_scale_of_a_chart_has_equal_steps),
         cmocka_unit_test(settings_are_stored_as_lines),
         cmocka_unit_test(every_theme_distinguishes_good_from_bad),
         cmocka_unit_test(a_recording_makes_the_same_model),

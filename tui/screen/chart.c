@@ -45,14 +45,15 @@ static double seconds_at(const struct plot *plot, int column)
     return ring_at(times, 0) - ring_at(times, known) + (age - (double)known) * step;
 }
 
-/* The next round number. A scale with such steps stays the same for a while. */
-static double round_up(double value)
+/* The next round number. A scale with such steps stays the same for a while. From 10 on, its numbers are shown
+ * without a fraction, so a long one has no steps of 1.5. */
+static double round_up(double value, double steps)
 {
     static const double factors[] = {1, 1.5, 2, 3, 4, 5, 10};
     double step = pow(10, floor(log10(value)));
     size_t i = 0;
     while (i + 1 < sizeof(factors) / sizeof(factors[0]) && factors[i] * step < value * 0.999) i++;
-    return factors[i] * step;
+    return factors[i + (i == 1 && steps * factors[i] >= 10)] * step;
 }
 
 /* The rows from one number of the scale to the next. */
@@ -237,7 +238,7 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
                    plot.area.width, STYLE_DIM, bytes_from_string(chart->if_empty));
     }
     double steps = (double)(plot.area.height - 1) / scale_step(&plot);
-    plot.top = steps * round_up(fmin(fmax(plot.top, chart->floor), 1e18) / steps);
+    plot.top = steps * round_up(fmin(fmax(plot.top, chart->floor), 1e18) / steps, steps);
     draw_scale(&plot);
     draw_marks(&plot);
     draw_times(&plot);

@@ -78,13 +78,19 @@ struct error *screen_open(bool colour)
 {
     /* Checked first, because newterm leaks memory when it fails. */
     int wrong = 0;
-    bool known = setupterm(NULL, STDOUT_FILENO, &wrong) == OK;
+    const char *type = getenv("TERM");
+    bool known = setupterm(type, STDOUT_FILENO, &wrong) == OK;
+    /* ssh brings the name of a terminal, but not its description. All of today's can do what screen does. */
+    if (!known && wrong == 0 && type != NULL && type[0] != 0) {
+        type = "screen-256color";
+        known = setupterm(type, STDOUT_FILENO, &wrong) == OK;
+    }
     bool has_cursor = known && cursor_address != NULL;
     if (known) del_curterm(cur_term);
     if (known && !has_cursor)
         return error_new(ERROR_INVALID, "the terminal \"%s\" cannot move its cursor: set TERM, or use --once",
                          getenv("TERM"));
-    screen = known ? newterm(NULL, stdout, stdin) : NULL;
+    screen = known ? newterm(type, stdout, stdin) : NULL;
     if (screen == NULL)
         return error_new(ERROR_INVALID, "the terminal \"%s\" is not known: set TERM, or use --once",
                          getenv("TERM") == NULL ? "" : getenv("TERM"));

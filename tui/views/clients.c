@@ -661,7 +661,7 @@ const struct view_type view_clients = {
     .alias = "who",
     .keys = {'W'},
     .shown = "W",
-    .help = "who loads the cluster: clients, their requests, and the slowest ones",
+    .help = "clients, their requests, and the slowest ones",
     VIEW_BINDINGS(clients_bindings),
     CLIENTS_FUNCTIONS,
     SHEET_COLUMNS(client_columns),

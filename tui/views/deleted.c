@@ -145,8 +145,8 @@ static void deinit(struct view *view)
 }
 
 static const struct binding bindings[] = {
-    {{'b', INPUT_ENTER},
-     "b Enter",
+    {{'b'},
+     "b",
      "bring back",
      "put the key back with its last value; asks first",
      BINDING_BOTTOM | BINDING_CHANGES,

@@ -249,7 +249,8 @@ static void draw_keys_header(const struct keys_view *keys, const struct model *m
     canvas_text(canvas, 1, 0, STYLE_TITLE, "keys");
     int x = 7 + canvas_put(canvas, 7, 0, canvas->width / 3, STYLE_ACCENT,
                            root->path_size == 0 ? BYTES_LITERAL("all") : key_node_path(root));
-    buf_printf(&text, "%s keys", root->count < 0 ? "?" : units_grouped(root->count).text);
+    buf_printf(&text, "%s %s", root->count < 0 ? "?" : units_grouped(root->count).text,
+               root->count == 1 ? "key" : "keys");
     x += 2 + canvas_text(canvas, x + 2, 0, STYLE_NORMAL, buf_string(&text));
     buf_clear(&text);
     int64_t revision = keyspace_revision(keys->keyspace);

@@ -175,7 +175,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
                   "%s watchers are behind: their clients read too slowly, or watch an old revision.",
                   units_count(slow).text);
     else
-        page_note(page, STYLE_GOOD, "Every watcher has what has happened.");
+        page_note(page, STYLE_GOOD, "No watcher is behind.");
     page_note(page, STYLE_DIM, "Pending: events not yet handed to watchers. Numbers are from /metrics.");
 }
 
