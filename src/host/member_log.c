@@ -267,7 +267,7 @@ static bool differ_only_in_numbers(const char *a, const char *b)
 
 static struct bytes peer_of(const struct member_log_line *line)
 {
-    const char *field = strstr(line->details, "remote-peer-id=");
+    const char *field = strstr(line->details, "peer-id=");
     return field == NULL ? BYTES_EMPTY : bytes_of(field, strcspn(field, " "));
 }
 
