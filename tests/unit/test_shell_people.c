@@ -5,13 +5,12 @@
 #include "shell/base/progress.h"
 #include "shell/present/difference.h"
 #include "shell/present/printer.h"
-#include "shell/transfer/record.h"
+#include "shell/transfer/record_file.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -115,31 +114,21 @@ static void check_records(enum record_form form)
     enum { COUNT = sizeof(records) / sizeof(records[0]) };
     struct buf text = {0};
     for (size_t i = 0; i < COUNT; i++) record_write(&text, &records[i], form, i % 2 == 0);
-    char path[] = "/tmp/test_shell_people-XXXXXX";
-    int descriptor = mkstemp(path);
-    assert_int_equal(write(descriptor, text.data, text.size), text.size);
-    close(descriptor);
-    struct record_reader *reader;
-    assert_null(record_reader_new(path, &reader));
     struct arena *arena = arena_new();
-    struct record read;
-    bool any;
+    struct record_file file;
+    struct error *error = record_file_parse("records", buf_bytes(&text), RECORD_DETECT, arena, &file);
+    if (error != NULL) fail_msg("%s in\n%s", error->text, buf_string(&text));
+    assert_int_equal(file.records.count, COUNT);
     for (size_t i = 0; i < COUNT; i++) {
-        struct error *error = record_read(reader, arena, &read, &any);
-        if (error != NULL) fail_msg("%s in\n%s", error->text, buf_string(&text));
-        assert_true(any);
-        assert_true(bytes_equal(read.key, records[i].key));
-        if (!bytes_equal(read.value, records[i].value))
+        const struct record *read = records_find(&file.records, records[i].key);
+        assert_non_null(read);
+        if (!bytes_equal(read->value, records[i].value))
             fail_msg("record %zu is another one in\n%s", i, buf_string(&text));
-        assert_int_equal(read.lease, records[i].lease);
-        assert_int_equal(read.ttl, records[i].ttl);
+        assert_int_equal(read->lease, records[i].lease);
+        assert_int_equal(read->ttl, records[i].ttl);
     }
-    assert_null(record_read(reader, arena, &read, &any));
-    assert_false(any);
-    record_reader_free(reader);
     arena_free(arena);
     buf_deinit(&text);
-    unlink(path);
 }
 
 static void records_read_back_from_json_and_yaml(void **state)
