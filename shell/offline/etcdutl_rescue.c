@@ -235,21 +235,58 @@ static bool can_start(const struct finding *finding)
     return finding->verdict == RESCUE_USABLE || finding->verdict == RESCUE_REPAIRABLE;
 }
 
+/* Of the voters that the furthest directory knows. Learners, former members and second copies do not count. */
+struct votes {
+    size_t all; /* 0: unknown */
+    size_t starting, broken;
+};
+
+static struct votes count_votes(const struct examination *examination)
+{
+    const struct sources *sources = &examination->sources;
+    const struct rescue_source *knowing = furthest_of(sources);
+    struct votes votes = {0};
+    size_t without_log = 0; /* and so without an id */
+    for (size_t i = 0; i < sources->count; i++) {
+        if (!sources->items[i]->is_directory) continue;
+        if (knowing == NULL || knowing->voters == 0) knowing = sources->items[i];
+        without_log += sources->items[i]->log.member_id == 0;
+    }
+    for (; knowing != NULL && votes.all < knowing->voters; votes.all++) {
+        bool is_there = false, starts = false;
+        for (size_t i = 0; i < sources->count; i++) {
+            if (sources->items[i]->log.member_id != knowing->voter_ids[votes.all]) continue;
+            is_there = true;
+            starts = starts || can_start(&examination->findings[i]);
+        }
+        votes.starting += starts;
+        votes.broken += is_there && !starts;
+    }
+    votes.broken += without_log;
+    return votes;
+}
+
 /* Returns whether the members that can start are a quorum, so that nothing else is needed. */
 static bool advise_on_members(struct buf *out, const struct examination *examination)
 {
     const struct sources *sources = &examination->sources;
-    size_t starting = 0, broken = 0, voters = 0;
+    const struct votes votes = count_votes(examination);
+    size_t starting = 0, broken = 0, repairing = 0;
     for (size_t i = 0; i < sources->count; i++) {
         if (!sources->items[i]->is_directory) continue;
         starting += can_start(&examination->findings[i]);
         broken += !can_start(&examination->findings[i]);
-        if (sources->items[i]->voters > voters) voters = sources->items[i]->voters;
+        repairing += examination->findings[i].verdict == RESCUE_REPAIRABLE;
     }
-    bool has_quorum = starting > 0 && starting > voters / 2;
-    bool may_live = voters == 0 || voters - (broken < voters ? broken : voters) > voters / 2;
+    bool has_quorum = votes.all == 0 ? starting > 0 : votes.starting > votes.all / 2;
+    bool may_live = votes.all == 0 || votes.all > votes.broken + votes.all / 2;
     if (broken == 0 && starting > 0)
         rescue_report_paragraph(out, "", "Start the %s.", starting > 1 ? "members" : "member");
+    if (repairing > 0)
+        rescue_report_paragraph(
+            out, "",
+            "The original etcd does not rebuild a database. If a member runs that, replace it "
+            "while its cluster has a quorum, and otherwise use `etcdutl rescue`.");
     if (broken == 0 || !may_live) return has_quorum;
     rescue_report_paragraph(out, "", "%s That loses nothing. Run this against one of them:",
                             has_quorum
@@ -475,8 +512,9 @@ static void describe_rescue(struct buf *out, const struct rescuing *rescuing, si
                                 restore->bump_revision);
 }
 
-static void say_next_steps(struct buf *out, const struct restore_options *restore)
+static void say_next_steps(struct buf *out, const struct rescuing *rescuing)
 {
+    const struct restore_options *restore = &rescuing->restore;
     rescue_report_paragraph(out, "", "The whole account is in %s/" REPORT_NAME ".", restore->data_directory);
     rescue_report_paragraph(
         out, "",
@@ -488,6 +526,10 @@ static void say_next_steps(struct buf *out, const struct restore_options *restor
     if (restore->wal_directory[0] != 0) {
         buf_append_string(out, " --wal-dir ");
         shell_word_append(out, restore->wal_directory);
+    } else if (wal_of(&rescuing->sources, 0)[0] != 0) { /* the usual options name the old log */
+        buf_append_string(out, " --wal-dir ");
+        shell_word_append(out, arena_printf(rescuing->sources.shell->arena, "%s/member/wal",
+                                            restore->data_directory));
     }
     buf_append_byte(out, '\n');
 }
@@ -520,7 +562,7 @@ static struct error *show_rescue(struct shell *shell, const struct rescuing *res
                                            "bumpRevision", (json_int_t)rescuing->restore.bump_revision,
                                            "rescue", rescue_report_outcome_json(&rescuing->outcome)));
     describe_rescue(&out, rescuing, SHOWN);
-    say_next_steps(&out, &rescuing->restore);
+    say_next_steps(&out, rescuing);
     return print_text(shell, &out);
 }
 

@@ -429,6 +429,7 @@ static struct error *load_log(const struct member_options *options, struct membe
         TRY(install_received(options, member, snapshot));
     }
     member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
+    TRY(membership_check_pair(member->backend, member->id, &sources));
     TRY(membership_correct(member->backend, &sources));
     restore_commit(member, &content->hard_state);
     if (options->force_new_cluster) TRY(force_alone(options, member, snapshot, content));

@@ -125,6 +125,89 @@ struct error *membership_correct(struct backend *backend, const struct membershi
     return error;
 }
 
+/* ---- do database and log belong together? ---- */
+
+static bool knows(const struct cluster *cluster, uint64_t id)
+{
+    return cluster_member(cluster, id) != NULL || cluster_is_removed(cluster, id);
+}
+
+static bool knows_any(const struct cluster *cluster, const struct cluster *others)
+{
+    for (size_t i = 0; i < cluster_member_count(others); i++)
+        if (knows(cluster, cluster_member_at(others, i)->id)) return true;
+    return false;
+}
+
+static bool are_strangers(const struct cluster *a, const struct cluster *b)
+{
+    return cluster_member_count(a) > 0 && cluster_member_count(b) > 0 && !knows_any(a, b) && !knows_any(b, a);
+}
+
+static bool note_row(void *context, struct bytes key, struct bytes value)
+{
+    (void)key;
+    (void)value;
+    *(bool *)context = true;
+    return false;
+}
+
+/* A cluster's first entries only add its members. So keys at such an index are those of a restore. */
+static bool is_just_restored(struct backend *backend, const struct cluster *rows)
+{
+    uint64_t index = backend_consistent_index(backend);
+    bool has_keys = false;
+    if (index > 0 && index <= cluster_member_count(rows))
+        error_free(backend_scan(backend, BUCKET_KEY, BYTES_EMPTY, BYTES_EMPTY, note_row, &has_keys));
+    return has_keys;
+}
+
+/* True also if the log cannot tell. */
+static bool may_begin_with_restore(const struct membership_sources *sources)
+{
+    struct wal_snapshots all = {0};
+    struct error *error = wal_valid_snapshots(sources->wal, sources->wal_directory, 0, &all);
+    bool found = error != NULL;
+    for (size_t i = 0; i < all.count; i++) found = found || all.items[i].term == CLUSTER_FIRST_TERM;
+    wal_snapshots_deinit(&all);
+    error_free(error);
+    return found;
+}
+
+static bool is_pair(struct backend *backend, uint64_t id, const struct membership_sources *sources,
+                    const struct cluster *rows, const struct cluster *told)
+{
+    /* The .snap files of two restores have the same name, so each log accepts both. */
+    if (sources->snapshot->term == CLUSTER_FIRST_TERM)
+        return knows(told, id) || !is_just_restored(backend, rows);
+    /* etcdctl 3.4 restores the members of the former cluster. */
+    return !(are_strangers(rows, told) || is_just_restored(backend, rows)) || may_begin_with_restore(sources);
+}
+
+struct error *membership_check_pair(struct backend *backend, uint64_t id,
+                                    const struct membership_sources *sources)
+{
+    const struct cluster_options options = {.logger = NULL};
+    struct cluster *rows = cluster_new(&options), *told = cluster_new(&options);
+    struct membership_sources quiet = *sources;
+    quiet.logger = &log_discard;
+    bool has_members = begin(&quiet, told);
+    struct error *error = cluster_load(rows, backend);
+    if (error == NULL && has_members) error = replay(&quiet, UINT64_MAX, rows, told);
+    bool fits = error != NULL || !has_members || is_pair(backend, id, sources, rows, told);
+    error_free(error); /* damage is reported by those who use the rows */
+    cluster_free(rows);
+    cluster_free(told);
+    if (fits) return NULL;
+    return error_new(
+        ERROR_INVALID,
+        "the database %s and the log in %s do not belong together: one is from another cluster, or "
+        "from a restore or rescue. Check --wal-dir: a restored or rescued directory has a log of its "
+        "own. Do not copy a database into a member's directory: `etcdutl rescue FILE --output NEW` "
+        "makes a cluster from it",
+        backend_path(backend), sources->wal_directory);
+}
+
 /* ---- keys of the v2 API ---- */
 
 /* Whether a committed entry writes such keys. */

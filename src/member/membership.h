@@ -34,6 +34,12 @@ struct membership_sources {
 struct error *membership_correct(struct backend *backend, const struct membership_sources *sources)
     __attribute__((warn_unused_result));
 
+/* Returns ERROR_INVALID if the database cannot be the one that the log of member `id` has written: it is from
+ * another cluster, or from a restore that the log does not know. `sources` must name the log. Changes nothing. */
+struct error *membership_check_pair(struct backend *backend, uint64_t id,
+                                    const struct membership_sources *sources)
+    __attribute__((warn_unused_result));
+
 /* Returns ERROR_INVALID if the snapshot, or an entry up to index `committed`, contains keys written through
  * the v2 API. With `pass_over`, only a warning is logged. Changes nothing. */
 struct error *membership_check_v2_keys(const struct membership_sources *sources, uint64_t committed,

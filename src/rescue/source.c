@@ -19,6 +19,7 @@ struct examination {
     struct fs *fs;
     struct member member;    /* only its directory, ids and file system */
     uint64_t received_index; /* of an intact database that the leader has sent; 0: none */
+    struct error *mismatch;  /* database and log do not belong together, so nothing may be built from both */
 };
 
 static const char *keep_text(struct rescue_source *source, struct error *error)
@@ -162,6 +163,14 @@ static struct error *read_folder(struct examination *examination, const char *pa
 
 /* ---- the members ---- */
 
+static void take_voters(struct rescue_source *source, const struct cluster *cluster)
+{
+    source->voter_ids = arena_alloc(source->arena, (cluster_member_count(cluster) + 1) * sizeof(uint64_t));
+    for (size_t i = 0; i < cluster_member_count(cluster); i++)
+        if (!cluster_member_at(cluster, i)->is_learner)
+            source->voter_ids[source->voters++] = cluster_member_at(cluster, i)->id;
+}
+
 static void take_members(struct rescue_source *source, const struct cluster *cluster)
 {
     const struct cluster_member *own = cluster_member(cluster, source->log.member_id);
@@ -169,7 +178,7 @@ static void take_members(struct rescue_source *source, const struct cluster *clu
     if (source->log.member_id == 0 && cluster_member_count(cluster) == 1) own = cluster_member_at(cluster, 0);
     if (source->fence == NULL && cluster_is_removed(cluster, source->log.member_id))
         source->fence = "it was removed from its cluster";
-    if (source->voters == 0) source->voters = cluster_voter_count(cluster);
+    if (source->voters == 0) take_voters(source, cluster);
     if (own == NULL || source->peer_urls != NULL) return;
     cluster_urls_join(&urls, &own->peer_urls);
     source->peer_urls = arena_string(source->arena, buf_bytes(&urls));
@@ -226,8 +235,22 @@ static uint64_t database_index(const struct rescue_source *source)
     return database == NULL || database->state_count == 0 ? 0 : database->states[0].index;
 }
 
+static struct error *check_pair(const struct examination *examination, const struct membership_sources *log)
+{
+    const struct state_file *database = examination->source->database;
+    const struct backend_options options = {.read_only = true, .verify_later = true};
+    struct backend *backend;
+    if (database == NULL || database->fault != NULL) return NULL;
+    struct error *error = backend_open(examination->fs, database->path, &options, &backend);
+    if (error == NULL)
+        return state_close_backend(backend,
+                                   membership_check_pair(backend, examination->source->log.member_id, log));
+    error_free(error); /* its rows can still be rescued */
+    return NULL;
+}
+
 /* Reads the log as a member does. */
-static struct error *check_log(const struct examination *examination, struct raft_snapshot *snapshot)
+static struct error *check_log(struct examination *examination, struct raft_snapshot *snapshot)
 {
     const struct member *member = &examination->member;
     struct rescue_source *source = examination->source;
@@ -237,8 +260,12 @@ static struct error *check_log(const struct examination *examination, struct raf
     TRY(member_find_snapshot(member, snapshot, &found));
     TRY(wal_read(&member->wal_options, member->directory.wal, snapshot->index, snapshot->term, &content));
     uint64_t last = snapshot->index + content.entries.count, commit = source->log.history.commit;
-    const struct membership_sources v2 = {.snapshot = snapshot, .entries = &content.entries};
-    source->has_v2_keys = keep_text(source, membership_check_v2_keys(&v2, commit, false)) != NULL;
+    const struct membership_sources log = {.snapshot = snapshot,
+                                           .entries = &content.entries,
+                                           .wal = &member->wal_options,
+                                           .wal_directory = member->directory.wal};
+    source->has_v2_keys = keep_text(source, membership_check_v2_keys(&log, commit, false)) != NULL;
+    examination->mismatch = check_pair(examination, &log);
     wal_content_deinit(&content);
     if (last < database_index(source))
         return error_new(ERROR_CORRUPT, "it ends at entry %" PRIu64 ", but the database has entry %" PRIu64,
@@ -341,7 +368,7 @@ static struct error *read_directory(struct examination *examination, const char 
     if (exists(examination->fs, directory->snap))
         TRY(read_folder(examination, directory->snap, read_snap_names));
     judge_start(examination);
-    return NULL;
+    return examination->mismatch;
 }
 
 /* The data directory that `path` is, or is the folder "member" of; NULL if it is neither. */

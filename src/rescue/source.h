@@ -31,8 +31,9 @@ struct rescue_source {
     } parts;
     const char *name, *peer_urls; /* of the member; NULL: unknown */
     size_t voters;                /* of its cluster; 0: unknown */
-    const char *fence;            /* why it must take no part in its cluster, or NULL */
-    bool has_v2_keys;             /* a member refuses them, and a rescue leaves them out */
+    uint64_t *voter_ids;
+    const char *fence; /* why it must take no part in its cluster, or NULL */
+    bool has_v2_keys;  /* a member refuses them, and a rescue leaves them out */
     /* Why a member would refuse its log or lose committed entries of it, or NULL. */
     const char *log_refusal;
     bool has_usable_database; /* a member would accept it, with that log */
@@ -52,7 +53,8 @@ struct rescue_source {
 };
 
 /* `wal_directory` is that of a member with --wal-dir, or "". Damage is no error. Returns ERROR_LOCKED while a
- * member runs on it, and ERROR_NOT_FOUND if it holds nothing of etcd. */
+ * member runs on it, ERROR_NOT_FOUND if it holds nothing of etcd, and ERROR_INVALID if its database and its log
+ * do not belong together. */
 struct error *rescue_source_open(struct fs *fs, const char *path, const char *wal_directory,
                                  struct rescue_source **source) __attribute__((warn_unused_result));
 /* Accepts NULL. */

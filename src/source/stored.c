@@ -272,7 +272,9 @@ static struct error *correct_members(const struct found *found, struct backend *
         .wal_directory = found->directory.wal,
         .logger = &log_discard,
     };
-    return found->member_id == 0 ? NULL : membership_correct(backend, &sources);
+    if (found->member_id == 0) return NULL;
+    TRY(membership_check_pair(backend, found->member_id, &sources));
+    return membership_correct(backend, &sources);
 }
 
 static struct error *start_node(const struct found *found, struct stored *stored)

@@ -113,6 +113,7 @@ def test_the_advice_that_is_printed_brings_everything_back(original, copy, kind)
         assert stamps(damaged) == before
     else:
         assert "rebuilds its database" in said
+        assert "The original etcd does not" in said
     after = contents(copy.start().client) if kind != "no log" else {"keys": list(copy.start().client.everything().kvs)}
     assert {**original[1], **after} == original[1]
     assert copy.ctl("user", "list").stdout == "root\n"
@@ -219,6 +220,58 @@ def test_a_backup_of_another_cluster_is_left_out(sandbox, restored):
     restored.stop()
     other.stop()
     assert "leave one out" in utl("doctor", restored.data, other.data, status=1).stderr
+
+
+@pytest.mark.parametrize("is_restored", [False, True], ids=["founded", "restored"])
+def test_a_rescued_member_never_applies_its_old_log_again(sandbox, member, is_restored):
+    log = sandbox.path("log")
+    if is_restored:
+        member.ctl("snapshot", "save", sandbox.path("origin.db"))
+        member = restore(sandbox.path("origin.db"), sandbox.member()).start()
+    member.client.put(b"key", b"value")
+    before = list(member.client.everything().kvs)
+    member.stop()
+    shutil.move(member.data / "member/wal", log)
+    said = utl("rescue", member.data, "--wal-dir", log, "--output", sandbox.path("new")).stdout
+    member.data = sandbox.path("new")
+    assert "do not belong together" in member.start_refused(f"--wal-dir={log}")
+    assert list(member.start(f"--wal-dir={log}", *shlex.split(said.splitlines()[-1])).client.everything().kvs) == before
+
+
+@pytest.mark.parametrize("options", [[], ["--snapshot-count=5"]], ids=["replayed", "repaired"])
+@pytest.mark.parametrize("origin", ["another cluster", "a restore"])
+def test_a_database_that_was_copied_in_is_neither_served_nor_replaced(sandbox, member, origin, options):
+    member.client.put(b"other", b"")
+    member.ctl("snapshot", "save", sandbox.path("other.db"))
+    member.stop()
+    victim = sandbox.member(*options).start()
+    for number in range(12):
+        victim.client.put(b"%d" % number, b"")
+    victim.stop()
+    if origin == "a restore":  # with the same ids
+        member = sandbox.member(name=victim.name)
+        member.peer_port, member.data = victim.peer_port, sandbox.path("restored")
+        restore(sandbox.path("other.db"), member)
+    shutil.copy(member.db, victim.db)
+    assert "do not belong together" in victim.start_refused()
+    assert "do not belong together" in utl("doctor", victim.data, status=1).stderr
+    assert run(OURS.etcdctl, "--from", victim.data, "get", "other", status=None).returncode != 0
+    assert victim.db.read_bytes() == member.db.read_bytes()
+    rescue(victim, victim.db)
+    assert b"other" in values(victim.start())
+
+
+def test_only_voters_count_for_a_quorum(sandbox):
+    cluster = sandbox.cluster(2).start()
+    first, second = cluster
+    first.client.put(b"key", b"value")
+    learner = cluster.join(learner=True)
+    for member in second, learner:
+        wait_for("it has the key", lambda member=member: member.client.get(b"key", serializable=True).count)
+    cluster.stop()
+    shutil.copytree(first.data, sandbox.path("copy"), ignore=shutil.ignore_patterns("*.tmp"))
+    assert "--force-new-cluster" in utl("doctor", first.data, learner.data, sandbox.path("copy")).stdout
+    assert "--force-new-cluster" not in utl("doctor", first.data, second.data).stdout
 
 
 def test_a_follower_that_has_repaired_itself_has_the_same_data_as_the_others(cluster):
