@@ -1,7 +1,9 @@
 /* doctor and rescue. Both build the same result (rescue/rescue.h); doctor throws it away. */
+#include "archive/series.h"
 #include "base/shell_word.h"
 #include "fs/replacement.h"
 #include "member/restore.h"
+#include "rescue/array.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/rescue_report.h"
@@ -47,6 +49,40 @@ static const char *wal_of(const struct sources *sources, size_t position)
     return position < flag->list_size ? flag->list[position] : "";
 }
 
+/* A rescue reads only the full backups of a --backup-dir. Says what the archive in `path` offers; NULL if there
+ * is none that reaches `revision`. */
+static const char *offer_archive(struct arena *arena, const char *path, int64_t revision)
+{
+    struct archive_series *all = NULL;
+    struct changes_mark end = {0};
+    size_t count = 0;
+    struct error *error = series_list(fs_real(), path, arena, &all, &count);
+    if (error == NULL && count > 0) error = series_list_files(fs_real(), arena, &all[count - 1]);
+    if (error == NULL && count > 0) error = series_find_end(fs_real(), &all[count - 1], &end);
+    error_free(error); /* `snapshot verify` names it */
+    if (end.position.revision == 0 || end.position.revision < revision) return NULL;
+    struct buf word = {0};
+    shell_word_append(&word, path);
+    const char *offer =
+        arena_printf(arena,
+                     "The archive in %s reaches revision %" PRId64 ", and a rescue does not read it. "
+                     "To get that state, run `etcdutl snapshot restore --from %s`",
+                     path, end.position.revision, buf_string(&word));
+    buf_deinit(&word);
+    return offer;
+}
+
+static void note_archives(const struct sources *sources, struct rescue_outcome *outcome)
+{
+    struct arena *arena = sources->shell->arena;
+    if (outcome->is_exact && outcome->is_latest) return;
+    for (size_t i = 0; i < sources->count; i++) {
+        const char *offer =
+            offer_archive(arena, sources->items[i]->path, outcome->revision + (outcome->is_exact ? 1 : 0));
+        if (offer != NULL) ARRAY_ADD(&outcome->notes, (const char *)arena_printf(arena, "%s.", offer));
+    }
+}
+
 static struct error *open_source(struct sources *sources, size_t position)
 {
     const char *word = word_string(&sources->line->words, position), *path = word;
@@ -65,6 +101,12 @@ static struct error *open_source(struct sources *sources, size_t position)
     patience.advice = " For a running member, use `etcdctl diagnose` instead.";
     do error = rescue_source_open(fs_real(), path, wal_of(sources, position), source);
     while (etcdutl_wait_for_lock(&patience, &error));
+    const char *offer =
+        error_is(error, ERROR_NOT_FOUND) ? offer_archive(sources->shell->arena, word, 1) : NULL;
+    if (offer != NULL) {
+        error_free(error);
+        return error_new(ERROR_NOT_FOUND, "there is no full backup. %s", offer);
+    }
     if (error == NULL && path != word) (*source)->path = (*source)->parts.items[0].path = word;
     return error;
 }
@@ -129,7 +171,7 @@ static void say_result(struct buf *out, const char *subject, const struct rescue
                             : outcome->is_latest
                                 ? "Nothing is lost."
                                 : "That is exactly what the cluster had then. Later writes, if "
-                                  "there were any, are not in these files.");
+                                  "there were any, are missing from it.");
 }
 
 /* ---- doctor ---- */
@@ -170,10 +212,11 @@ static struct error *examine(struct examination *examination)
     struct finding *findings = examination->findings;
     for (size_t i = 0; i < sources->count; i++)
         TRY(try_rescue(examination, &sources->items[i], 1, &findings[i]));
-    examination->overall = &findings[sources->count > 1 ? sources->count : 0];
-    return sources->count > 1
-               ? try_rescue(examination, sources->items, sources->count, &findings[sources->count])
-               : NULL;
+    struct finding *overall = &findings[sources->count > 1 ? sources->count : 0];
+    examination->overall = overall;
+    if (sources->count > 1) TRY(try_rescue(examination, sources->items, sources->count, overall));
+    note_archives(sources, &overall->outcome);
+    return NULL;
 }
 
 static void say_verdict(struct buf *out, const struct rescue_source *source, const struct finding *finding)
@@ -454,6 +497,7 @@ static struct error *make_database(void *context, const char *path)
     const struct flag_set *flags = &rescuing->sources.line->flags;
     const struct rescue_options options = {.fs = fs_real(), .node = etcdutl_node_config()};
     TRY(rescue_build(&options, rescuing->sources.items, rescuing->sources.count, path, &rescuing->outcome));
+    note_archives(&rescuing->sources, &rescuing->outcome);
     bool went_back = !rescuing->outcome.is_exact || !rescuing->outcome.is_latest;
     if (went_back || flag_changed(flags, "bump-revision"))
         rescuing->restore.bump_revision = flag_uint(flags, "bump-revision");

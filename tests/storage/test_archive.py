@@ -337,3 +337,18 @@ def test_backup_follow_archives_any_etcd_and_names_its_gaps(sandbox, release):
     stop(follower)
     check(last, "--rev=0")
     assert verify(directory)["spans"][1]["gapAfterRevision"] < last.revision
+
+
+def test_doctor_and_rescue_point_to_an_archive_that_has_more(sandbox):
+    backups = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={backups}").start()
+    wait_for("there is a full backup", lambda: list(backups.glob("*.db")), pause=0.1)
+    revision = member.client.put(b"later", b"than the backup").header.revision
+    wait_until_archived(member)
+    member.kill()
+    offer = f"reaches revision {revision}, and a rescue does not read it"
+    for command in ["doctor"], ["rescue", "--output", sandbox.path("new")]:
+        assert offer in " ".join(run(OURS.etcdutl, *command, backups).stdout.split())
+    assert "archive" not in run(OURS.etcdutl, "doctor", member.data, backups, "-w", "json").stdout.partition('"notes"')[2]
+    assert offer in run(OURS.etcdutl, "doctor", backups / "archive", status=1).stderr
+    assert restored_state(sandbox.member(*ALONE), backups).revision == revision
