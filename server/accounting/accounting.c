@@ -9,6 +9,8 @@
 
 #include "rpc.pb-c.h"
 
+#define BESIDE_THE_NODE "beside the node"
+
 /* ---- who ---- */
 
 static void rename_connection(struct accounting *accounting, struct connection *connection, struct bytes user,
@@ -193,7 +195,8 @@ static void log_slow(struct accounting *accounting, const struct node_outcome *o
     slow->ended = ended;
     slow->took = ended - arrived;
     slow->node_time = clamp(outcome->worked, 0, ended - began);
-    slow->steps[0] = (struct slow_step){"queue", submitted - arrived};
+    bool has_hashed = slow->method == API_METHOD_USER_ADD || slow->method == API_METHOD_USER_CHANGE_PASSWORD;
+    slow->steps[0] = (struct slow_step){has_hashed ? BESIDE_THE_NODE : "queue", submitted - arrived};
     slow->steps[1] = (struct slow_step){name_of_agreement(outcome), began - submitted};
     slow->steps[2] = (struct slow_step){outcome->proposal != 0 ? "apply" : "read", slow->node_time};
     slow->steps[3] = (struct slow_step){"disk or other requests", ended - began - slow->node_time};
@@ -214,10 +217,8 @@ static void audit_request(struct accounting *accounting, const struct node_outco
     const struct node_request *request = outcome->request;
     const Cetcdpb__ClientKillRequest *kill = request->message;
     enum api_method_id method = request->identity.origin.method;
-    if (error != NULL ? !is_refusal(rpc_code(request))
-                      : request->is_trial || request->part == NODE_LATER_PART)
-        return;
-    if (method == API_METHOD_CLIENT_KILL && kill->dry_run) return;
+    bool is_trial = request->is_trial || (method == API_METHOD_CLIENT_KILL && kill->dry_run);
+    if (error != NULL ? !is_refusal(rpc_code(request)) : is_trial || request->part == NODE_LATER_PART) return;
     bool needs_encoding =
         request->raw.size == 0 && audit_wants(accounting->audit, error ? AUDIT_REFUSAL : AUDIT_READ);
     audit_add(accounting->audit,
@@ -398,6 +399,19 @@ static void free_connection(struct accounting *accounting, struct connection *co
     free(connection);
 }
 
+/* A defragmentation or a change of members goes on when its call has timed out, and nothing tells how it ends. */
+static void audit_end(struct audit *audit, const struct accounting_end *end, const struct caller *caller)
+{
+    bool is_refused = is_refusal(end->code) ||
+                      bytes_equal(end->text, bytes_from_string(api_error_text(API_ERROR_UNHEALTHY)));
+    if (!is_refused && end->identity == NULL) return;
+    audit_add(audit, &(struct audit_record){.method = end->method,
+                                            .caller = caller,
+                                            .request = end->request,
+                                            .error = end->text,
+                                            .is_unconfirmed = !is_refused && end->code != GRPC_OK});
+}
+
 void accounting_take_note(struct accounting *accounting, struct node *node, const struct note *note)
 {
     struct connection *connection = note->connection;
@@ -429,13 +443,8 @@ void accounting_take_note(struct accounting *accounting, struct node *node, cons
                                             .bytes_in = note->bytes_in,
                                             .bytes_out = note->bytes_out,
                                             .error = end->code == GRPC_OK ? NULL : grpc_code_name(end->code),
-                                            .steps = {{"beside the node", note->ended - note->began}}});
-    if (accounting->audit != NULL &&
-        (is_refusal(end->code) || (end->code == GRPC_OK && end->identity != NULL)))
-        audit_add(accounting->audit, &(struct audit_record){.method = end->method,
-                                                            .caller = caller,
-                                                            .request = end->request,
-                                                            .error = end->text});
+                                            .steps = {{BESIDE_THE_NODE, note->ended - note->began}}});
+    if (accounting->audit != NULL) audit_end(accounting->audit, end, caller);
 }
 
 /* ---- cetcdpb.Clients ---- */

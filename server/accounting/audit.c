@@ -202,7 +202,7 @@ static const enum nature natures[API_METHOD_COUNT] = {
     [API_METHOD_CLIENT_KILL] = NATURE_CHANGE,
 };
 
-static bool has_action(struct bytes request)
+static bool has_first_field(struct bytes request)
 {
     struct wire_reader reader = wire_reader_of(request);
     struct wire_field field;
@@ -214,9 +214,10 @@ static enum audit_event event_of(const struct audit_record *record)
 {
     enum nature nature = natures[record->method];
     if (record->change_count > 0) return AUDIT_CHANGE;
-    if (record->error.size > 0) return record->caller != NULL ? AUDIT_REFUSAL : AUDIT_EVENTS;
+    if (record->error.size > 0 && !record->is_unconfirmed)
+        return record->caller != NULL ? AUDIT_REFUSAL : AUDIT_EVENTS;
     if (nature == NATURE_KEYS || nature == NATURE_READ) return AUDIT_READ;
-    if (nature == NATURE_QUESTION || (nature == NATURE_ACTION && !has_action(record->request)))
+    if (nature == NATURE_QUESTION || (nature == NATURE_ACTION && !has_first_field(record->request)))
         return AUDIT_EVENTS;
     return AUDIT_CHANGE;
 }
@@ -373,6 +374,8 @@ static void list_request(struct audit *audit, const struct audit_record *record,
         else if (record->method != API_METHOD_TXN && field.number != previous)
             list_field(audit, about, &field);
     }
+    if (descriptor == &authpb__permission__descriptor && !has_first_field(message))
+        buf_append_string(&audit->lists[LIST_FIELDS], ",\"permission\":\"READ\""); /* it is 0, and not sent */
     if (key.size + range_end.size == 0) return;
     if (record->change_count > 0) { /* the keys that have changed are listed already */
         if (range_end.size > 0) list_range(audit, key, range_end);
@@ -450,6 +453,7 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
     }
     if (record->lease != 0) buf_printf(line, ",\"lease\":\"%016" PRIx64 "\"", (uint64_t)record->lease);
     write_lists(audit);
+    if (record->is_unconfirmed) buf_append_string(line, ",\"unconfirmed\":true");
     write_text(line, "error", record->error);
     buf_append_string(line, "}\n");
     audit_file_add(audit->file, buf_bytes(line));

@@ -38,6 +38,7 @@ struct audit_record {
     const struct caller *caller; /* NULL: the member itself; if it revokes a lease, that has expired */
     struct bytes request;        /* the method's request, encoded and checked */
     struct bytes error;          /* empty: it has succeeded */
+    bool is_unconfirmed;         /* the call has failed, but may take effect all the same */
     int64_t revision;            /* 0: none */
     int64_t lease;               /* 0: none */
     const struct mvcc_change *changes;

@@ -153,6 +153,18 @@ static bool ends_within_line(const char *path, off_t size)
     return last != '\n';
 }
 
+/* Opening a named pipe would wait until it has a reader, so this is one for a moment. */
+static struct error *open_output(const char *path, const struct log_rotation_options *options,
+                                 struct log_rotation **output)
+{
+    struct stat status;
+    bool is_pipe = stat(path, &status) == 0 && S_ISFIFO(status.st_mode);
+    int reader = is_pipe ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    struct error *error = log_rotation_open(path, options, output);
+    if (reader >= 0) close(reader);
+    return error;
+}
+
 struct error *audit_file_open(const char *path, const char *rotation, const struct logger *logger,
                               struct audit_file **out)
 {
@@ -161,7 +173,7 @@ struct error *audit_file_open(const char *path, const char *rotation, const stru
     struct stat status;
     struct error *error = log_rotation_parse(rotation, &options);
     if (error != NULL) return error_wrap(error, "--audit-log-rotation-config-json");
-    error = log_rotation_open(path, &options, &output);
+    error = open_output(path, &options, &output);
     if (error != NULL) return error_wrap(error, "--audit-log-path");
     struct audit_file *file = mem_zalloc(1, sizeof(*file));
     file->logger = logger;

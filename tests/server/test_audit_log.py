@@ -91,7 +91,7 @@ def test_reads_and_refusals_are_recorded_if_asked_for_and_passwords_never(sandbo
     text, lines = path_of(member).read_text(), [brief(line) for line in lines_of(member)]
     assert "SECRET" not in text and "$2" not in text and alice.metadata[0][1] not in text
     denied, opened = "etcdserver: permission denied", [{"key": "/open/", "range_end": "/open0"}]
-    for line in (change("RoleGrantPermission", user="root", ranges=opened, request={"name": "reader"}),
+    for line in (change("RoleGrantPermission", user="root", ranges=opened, request={"name": "reader", "permission": "READ"}),
                  change("UserGrantRole", user="root", request={"name": "alice", "role": "reader"}),
                  change("UserChangePassword", user="root", request={"name": "root"}),
                  {"event": "read", "operation": "Authenticate", "request": {"name": "alice"}},
@@ -101,6 +101,29 @@ def test_reads_and_refusals_are_recorded_if_asked_for_and_passwords_never(sandbo
         assert lines.count(line) == 1, lines
     assert [(line["operation"], line.get("user"), line.get("request")) for line in lines if line["event"] == "refusal"][2:] == [
         ("Watch", "alice", None), ("Authenticate", None, {"name": "mallory"})]
+
+
+def test_a_kill_that_is_refused_is_recorded(sandbox):
+    member = start(sandbox, "--audit-log-events=refusals", "--bcrypt-cost=4")
+    users.enable(member).add_user("alice", "pw")
+    member.ctl("--user=alice:pw", "client", "kill", "127.0.0.1", status=1)
+    member.stop()
+    assert [(line["user"], line["request"]) for line in lines_of(member) if line["operation"] == "ClientKill"] == [
+        ("alice", {"target": "127.0.0.1"})]
+
+
+def test_a_change_of_members_is_recorded_although_its_client_gave_up(cluster):
+    asked, *others = cluster
+    asked.stop()
+    asked.start(*flags_of(asked))
+    asked.client.put(b"joined")
+    update = rpc.MemberUpdateRequest(ID=asked.id(), peerURLs=[asked.peer_url])
+    for other in others:
+        other.freeze()
+    with pytest.raises(grpc.RpcError):
+        asked.client.raw("/etcdserverpb.Cluster/MemberUpdate", update.SerializeToString(), timeout=1)
+    line = wait_for("it is recorded", lambda: [line for line in lines_of(asked) if line["operation"] == "MemberUpdate"])[0]
+    assert line["event"] == "change" and line["unconfirmed"] and line["request"]["peer_url"] == asked.peer_url
 
 
 def test_the_longest_prefix_decides_which_keys_are_recorded(sandbox):
@@ -187,6 +210,18 @@ def test_a_disk_that_hangs_stops_nothing_and_the_loss_is_marked(sandbox):
         while sum(line.get("lines", 1) for line in lines) < count:
             lines.append(json.loads(pipe.readline()))
         assert sum(line["lines"] for line in lines if line["event"] == "dropped") == dropped
+        member.client.put(b"after")
+        assert json.loads(pipe.readline())["keys"] == ["after"]
+
+
+def test_a_pipe_that_nobody_reads_yet_does_not_delay_the_start(sandbox):
+    member = sandbox.member()
+    path_of(member).parent.mkdir()
+    os.mkfifo(path_of(member))
+    member.start(*flags_of(member)).client.put(b"before")
+    wait_for("it is counted", lambda: member.metric("etcd_server_audit_dropped_lines_total") == 1)
+    with path_of(member).open() as pipe:
+        assert json.loads(pipe.readline())["lines"] == 1
         member.client.put(b"after")
         assert json.loads(pipe.readline())["keys"] == ["after"]
 

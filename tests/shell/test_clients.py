@@ -141,6 +141,13 @@ def test_the_slow_log_names_caller_keys_and_steps(cluster):
     assert re.search(rf"{leader.name} +Put /stuck/.* raft commit .*127\.0\.0\.1:\d+ \(grpc-python", text) and "SECRET" not in text
 
 
+def test_the_slow_log_does_not_call_the_hashing_of_a_password_a_queue(member):
+    member.ctl("user", "add", "alice:pw")
+    member.ctl("user", "passwd", "alice", "--interactive=false", input="other\n")
+    steps = {request["method"]: request["steps"][0]["name"] for request in listed(member, "slowlog", "--limit=0")["requests"]}
+    assert steps["UserAdd"] == steps["UserChangePassword"] == "beside the node"
+
+
 def test_what_a_client_calls_itself_stays_text(member):
     member.http("/v3/kv/range", {"key": "YQ=="}, {"Grpc-Metadata-User-Agent": b'evil\x9b2J"\xff\t' + b"x" * 5000})
     agent = find(member, agent="evil")["caller"]["agent"]
