@@ -119,7 +119,7 @@ void node_succeed_when_due(struct node *node)
     struct raft_status status = raft_status(node->raft);
     bool is_vacant = status.hard_state.term == succession->term && status.soft_state.lead == RAFT_NONE;
     succession->next = is_vacant && node->now < succession->end ? node->now + succession->period : 0;
-    if (succession->next != 0) (void)raft_campaign(node->raft);
+    if (succession->next != 0) raft_campaign_in_turn(node->raft);
 }
 
 /* ---- versions ---- */

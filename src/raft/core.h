@@ -37,6 +37,7 @@ struct raft_history {
 /* In the present term. */
 struct raft_shortcuts {
     bool are_offered;    /* follower: by its leader */
+    bool gives_way;      /* it has granted a pre-vote since its last turn to campaign */
     uint64_t leader_has; /* the highest index that the leader has announced */
     uint64_t awaited;    /* leader: the last entry from a bound proposal */
 };
@@ -163,6 +164,8 @@ void raft_shortcuts_announce(struct raft *raft, uint64_t stored);
 bool raft_shortcuts_bind(const struct raft *raft, const struct raft_message *message);
 /* Follower: returns true if the heartbeat is an announcement, which needs nothing else. */
 bool raft_shortcuts_hear(struct raft *raft, const struct raft_message *heartbeat);
+/* This member has granted a pre-vote. */
+void raft_shortcuts_give_way(struct raft *raft, uint64_t candidate);
 /* More of the log is on this member's disk. */
 void raft_shortcuts_commit(struct raft *raft);
 

@@ -126,6 +126,7 @@ void raft_handle_vote_request(struct raft *raft, const struct raft_message *mess
         raft->election_elapsed = 0;
         raft->vote = message->from;
     }
+    if (grant && message->type == RAFT_PRE_VOTE) raft_shortcuts_give_way(raft, message->from);
 }
 
 static enum raft_vote vote_of(const void *context, uint64_t id)

@@ -410,6 +410,8 @@ struct error *raft_bootstrap(struct raft *raft, const struct raft_peer *peers, s
 void raft_tick(struct raft *raft);
 /* Starts an election now. */
 enum raft_result raft_campaign(struct raft *raft);
+/* For members that campaign one after the other. One that has just granted a pre-vote skips its turn. */
+void raft_campaign_in_turn(struct raft *raft);
 /* Proposes `count` (> 0) normal entries with this data, in order and in one batch. Takes its own
  * references. */
 enum raft_result raft_propose(struct raft *raft, struct blob *const *data, size_t count);

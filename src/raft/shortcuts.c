@@ -100,3 +100,24 @@ bool raft_binds_proposals(const struct raft *raft)
 {
     return raft->role == RAFT_LEADER || raft->shortcuts.are_offered;
 }
+
+/* ---- elections ----
+ *
+ * Two members that grant each other a pre-vote both become candidates, and split the vote. That is likely when all
+ * learn at once that their leader is gone. So one of them gives way. */
+
+void raft_shortcuts_give_way(struct raft *raft, uint64_t candidate)
+{
+    if (!raft->config.shortcuts) return;
+    if (raft->role == RAFT_PRE_CANDIDATE && candidate < raft->id)
+        raft_become_follower(raft, raft->term, RAFT_NONE);
+    raft->shortcuts.gives_way = raft->role == RAFT_FOLLOWER;
+}
+
+void raft_campaign_in_turn(struct raft *raft)
+{
+    if (raft->shortcuts.gives_way)
+        raft->shortcuts.gives_way = false;
+    else
+        (void)raft_campaign(raft);
+}
