@@ -224,6 +224,7 @@ static void propose(struct node *node, struct node_request *request, const struc
     cluster_change_write(change, &context, &conf_change);
     conf_change.id = node_next_id(node);
     request->node.member = change->member.id;
+    request->node.term = raft_status(node->raft).hard_state.term;
     enum raft_result result = raft_propose_conf_change(node->raft, &conf_change);
     node->more = true; /* this run has already taken raft's output */
     buf_deinit(&context);

@@ -383,10 +383,10 @@ static bool is_of_earlier_term(const struct node *node, const struct node_reques
     return request->node.term != 0 && request->node.term < node->applied_term;
 }
 
-void node_repeat_proposals(struct node *node)
+static void repeat_or_doubt(struct node *node, struct node_request_queue *queue)
 {
     struct node_request *request;
-    TAILQ_FOREACH (request, &node->proposed, node.link) {
+    TAILQ_FOREACH (request, queue, node.link) {
         if (!is_of_earlier_term(node, request)) continue;
         if (request->node.entry == NULL) {
             node->doubts_end = node->now + node->config.tick * node->config.election_ticks;
@@ -397,6 +397,12 @@ void node_repeat_proposals(struct node *node)
         request->node.term = 0;
         node->more = true; /* this run has already passed its proposals to raft */
     }
+}
+
+void node_repeat_proposals(struct node *node)
+{
+    repeat_or_doubt(node, &node->proposed);
+    repeat_or_doubt(node, &node->member_changes);
     if (node->proposal_count > 1)
         qsort(node->proposals, node->proposal_count, sizeof(*node->proposals), by_id);
     node->publishing = false; /* that entry may be lost, too, and may be repeated */
@@ -449,11 +455,9 @@ bool node_withdraw(struct node *node, struct node_request *request)
     return withdraw(node, id);
 }
 
-static void fail_doubtful(struct node *node)
+static void fail_doubtful(struct node *node, struct node_request_queue *queue)
 {
-    node->doubts_end = 0;
-    for (struct node_request *request = TAILQ_FIRST(&node->proposed), *next; request != NULL;
-         request = next) {
+    for (struct node_request *request = TAILQ_FIRST(queue), *next; request != NULL; request = next) {
         next = TAILQ_NEXT(request, node.link);
         if (!is_of_earlier_term(node, request)) continue;
         (void)node_withdraw(node, request);
@@ -465,7 +469,11 @@ static void fail_doubtful(struct node *node)
 void node_expire_proposals(struct node *node)
 {
     struct node_request *request;
-    if (node->doubts_end != 0 && node->now >= node->doubts_end) fail_doubtful(node);
+    if (node->doubts_end != 0 && node->now >= node->doubts_end) {
+        node->doubts_end = 0;
+        fail_doubtful(node, &node->proposed);
+        fail_doubtful(node, &node->member_changes);
+    }
     while ((request = TAILQ_FIRST(&node->proposed)) != NULL) {
         if (node->now - request->submitted_at < node->request_timeout) return;
         bool never_proposed = node_withdraw(node, request);

@@ -57,6 +57,17 @@ static int64_t now(const struct distant *distant)
     return sim_cluster_now(distant->story->cluster);
 }
 
+static uint64_t id_of(const struct distant *distant, size_t member)
+{
+    return sim_member_id(sim_cluster_member(distant->story->cluster, member));
+}
+
+static void tell_gone(const struct distant *distant, size_t member, uint64_t gone)
+{
+    node_peer_gone(story_node(distant->story, member), gone);
+    sim_member_wake(sim_cluster_member(distant->story->cluster, member));
+}
+
 static int64_t time_of_get(const struct distant *distant, size_t member)
 {
     int64_t began = now(distant);
@@ -199,12 +210,54 @@ static void a_leader_that_one_follower_cannot_reach_keeps_its_place(void **state
     struct story *story = distant.story;
     uint64_t term = story_status(story, distant.leader).term;
     sim_network_cut(sim_cluster_network(story->cluster), distant.leader, distant.follower, true);
-    node_peer_gone(story_node(story, distant.follower),
-                   sim_member_id(sim_cluster_member(story->cluster, distant.leader)));
+    tell_gone(&distant, distant.follower, id_of(&distant, distant.leader));
     story_run(story, 5 * SECOND);
     sim_network_heal(sim_cluster_network(story->cluster));
     assert_int_equal(story_leader(story), distant.leader);
     assert_int_equal(story_status(story, distant.follower).term, term);
+    story_free(story);
+}
+
+/* The one whose turn comes second learns of it earlier, by about the time between their turns. */
+static void followers_that_notice_at_different_times_do_not_split_the_vote(void **state)
+{
+    (void)state;
+    for (int64_t skew = 30 * MILLISECOND; skew <= 70 * MILLISECOND; skew += 5 * MILLISECOND) {
+        struct distant distant = distant_new(1, 3);
+        struct story *story = distant.story;
+        uint64_t term = story_status(story, distant.leader).term, gone = id_of(&distant, distant.leader);
+        bool is_first = id_of(&distant, distant.follower) < id_of(&distant, distant.third);
+        size_t first = is_first ? distant.follower : distant.third;
+        size_t second = is_first ? distant.third : distant.follower;
+        sim_cluster_pause(story->cluster, distant.leader, true);
+        story_run(story, ROUND_TRIP);
+        tell_gone(&distant, second, gone);
+        story_run(story, skew);
+        tell_gone(&distant, first, gone);
+        assert_in_range(time_of_put(&distant, second), 0, 300 * MILLISECOND);
+        assert_int_equal(story_status(story, second).term, term + 1);
+        story_free(story);
+    }
+}
+
+static void a_change_of_members_that_was_lost_with_its_leader_is_answered(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    struct story *story = distant.story;
+    char url[] = "http://new:2380", *urls[] = {url};
+    Etcdserverpb__MemberAddRequest add = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
+    add.peerurls = urls, add.n_peerurls = 1, add.islearner = true;
+    story_run(story, 10 * SECOND); /* until the connections count */
+    loses_entries = true;
+    story_submit(story, distant.follower, NODE_MEMBER_ADD, &add.base);
+    story_run(story, 3 * ROUND_TRIP);
+    sim_cluster_kill(story->cluster, distant.leader);
+    sim_network_lose(sim_cluster_network(story->cluster), distant.leader);
+    loses_entries = false;
+    story_run(story, 2 * SECOND);
+    assert_true(story->answered);
+    assert_int_equal(story->request.error, API_ERROR_TIMEOUT_LEADER_FAIL);
     story_free(story);
 }
 
@@ -218,6 +271,8 @@ int main(void)
         cmocka_unit_test(a_read_is_asked_again_of_the_new_leader),
         cmocka_unit_test(a_read_does_not_wait_for_announced_entries_that_were_lost),
         cmocka_unit_test(a_leader_that_one_follower_cannot_reach_keeps_its_place),
+        cmocka_unit_test(followers_that_notice_at_different_times_do_not_split_the_vote),
+        cmocka_unit_test(a_change_of_members_that_was_lost_with_its_leader_is_answered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
