@@ -413,8 +413,10 @@ static void stop_peer(struct peer *peer)
 
 static void on_leaving(struct loop *loop, struct loop_timer *timer)
 {
+    struct peer *peer = CONTAINER(timer, struct peer, leaving);
     (void)loop;
-    stop_peer(CONTAINER(timer, struct peer, leaving));
+    peer_report_gone(peer); /* if it still leads, it has failed to hand over */
+    stop_peer(peer);
 }
 
 static void peer_leaves(struct peer *peer)

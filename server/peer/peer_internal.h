@@ -162,6 +162,7 @@ struct peer {
     bool takes_renewals;                                        /* it serves PEER_RENEWALS_PATH */
     bool is_remote; /* a remote (see peer.h), until it appears in the member list */
     bool has_streams;
+    bool rejects;         /* a stream from it has ended, and it has rejected the next one */
     int64_t active_since; /* 0: inactive */
     int64_t reported_at;  /* time of the last report to the node that it is unreachable */
     size_t receiving;     /* messages that the node has not processed yet */

@@ -19,6 +19,17 @@ static const char *const stream_paths[PEER_STREAMS] = {
     [PEER_STREAM_APPEND] = "/raft/stream/msgapp/",
 };
 
+/* A member that rejects connections may still run, and only its port or a relay in front of it has failed. Then the
+ * streams that it has opened stay, and its messages come in POSTs. */
+static void report_if_gone(struct peer *peer)
+{
+    if (!peer->rejects) return;
+    for (size_t i = 0; i < PEER_STREAMS; i++)
+        if (peer->readers[i].attached || peer->writers[i].exchange != NULL) return;
+    peer->rejects = false;
+    peer_report_gone(peer);
+}
+
 /* ---- writers ---- */
 
 static void writer_detach(struct peer_writer *writer)
@@ -72,6 +83,7 @@ static void writer_lost(struct peer_writer *writer, const char *why)
              LOG_STRING("remote-peer-id", peer->id_text), LOG_STRING("error", why));
     peer_became_inactive(peer, why);
     peer_report_unreachable(peer);
+    report_if_gone(peer);
 }
 
 void peer_writer_closed(struct http_exchange *exchange)
@@ -186,6 +198,7 @@ static void reader_attached(struct peer_reader *reader)
 {
     struct peer *peer = reader->peer;
     reader->attached = true;
+    peer->rejects = false;
     if (reader->stream == PEER_STREAM_MESSAGE) peer->link_state.dial_error[0] = 0;
     peer->link_state.heard_at = reader->heard_at;
     peer_conditions_hurry(peer->peers);
@@ -269,7 +282,7 @@ static bool is_flapping(const struct peer_reader *reader)
     return loop_now(reader->peer->peers->config.loop) - reader->attached_at < PEER_RETRY;
 }
 
-/* A broken stream is opened again at once. If that is rejected, the member's process has ended. */
+/* A broken stream is opened again at once. If that is rejected, the member's process may have ended. */
 static void on_done(struct http1_client_request *request, const struct error *error)
 {
     struct peer_reader *reader = http1_client_request_context(request);
@@ -288,9 +301,10 @@ static void on_done(struct http1_client_request *request, const struct error *er
     if (!orderly) peer_url_failed(peer, reader->url);
     if (reader->attached) peer_codec_deinit(&reader->codec);
     bool has_broken = !orderly && reader->why == NULL, is_lost = has_broken && reader->attached;
-    if (has_broken && reader->was_attached && !is_lost && is_rejection(error)) peer_report_gone(peer);
+    if (has_broken && reader->was_attached && !is_lost && is_rejection(error)) peer->rejects = true;
     reader->was_attached = reader->attached;
     reader->attached = reader->is_replaced = false;
+    report_if_gone(peer);
     free(reader->why);
     reader->why = NULL;
     http1_client_free(reader->client);

@@ -17,15 +17,21 @@ def work(client, key, done, stop):
             return
 
 
+def make_patient(cluster):
+    """Returns the leader. From now on, an election timeout at the others would take longer than a client waits."""
+    leader = cluster.leader()
+    for member in cluster.followers():
+        member.stop()
+        member.start("--heartbeat-interval=500", "--election-timeout=50000")
+    assert cluster.leader() is leader
+    return leader
+
+
 @pytest.mark.parametrize("end", ["kill", "stop"])
 @pytest.mark.parametrize("size", [3, 5])
 def test_no_request_fails_and_nobody_waits_for_the_election_timeout(sandbox, size, end):
     cluster = sandbox.cluster(size).start()
-    leader = cluster.leader()
-    for member in cluster.followers():  # from now on, a timeout would take longer than a client waits
-        member.stop()
-        member.start("--heartbeat-interval=500", "--election-timeout=50000")
-    assert cluster.leader() is leader
+    leader = make_patient(cluster)
     clients = {b"%s/%d" % (member.name.encode(), i): member.connect(timeout=30) for member in cluster.followers() for i in range(2)}
     done, stop = dict.fromkeys(clients, 0), threading.Event()
     with ThreadPoolExecutor(len(clients)) as pool:
@@ -44,4 +50,41 @@ def test_no_request_fails_and_nobody_waits_for_the_election_timeout(sandbox, siz
         for worker in workers:
             worker.result()
     for member in cluster.running():  # a leader that stops would wait for one that has stopped
+        member.kill()
+
+
+def test_a_leader_keeps_its_place_when_only_the_relay_in_front_of_it_fails(sandbox):
+    cluster = sandbox.cluster(3, "--election-timeout=5000")
+    leader, *followers = cluster
+    relay = sandbox.relay(leader.peer_port, deaf=False)
+    leader.flags.append(f"--initial-advertise-peer-urls={relay.url}")
+    for member in cluster:
+        member.initial_cluster = member.initial_cluster.replace(leader.peer_url, relay.url)
+    cluster.start().move_leader(leader)
+    for member in followers:
+        member.wait_for_log('"stream-reader-type"', times=4)
+        member.wait_for_log('"stream-writer-type"', times=4)
+    term = leader.status().raftTerm
+    relay.lead_to(sandbox.port())
+    for member in followers:
+        member.wait_for_log("lost TCP streaming connection", times=2)
+    relay.lead_to(leader.peer_port)
+    for member in followers:
+        member.wait_for_log('"stream-reader-type"', times=8)
+        member.client.put(b"key")
+        assert not member.records("forgetting leader")
+    assert leader.status().raftTerm == term
+    for member in cluster:
+        member.kill()
+
+
+def test_a_removed_leader_that_fails_to_hand_over_is_replaced(sandbox):
+    """Of five, it chooses the one that has been connected for longest, which does not answer any more."""
+    cluster = sandbox.cluster(5, "--strict-reconfig-check=false", "--election-timeout=5000").start()
+    leader = make_patient(cluster)
+    chosen, asked, *_ = cluster.followers()
+    chosen.freeze()
+    cluster.remove(leader, on=asked)
+    asked.connect(timeout=30).put(b"key")
+    for member in cluster:
         member.kill()
