@@ -179,6 +179,7 @@ static void set_signals(void)
     void *frame[1];
     (void)backtrace(frame, 1); /* the first call loads a library, which is not safe in a handler */
     signal(SIGPIPE, SIG_IGN);
+    signal(SIGXFSZ, SIG_IGN); /* the write fails instead, so the log can say why the member stops */
     signal(SIGUSR1, SIG_IGN);
     signal(SIGUSR2, SIG_IGN);
     signal(SIGQUIT, on_quit);
