@@ -52,8 +52,9 @@ static void look_at_disks(uv_work_t *work)
             log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
             server->vitals.warned_at = now;
         }
+        bool is_fullest = error == NULL && space < least;
         error_free(error);
-        if (space >= least) continue;
+        if (!is_fullest) continue;
         least = space;
         fullest = paths[i];
     }

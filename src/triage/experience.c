@@ -49,6 +49,12 @@ static const struct experience_read *read_at(const struct experience *experience
     return &experience->ring[(experience->ring_count - 1 - age) % EXPERIENCE_READS_MAX];
 }
 
+bool experience_has_read_since(const struct experience *experience, int64_t since)
+{
+    const struct experience_read *last = experience->ring_count > 0 ? read_at(experience, 0) : NULL;
+    return last != NULL && !last->has_failed && last->at - last->took >= since;
+}
+
 /* A member gets one read at a time, so a slow one stands for all that clients have begun meanwhile. That is
  * why the time spent in bad reads counts, and not only their number. */
 static void derive_reads(struct experience *experience, int64_t now, int64_t interval)

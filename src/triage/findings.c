@@ -26,6 +26,8 @@ static const struct {
     bool can_explain;
 } rules[] = {
     {"two-clusters", rule_two_clusters, RESOURCE(SETTINGS), false},
+    {"two-leaders", rule_two_leaders, RESOURCE(DATA), true},
+    {"member-removed", rule_member_removed, RESOURCE(SETTINGS), true},
     {"local-member", rule_local_member, RESOURCE(PROCESS), true},
     {"login-needed", rule_login_needed, RESOURCE(UNSPECIFIED), false},
     {"login-slow", rule_login_slow, RESOURCE(UNSPECIFIED), false},
@@ -170,7 +172,7 @@ Cetcdpb__Resource triage_resource_of(const char *error)
         {"no such host", RESOURCE(NAMES)},       {"no space", RESOURCE(DISK)},
         {"input/output error", RESOURCE(DISK)},  {"read-only file", RESOURCE(DISK)},
         {"quota exceeded", RESOURCE(DISK)},      {"too many open files", RESOURCE(DESCRIPTORS)},
-        {"allocate memory", RESOURCE(MEMORY)},
+        {"allocate memory", RESOURCE(MEMORY)},   {"file too large", RESOURCE(DISK)},
     };
     /* The address that follows may contain any of the words. */
     if (strncmp(error, "dial ", 5) == 0 && strstr(error, "lookup ") == NULL &&

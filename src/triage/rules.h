@@ -102,8 +102,8 @@ rule_fn rule_corrupt, rule_hashes_differ, rule_no_space, rule_alarm_left, rule_q
 rule_fn rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_leader_flaps, rule_clock_off,
     rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers, rule_lease_storm;
 /* rules_shape.c: members, versions and certificates. */
-rule_fn rule_learner_ready, rule_even_voters, rule_versions_mixed, rule_version_held_back,
-    rule_certificate_expires, rule_metrics_unread, rule_members_dropped;
+rule_fn rule_two_leaders, rule_member_removed, rule_learner_ready, rule_even_voters, rule_versions_mixed,
+    rule_version_held_back, rule_certificate_expires, rule_metrics_unread, rule_members_dropped;
 /* symptoms.c: gives each symptom to the finding that explains it, and makes a finding of each that is left. */
 rule_fn rule_calls_refused, rule_unexplained;
 

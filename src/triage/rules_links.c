@@ -34,7 +34,8 @@ static const struct {
          "compare the peer URL in the member list with --listen-peer-urls, and correct it with member "
          "update; if they agree, look for a firewall: curl PEER-URL/version"},
     [LOSSY] = {"a congested or faulty link, or a firewall that drops some packets or resets connections",
-               "run ping -c 100 and mtr between the hosts, and look for errors in ip -s link"},
+               "run ping -c 100 and mtr between the hosts, and look for errors in ip -s link. If only "
+               "ping -s 1472 fails, their MTUs differ"},
     [SLOW] = {"a congested link, or members that are far apart",
               "run ping between the hosts, and look for other traffic there. If the distance is intended, "
               "--heartbeat-interval should be about one round trip"},

@@ -50,6 +50,25 @@ static void advise_by_resource(struct model_finding *finding, const struct model
     triage_command_to(finding, member, "endpoint health");
 }
 
+/* Errors of the system that tell their remedy. The first that matches counts. */
+static const struct known_end {
+    const char *part, *text, *advice;
+} known_ends[] = {
+    {"no free inodes", "its disk has no inodes left",
+     "look at df -i on its host; remove files there that are not etcd's, however small, then start it"},
+    {"no space", "its disk is full", NULL},
+    {"file too large", "a file of it may not grow",
+     "raise its limit on the size of files (LimitFSIZE=, ulimit -f), then start it"},
+};
+
+/* NULL: it is none of them. */
+static const struct known_end *known_end_of(const char *error)
+{
+    for (size_t i = 0; i < sizeof(known_ends) / sizeof(known_ends[0]); i++)
+        if (strcasestr(error, known_ends[i].part) != NULL) return &known_ends[i];
+    return NULL;
+}
+
 void rule_member_failed(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -57,19 +76,21 @@ void rule_member_failed(struct triage *triage)
         const struct model_member *member = model->members[i];
         const Cetcdpb__Report *report = member->last_report;
         if (member->is_up || member->is_foreign || report == NULL || report->last_words[0] == 0) continue;
-        bool has_run = report->started != 0, is_full = strcasestr(report->last_words, "no space") != NULL;
+        bool has_run = report->started != 0;
+        const struct known_end *known = known_end_of(report->last_words);
         struct model_finding *finding =
             triage_add(triage, model->verdict.spare == 0 ? MODEL_ALERT : MODEL_WARNING, member->serial,
                        "%s is down: %s", LABEL(member),
-                       is_full   ? "its disk is full"
-                       : has_run ? "it has stopped on an error"
-                                 : "it does not start");
+                       known != NULL ? known->text
+                       : has_run     ? "it has stopped on an error"
+                                     : "it does not start");
         finding->resource = triage_resource_of(report->last_words);
         if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(DATA);
         triage_show(finding, "%s ago it told the others: %s", units_age(model->now - member->reported).text,
                     report->last_words);
         SAY(finding, cause, "%s", report->last_words);
         advise_by_resource(finding, member);
+        if (known != NULL && known->advice != NULL) SAY(finding, advice, "%s", known->advice);
         SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
         triage_explain(triage, i);
     }

@@ -1,4 +1,5 @@
 /* Rules about members, versions and certificates. */
+#include "triage/links.h"
 #include "triage/rules.h"
 #include "triage/units.h"
 
@@ -11,6 +12,74 @@
 #define DAY                 86400.0 /* seconds */
 #define CERTIFICATE_SOON    21      /* days */
 #define CERTIFICATE_AT_ONCE 3       /* days */
+
+/* A read that began after the leader was known, and succeeded without it, proves a second quorum. A leader that is
+ * merely deposed answers none. */
+static bool has_own_quorum(const struct model *model, const struct model_member *member,
+                           const struct model_member *leader)
+{
+    int64_t known_at = model->now - (model->wall - model->leader_since);
+    return member->is_up && member->leader != 0 && member->leader != leader->id &&
+           experience_has_read_since(&member->experience, known_at) &&
+           !link_carries(link_of(model, member, leader).state) &&
+           !link_carries(link_of(model, leader, member).state);
+}
+
+void rule_two_leaders(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    const struct model_member *leader = model_member_by_id(model, model->leader);
+    struct triage_names sides[2] = {{.count = 0}, {.count = 0}};
+    for (size_t i = 0; leader != NULL && i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->is_up && member->leader == leader->id) triage_name(&sides[0], member);
+        if (has_own_quorum(model, member, leader)) triage_name(&sides[1], member);
+    }
+    if (sides[1].count == 0) return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_ALERT, 0,
+                   "the cluster is split: two leaders take writes, and their data differs");
+    triage_show(finding, "one side: %s", sides[0].text);
+    triage_show(finding, "the other side: %s", sides[1].text);
+    SAY(finding, cause,
+        "a member was started with --force-new-cluster, or restored, while the others still ran");
+    SAY(finding, advice,
+        "save a snapshot of each side, and send all clients to the side whose data you keep. Stop the other "
+        "side before you let the two reach each other (operator.md)");
+    triage_command(triage, finding, "endpoint status -w table");
+    SAY(finding, check, "endpoint status shows one leader");
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up) continue;
+        triage_explain(triage, i);
+        if (sides[0].count != sides[1].count &&
+            (sides[0].count == 1 ? member == leader
+                                 : sides[1].count == 1 && has_own_quorum(model, member, leader)))
+            finding->member = member->serial;
+    }
+}
+
+/* A member ends once it hears of its removal. One that the others cannot tell runs on, without a leader. */
+void rule_member_removed(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    if (!model->member_list.good || model->leader == 0) return;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up || member->listed || member->leader != 0 || triage_is_explained(triage, i))
+            continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, member->serial,
+                       "the member at %.80s was removed from the cluster, but still runs", member->endpoint);
+        triage_show(finding, "its id %" PRIx64 " is not in the member list, and it knows no leader",
+                    member->id);
+        SAY(finding, cause, "it was removed while the others could not reach it");
+        SAY(finding, advice, "take it out of the clients' endpoints, and stop it: its data is out of date");
+        triage_command(triage, finding, "member list -w table");
+        SAY(finding, check, "every endpoint is a member's client URL");
+        triage_explain(triage, i);
+    }
+}
 
 void rule_learner_ready(struct triage *triage)
 {

@@ -211,7 +211,8 @@ static void list_candidates(const struct model *model, struct model_finding *fin
 {
     const struct model_label name = model_member_label(suspect);
     const char *role = suspect->id == model->leader ? "the leader " : "";
-    if (local_time(suspect) > EXPERIENCE_SLOW) {
+    /* A status that is a little slow does not account for reads that take far longer. */
+    if (local_time(suspect) > fmax(EXPERIENCE_SLOW, suspect->experience.read_typical / 4)) {
         SAY(finding, cause,
             "even the status of %s%s is slow, which needs no other member: %sa request that keeps it busy, "
             "or the "

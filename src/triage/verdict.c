@@ -4,10 +4,12 @@
 #include "triage/model_internal.h"
 
 #include <math.h>
+#include <string.h>
 
 enum {
     YOUNG_SECONDS = 5,
     DISK_HANGS_SECONDS = 3,
+    FILES_MISSED_SECONDS = 35,
     SYNC_TOO_SLOW_SECONDS = 1, /* for a vote to arrive within the usual election timeout */
 };
 
@@ -124,6 +126,18 @@ static bool is_dead(const struct model *model, const struct model_member *member
     return is_lost;
 }
 
+/* Such a member stops by itself within half a minute. */
+static bool has_lost_files(const struct model_member *member)
+{
+    for (size_t i = 0; member->report != NULL && i < member->report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = member->report->conditions[i];
+        if (strcmp(condition->message, "cannot find the member's files") == 0 && condition->n_recent > 0 &&
+            condition->recent[0]->age / 1e3 < FILES_MISSED_SECONDS)
+            return true;
+    }
+    return false;
+}
+
 /* Whether the voter would do its part if others failed. Of one that we cannot ask, the leader's connection
  * says nothing if it hangs: that of a stopped process stays open for a while. */
 static bool is_dependable(const struct model_member *member)
@@ -131,6 +145,7 @@ static bool is_dependable(const struct model_member *member)
     const struct experience *experience = &member->experience;
     if (member->disk_hangs || member->fsync > SYNC_TOO_SLOW_SECONDS || member->is_isolated) return false;
     if (member->report != NULL && (member->report->is_stopping || !member->report->is_serving)) return false;
+    if (has_lost_files(member)) return false;
     if (!member->is_up) return member->is_connected && member->trouble != MODEL_HANGS;
     return !experience->cannot_read && !experience->writes_are_stuck &&
            !(experience->reads_are_bad && experience->reads_failed > 0);

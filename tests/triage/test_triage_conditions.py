@@ -1,8 +1,9 @@
 """What members tell of themselves, and who may hear it."""
 import re
+import resource
 
 import pytest
-from diagnosis import first_is, look
+from diagnosis import Overload, faults, first_is, look
 from harness import users
 from harness.client import put_op, refusal
 from harness.load import Worker
@@ -72,3 +73,39 @@ def test_writes_in_transactions_are_counted(sandbox):
     writer = Transactions(cluster, pause=0.02)
     wait_for("a rate", lambda: look(cluster)["puts_per_second"] > 0)
     writer.finish()
+
+
+def test_files_that_are_gone_are_no_full_disk(sandbox):
+    cluster = sandbox.cluster().start()
+    victim = cluster.followers()[0]
+    victim.data.rename(sandbox.path("moved"))
+    victim.wait_for_log("cannot find the member's files")
+    report = look(cluster)
+    first = faults(report, Overload.FINDINGS)[0]
+    assert (first["member"], first["resource"], report["may_fail"]) == (victim.name, "data", 0), report["findings"]
+    victim.kill()
+
+
+def test_a_limit_on_the_size_of_files_is_named(sandbox):
+    member = sandbox.member().start()
+    resource.prlimit(member.pid, resource.RLIMIT_FSIZE, (200_000, 200_000))
+    refusal(member.client.put, b"key", bytes(300_000))
+    assert member.ended() == 1
+    assert "File too large" in member.log()
+
+
+def test_a_lack_of_inodes_is_not_called_a_full_disk(sandbox):
+    cluster = sandbox.cluster(3, "--snapshot-count=10")
+    victim = cluster[2]
+    sandbox.mount(victim.data, "-t", "tmpfs", "-o", "size=900m,nr_inodes=40,mode=0700", "tmpfs")
+    cluster.start().move_leader(cluster[0])
+    with pytest.raises(OSError, match="No space"):
+        for number in range(40):
+            (victim.data / f"other{number}").touch()
+    cluster[0].client.fill((b"key", b"") for _ in range(30))
+    assert victim.ended() == 1
+
+    def is_told():  # it waits only a moment for the others
+        return any(finding["id"] == "member-failed" for finding in look(cluster)["findings"]) or not victim.start_refused()
+    wait_for("the others know", is_told)
+    assert "df -i" in first_is("member-failed", cluster, says="no inodes left")["advice"]

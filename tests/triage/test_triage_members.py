@@ -61,6 +61,28 @@ def test_two_clusters(cluster, sandbox, release):
     goes("two-clusters", cluster)
 
 
+def test_removed_behind_a_cut(sandbox, release):
+    cluster = sandbox.cluster([release] * 3, "--strict-reconfig-check=false", network=sandbox.network()).start()
+    victim, other = cluster.followers()
+    victim_id = victim.id()
+    cluster.cut(victim)
+    cluster.change(lambda client: client.member_remove(ID=victim_id), other)
+    wait_for("it has noticed the cut", lambda: victim.status().leader == 0)
+    first_is("member-removed", [victim, *cluster.others(victim)], health="DEGRADED", says=victim.address)
+
+
+def test_forced_start_behind_a_cut(sandbox, release):
+    """Each side has its own member list, and either may be asked first."""
+    cluster = sandbox.cluster([release] * 3, network=sandbox.network()).start()
+    victim = cluster.followers()[0]
+    victim.stop()
+    cluster.cut(victim)
+    victim.start("--force-new-cluster")
+    for members in [victim, *cluster.others(victim)], [*cluster.others(victim), victim]:
+        comes(members, says="split")
+        assert first_is("two-leaders", members, health="DEGRADED")["member"] == victim.name
+
+
 def test_added_and_never_started(cluster, sandbox):
     """The suggested removal must pass --strict-reconfig-check, which is on by default."""
     cluster.add(f"http://127.0.0.1:{sandbox.port()}")

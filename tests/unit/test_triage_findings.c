@@ -29,6 +29,7 @@ static struct told {
     int64_t size;             /* size of the database in MiB; the quota is 100 */
     bool hides_metrics;
     int64_t read;   /* how long a linearizable read takes; 0: none is made */
+    int64_t status; /* how long the status takes */
     double odd;     /* a metric that no rule knows */
     bool is_closed; /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
@@ -55,6 +56,7 @@ static struct model *new_cluster(void)
                                 .active = {1, 1, 1},
                                 .fsync = 0.001,
                                 .size = 50,
+                                .status = 400000,
                                 .clock_ahead = 0.2,
                                 .certificate_days = 100,
                                 .started = -1000,
@@ -87,7 +89,7 @@ static void tell_status(struct model *model, size_t i)
     status.dbsizequota = 100 << 20;
     status.errors = errors;
     status.n_errors = told[i].error != NULL;
-    model_apply_status(model, i + 1, &status, 400000, now);
+    model_apply_status(model, i + 1, &status, told[i].status, now);
 }
 
 static void tell_metrics(struct model *model, size_t i)
@@ -451,6 +453,34 @@ static void a_symptom_without_a_cause_is_a_finding(void **state)
     finds(model, "unexplained", "reads at m3 take 900ms; cause not identified");
 }
 
+static void a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[2].status = told[2].read = 300 * MILLISECOND;
+    for (int i = 0; i < 15; i++) refresh(model);
+    assert_non_null(strstr(model->findings[0].cause, "even the status of m3 is slow"));
+    told[2].read = 1900 * MILLISECOND;
+    for (int i = 0; i < 15; i++) refresh(model);
+    assert_non_null(strstr(model->findings[0].cause, "waits for the others"));
+    model_free(model);
+}
+
+static void a_deposed_leader_is_no_second_one(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].read = MILLISECOND;
+    refresh(model);
+    told[0].read = 0;
+    told[0].active[1] = told[0].active[2] = told[1].active[0] = told[2].active[0] = 0;
+    told[1].leader = told[2].leader = 3;
+    for (int i = 0; i < 3; i++) refresh(model);
+    assert_string_equal(model->findings[0].id, "partition");
+    told[0].read = MILLISECOND;
+    finds(model, "two-leaders", "split");
+}
+
 static void a_fault_explains_only_the_symptoms_that_it_can_cause(void **state)
 {
     (void)state;
@@ -557,6 +587,8 @@ int main(void)
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),
         cmocka_unit_test(a_rolling_restart_is_reported_step_by_step),
         cmocka_unit_test(a_symptom_without_a_cause_is_a_finding),
+        cmocka_unit_test(a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads),
+        cmocka_unit_test(a_deposed_leader_is_no_second_one),
         cmocka_unit_test(a_fault_explains_only_the_symptoms_that_it_can_cause),
         cmocka_unit_test(no_member_may_fail_if_the_followers_do_not_reach_each_other),
         cmocka_unit_test(a_fault_that_comes_and_goes_stays_for_a_while),
