@@ -15,7 +15,7 @@ static const struct kind {
     const char *title, *short_title, *if_empty;
     size_t ring; /* the offset in a member; 0: the chart is of the whole cluster */
 } kinds[CHARTS] = {
-    [CHART_READS] = {"read latency", "read", "no member answers",
+    [CHART_READS] = {"read latency", "read", "no read was measured",
                      offsetof(struct model_member, read_history)},
     [CHART_REQUESTS] = {"requests/s", "requests/s", "no metrics yet", 0},
     [CHART_WRITES] = {"write latency p99", "write", "no client has written",
