@@ -250,6 +250,50 @@ static void hints_come_one_by_one_and_a_prediction_before_the_answer(void **stat
     leave(&pupil);
 }
 
+static void homework_is_handed_in_only_where_it_is_solved(void **state)
+{
+    (void)state;
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "24-lose-an-entry.lesson");
+    type(&pupil, "2\n3t:until leader S3\nh:until not logged x=1\n");
+    for (int i = 0; i < 2; i++) { /* on the page of the task, and after it */
+        type(&pupil, i == 0 ? "bbb" : "\nbbb");
+        assert_true(sees(&pupil, "Make x=1 vanish"));
+        press(&pupil, INPUT_END);
+        assert_true(sees(&pupil, "To hand it in"));
+    }
+    type(&pupil, "hhhh");
+    assert_true(sees(&pupil, "To hand it in"));
+    leave(&pupil);
+}
+
+/* Ways on which a sentence would be false, although the plainest premises hold. */
+static void a_sentence_is_not_said_beside_its_way(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *lesson, *keys, *before, *aside, *sentence;
+    } ways[] = {
+        {LESSONS "01-election.lesson", "2\n\n:until leader\n\n2\n", "Cut the leader's power",
+         "1k5c2c3c:until not leading\n", "The leader is down"},
+        {LESSONS "03-replication.lesson", "1p>\n2\n", "until the client has its answer",
+         ":drop all\n1l:until answered OK\n", "The client has its OK"},
+        {LESSONS "07-partition.lesson", "ww\n2\n\nww\n", "Which value does x have",
+         ":put x=9 leader\n:until told x=9\n", "Which value does x have"},
+        {LESSONS "23-commit-with-three.lesson", "", "Its client waits", ":run 10s\n", "Its client waits"},
+        {LESSONS "24-lose-an-entry.lesson", "", "They are cut off", "h", "They are cut off"},
+    };
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
+        struct pupil pupil = {.seed = 0};
+        sit_down(&pupil, ways[i].lesson);
+        type(&pupil, ways[i].keys);
+        if (!sees(&pupil, ways[i].before)) fail_msg("%s: %s", pupil.lesson, buf_string(&pupil.text));
+        type(&pupil, ways[i].aside);
+        if (sees(&pupil, ways[i].sentence)) fail_msg("%s: %s", pupil.lesson, buf_string(&pupil.text));
+        leave(&pupil);
+    }
+}
+
 int main(int count, char **arguments)
 {
     if (setlocale(LC_CTYPE, "C.UTF-8") == NULL) return 77;
@@ -259,6 +303,8 @@ int main(int count, char **arguments)
         cmocka_unit_test(who_does_as_the_text_says_never_goes_astray),
         cmocka_unit_test(who_steps_too_far_is_told_so_and_led_back),
         cmocka_unit_test(hints_come_one_by_one_and_a_prediction_before_the_answer),
+        cmocka_unit_test(homework_is_handed_in_only_where_it_is_solved),
+        cmocka_unit_test(a_sentence_is_not_said_beside_its_way),
         cmocka_unit_test(a_random_pupil_is_told_nothing_false_and_finishes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

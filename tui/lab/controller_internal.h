@@ -46,6 +46,11 @@ struct controller {
     size_t hints;           /* number of those that were asked for */
     size_t choice;          /* the prediction, from 1; 0: none */
     bool was_asked_to_choose;
+    struct {
+        bool is_set;
+        uint64_t event;
+        size_t branch;
+    } solved;                   /* where the task was done */
     struct detour dead_end;     /* lasts until the pupil is led back */
     char failure[MESSAGE_SIZE]; /* of its command */
     bool is_own_way;            /* since the lesson began, only the lesson has moved the cluster */

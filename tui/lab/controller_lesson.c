@@ -89,6 +89,9 @@ struct detour controller_detour(const struct controller *controller)
     if (unmet != NULL) return (struct detour){SAY_DETOUR_LIMIT, unmet};
     if (controller->lesson->is_homework && !frame->tally.has_begun)
         return (struct detour){SAY_DETOUR_PREMISE, "begun"};
+    /* Its questions are about the cluster as it is handed out. */
+    if (controller->lesson->is_homework && page->check == NULL && frame->tally.kinds > 0)
+        return (struct detour){SAY_DETOUR_TOO_EARLY, "actions = 0"};
     bool is_lost = page->lost != NULL && holds(controller, page->lost);
     return (struct detour){is_lost ? SAY_DETOUR_LOST : SAY_NOTHING, is_lost ? page->lost : NULL};
 }
@@ -171,8 +174,21 @@ static void present(struct controller *controller)
     if (unmet != NULL) give_up(controller, SAY_DETOUR_PREMISE, unmet);
 }
 
+/* A saved run ends at the present moment. So before its solution, or on another branch, homework is not done. */
+static void reopen_homework(struct controller *controller)
+{
+    if (!controller->solved.is_set || !controller->lesson->is_homework) return;
+    if (session_frame(controller->session)->event >= controller->solved.event &&
+        session_history(controller->session)->branch == controller->solved.branch)
+        return;
+    controller->solved.is_set = false;
+    controller->page = controller->lesson->page_count - 1;
+    controller->state = PAGE_READ;
+}
+
 void controller_look_at_lesson(struct controller *controller, bool may_derail)
 {
+    reopen_homework(controller);
     const struct lesson_page *page = controller_page_open(controller);
     const char *scene = controller->play_until;
     if (page == NULL || controller->dead_end.reason != SAY_NOTHING) return;
@@ -187,6 +203,9 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail)
     }
     if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK || !holds(controller, page->check)) return;
     controller->state = PAGE_DONE;
+    controller->solved.is_set = true;
+    controller->solved.event = session_frame(controller->session)->event;
+    controller->solved.branch = session_history(controller->session)->branch;
     end_scene(controller);
 }
 
@@ -236,6 +255,7 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
 {
     const struct lesson *lesson = controller->lesson;
     controller->is_own_way = true;
+    controller->solved.is_set = false;
     memset(controller->actions, 0, sizeof(controller->actions));
     if (resets) TRY(controller_run(controller, "reset"));
     TRY(run_all(controller, &lesson->start));
@@ -265,6 +285,7 @@ struct error *controller_begin_lesson(struct controller *controller, struct less
 {
     lesson_free(controller->lesson);
     controller->lesson = lesson;
+    controller->solved.is_set = false;
     open_page(controller, lesson->page_count); /* none is open yet */
     set_picture(controller, lesson->picture == LESSON_SAME_PICTURE ? LESSON_DETAILED : lesson->picture);
     if (session_history(controller->session)->task[0] != 0 || lesson->is_homework)
