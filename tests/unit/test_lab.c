@@ -322,6 +322,28 @@ static void terms_are_distinguishable_in_every_theme(void **state)
         }
 }
 
+static void the_plain_picture_cuts_no_short_entry_and_no_frame(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("members 7", "log plain", "until leader and settled", "put x=10",
+                                    "until logged x=10 and sending");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    struct canvas canvas = {.cells = NULL};
+    struct buf text = {0};
+    must(controller_do(controller, "picture plain"));
+    controller_draw(controller, &canvas, 80, 24);
+    for (int y = 0; y < 24; y++) {
+        canvas_row_text(&canvas, y, &text);
+        buf_append_byte(&text, '\n');
+    }
+    const char *screen = buf_string(&text), *hidden = strstr(screen, "\n+");
+    if (strstr(screen, "2 x=10") == NULL || hidden == NULL || hidden[3] != ' ') fail_msg("%s", screen);
+    buf_deinit(&text);
+    canvas_deinit(&canvas);
+    controller_free(controller);
+    session_free(session);
+}
+
 static void any_size_can_be_drawn(void **state)
 {
     static const struct input inputs[] = {{.key = INPUT_CLICK, .x = 3, .y = 1},
@@ -452,6 +474,7 @@ int main(void)
         cmocka_unit_test(a_session_survives_the_end_of_its_process),
         cmocka_unit_test(nonsense_is_refused_with_a_reason),
         cmocka_unit_test(terms_are_distinguishable_in_every_theme),
+        cmocka_unit_test(the_plain_picture_cuts_no_short_entry_and_no_frame),
         cmocka_unit_test(any_size_can_be_drawn),
         cmocka_unit_test(a_step_of_the_plain_picture_passes_over_heartbeats_and_is_undone_by_one),
         cmocka_unit_test(conditions_have_alternatives_and_counts),

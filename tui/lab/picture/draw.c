@@ -82,14 +82,29 @@ static void draw_cell(const struct lab_member *member, const struct lab_entry *e
         canvas_text(canvas, x + width - 1, y, STYLE_NORMAL, signs_of(canvas)->commit);
 }
 
+/* Cells grow, up to CELL_WIDE, where the entries after this index would be cut: x=10 must not look like x=11. */
+static int fit_cells(const struct lab_frame *frame, const struct canvas *canvas, uint64_t after, int width)
+{
+    for (size_t i = 0; i < frame->members; i++)
+        for (size_t k = 0; k < LAB_ENTRIES_MAX; k++) {
+            const struct lab_entry *entry = &frame->member[i].entries[k];
+            if (entry->term == 0 || frame->first_entry + k <= after) continue;
+            int needed = (int)strlen(LAB_NUMBER(entry->term)) +
+                         canvas_text_width(canvas, bytes_from_string(entry->text)) + 2;
+            if (needed > width) width = needed < CELL_WIDE ? needed : CELL_WIDE;
+        }
+    return width;
+}
+
 void draw_logs(const struct lab_frame *frame, struct canvas *canvas, struct area area, int cell_width,
                struct lab_places *places)
 {
-    int cells = (area.width - LOG_LABEL) / cell_width, left = area.x + LOG_LABEL;
-    uint64_t last = 0;
-    cells = cells > LAB_ENTRIES_MAX ? LAB_ENTRIES_MAX : cells < 0 ? 0 : cells;
+    int room = area.width > LOG_LABEL ? area.width - LOG_LABEL : 0, left = area.x + LOG_LABEL;
+    uint64_t last = 0, most = (uint64_t)(room / cell_width);
     for (size_t i = 0; i < frame->members; i++)
         if (frame->member[i].last > last) last = frame->member[i].last;
+    cell_width = fit_cells(frame, canvas, last > most ? last - most : 0, cell_width);
+    int cells = room / cell_width > LAB_ENTRIES_MAX ? LAB_ENTRIES_MAX : room / cell_width;
     uint64_t first = last > (uint64_t)cells ? last - (uint64_t)cells + 1 : 1;
     canvas_text(canvas, area.x, area.y, STYLE_DIM, lab_text(SAY_LOG));
     for (int cell = 0; cell < cells; cell++)

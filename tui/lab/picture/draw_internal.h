@@ -31,7 +31,7 @@ double draw_way_gone(const struct lab_picture *picture, const struct lab_message
 void draw_votes(const struct lab_frame *frame, const struct lab_member *member, const struct signs *signs,
                 struct buf *out);
 void draw_add_place(struct lab_places *places, struct lab_place place);
-/* A row of indexes, and one for each member. */
+/* A row of indexes, and one for each member. `cell_width` is the least. */
 void draw_logs(const struct lab_frame *frame, struct canvas *canvas, struct area area, int cell_width,
                struct lab_places *places);
 /* Returns its width. */

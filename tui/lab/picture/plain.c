@@ -329,9 +329,9 @@ static void draw_ring(struct ring *ring, struct lab_places *places)
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
         if (lab_is_shown(ring->picture, &frame->messages[i]))
             hidden += !draw_message(ring, &frame->messages[i], places);
-    if (hidden > 0)
-        canvas_printf(ring->canvas, ring->area.x, ring->area.y + ring->area.height - BOX_HEIGHT - 1,
-                      STYLE_DIM, "+%zu", hidden);
+    /* Only in small rings does a member stand in the corner. */
+    int row = ring->area.y + ring->area.height - 1 - (frame->members > 5 ? 0 : BOX_HEIGHT);
+    if (hidden > 0) canvas_printf(ring->canvas, ring->area.x, row, STYLE_DIM, "+%zu", hidden);
 }
 
 /* ---- the whole ---- */
