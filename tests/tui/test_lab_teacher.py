@@ -62,6 +62,7 @@ def test_a_page_plays_in_a_browser_and_its_texts_stay_text(tmp_path):
     first, chosen, *steps, end, before_end, home = result["seen"]
     assert (result["marked"], result["ran"], result["overflows"]) == (0, False, False)
     assert first == home
+    assert first["logs"].lstrip().startswith("log12345S1")  # more columns would cut the entries' texts on a phone
     assert first["title"] == f"{MARKUP} 1/2"
     assert "Wait and see" not in first["page"]
     assert f'You predicted "{MARKUP}". That is not so.Wait and see.' == chosen["page"]
@@ -95,16 +96,20 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     (tmp_path / "idle").write_text(good[:good.index("begin\n")].replace("predicted 1 2", "predicted 1 1") + "begin\n")
     (tmp_path / "other-start").write_text(good.replace("put x=1 S1", "put y=1 S1"))
     (tmp_path / "odd\x1b[2J").write_text("fly \x1b[31m\n")
+    (tmp_path / "bo/week-1").mkdir(parents=True)
+    (tmp_path / "bo/week-1/run").write_text(good)
+    (tmp_path / "bo/circle").symlink_to(tmp_path)
     printed = run_lab("--grade", tmp_path).stdout
     rows = {line.split()[0]: " ".join(line.split()[1:]) for line in printed.splitlines() if line}
     assert re.fullmatch(r"lose-an-entry passed 2 \S+ 1/1", rows["ada"])
+    assert rows["bo/week-1/run"] == rows["ada"]
     assert rows["played-on"].startswith("lose-an-entry passed 2 ")
     assert "a limit is not kept: the number of actions (any) is at most 4" in rows["busy"]
     assert "0/1 the goal is not reached: no member has x=1 in its log" in rows["idle"]
     assert "does not begin as the homework does" in rows["other-start"]
     assert "names no homework" in rows["peeked"]
     assert "\x1b" not in printed
-    assert printed.endswith("2 of 7 passed\n")
+    assert printed.endswith("3 of 8 passed\n")
 
 
 def test_the_lesson_in_the_guide_works(tmp_path):

@@ -149,7 +149,7 @@ static bool grade_file(struct session *session, const char *path, const struct l
 /* It is drawn on a canvas, which measures wide characters and makes control characters harmless. */
 static void print_table(struct row *rows, size_t count, FILE *out)
 {
-    enum { CELL_MAX = 60, GAP = 2 };
+    enum { CELL_MAX = 120, GAP = 2 };
     struct canvas canvas = {.cells = NULL};
     struct buf line = {0};
     int widths[COLUMNS] = {0};
@@ -178,46 +178,68 @@ static int is_visible(const struct dirent *entry)
     return entry->d_name[0] != '.';
 }
 
-static struct error *grade_all(struct session *session, const char *folder, const struct lesson *given,
-                               FILE *out)
+/* Appends the names of the files in `folder`/`below`, from `folder` on, each with a zero byte. Course platforms make
+ * a folder for each pupil. Links to folders are not followed, because they may form a circle. */
+static struct error *list_files(const char *folder, const char *below, struct buf *names, size_t *count)
+{
+    struct dirent **entries = NULL;
+    char *place = mem_printf("%s%s%s", folder, *below != 0 ? "/" : "", below);
+    int found = scandir(place, &entries, is_visible, alphasort);
+    struct error *error = found < 0 ? error_system(errno, "%s", place) : NULL;
+    for (int i = 0; i < found; i++) {
+        struct stat status;
+        char *name = mem_printf("%s%s%s", below, *below != 0 ? "/" : "", entries[i]->d_name);
+        char *path = mem_printf("%s/%s", folder, name);
+        if (lstat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
+            if (error == NULL) error = list_files(folder, name, names, count);
+        } else if (stat(path, &status) == 0 && S_ISREG(status.st_mode)) {
+            buf_append_bytes(names, bytes_of(name, strlen(name) + 1));
+            (*count)++;
+        }
+        free(path);
+        free(name);
+        free(entries[i]);
+    }
+    free(entries);
+    free(place);
+    return error;
+}
+
+static void grade_all(struct session *session, const char *folder, const char *names, size_t count,
+                      const struct lesson *given, FILE *out)
 {
     static const enum lab_text headings[COLUMNS] = {SAY_GRADE_FILE,    SAY_GRADE_TASK,
                                                     SAY_GRADE_RESULT,  SAY_GRADE_ACTIONS,
                                                     SAY_GRADE_SECONDS, SAY_GRADE_PREDICTIONS,
                                                     SAY_GRADE_REMARK};
-    struct dirent **names = NULL;
-    int found = scandir(folder, &names, is_visible, alphasort);
-    if (found < 0) return error_system(errno, "%s", folder);
-    struct row *rows = mem_zalloc((size_t)found + 1, sizeof(*rows));
-    size_t count = 1, passed = 0;
+    struct row *rows = mem_zalloc(count + 1, sizeof(*rows));
+    size_t passed = 0;
     for (size_t k = 0; k < COLUMNS; k++) lab_say(&rows[0].cells[k], headings[k]);
-    for (int i = 0; i < found; i++) {
-        struct stat status;
-        char *path = mem_printf("%s/%s", folder, names[i]->d_name);
-        if (stat(path, &status) == 0 && S_ISREG(status.st_mode)) {
-            buf_append_string(&rows[count].cells[FILE_NAME], names[i]->d_name);
-            passed += grade_file(session, path, given, &rows[count++]);
-        }
+    for (size_t i = 1; i <= count; i++, names += strlen(names) + 1) {
+        char *path = mem_printf("%s/%s", folder, names);
+        buf_append_string(&rows[i].cells[FILE_NAME], names);
+        passed += grade_file(session, path, given, &rows[i]);
         free(path);
-        free(names[i]);
     }
     struct buf sum = {0};
-    lab_say(&sum, SAY_GRADE_SUM, LAB_NUMBER(passed), LAB_NUMBER(count - 1));
-    print_table(rows, count, out);
+    lab_say(&sum, SAY_GRADE_SUM, LAB_NUMBER(passed), LAB_NUMBER(count));
+    print_table(rows, count + 1, out);
     fprintf(out, "\n%s\n", buf_string(&sum));
     buf_deinit(&sum);
     free(rows);
-    free(names);
-    return NULL;
 }
 
 struct error *grade_folder(struct session *session, const char *folder, const char *name, FILE *out)
 {
     struct lesson *given = NULL;
     if (name[0] != 0) TRY(lesson_open(name, &given));
+    struct buf names = {0};
+    size_t count = 0;
     struct error *error = given != NULL && !given->is_homework
                               ? lab_error(ERROR_INVALID, SAY_NO_HOMEWORK, name)
-                              : grade_all(session, folder, given, out);
+                              : list_files(folder, "", &names, &count);
+    if (error == NULL) grade_all(session, folder, buf_string(&names), count, given, out);
+    buf_deinit(&names);
     lesson_free(given);
     return error;
 }

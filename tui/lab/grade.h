@@ -1,4 +1,4 @@
-/* grade: replays the saved runs in a folder, and says for each whether it does its homework.
+/* grade: replays the saved runs in a folder and below it, and says for each whether it does its homework.
  *
  * A run counts if it begins as the homework does, and reaches the goal within the limits. Nothing in its file is
  * taken on trust but the predictions. */
