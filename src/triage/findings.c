@@ -342,9 +342,11 @@ void findings_evaluate(struct model *model)
 
 /* ---- How long to watch ---- */
 
-static bool is_filling(const struct model_member *member)
+/* Whether the quota seems to be full within minutes, and more time is needed to predict that. */
+static bool is_filling(const struct model *model, const struct model_member *member)
 {
-    if (!member->has_metrics || member->scrape_count < 2 || !isnan(member->growth)) return false;
+    if (!member->has_metrics || member->scrape_count < 2 || findings_quota_full_in(model, member) > 0)
+        return false;
     const struct scrape *first = model_scrape(member, member->scrape_count - 1),
                         *now = model_scrape(member, 0);
     double growth = (now->db_size - first->db_size) * 1e9 / (double)(now->at - first->at);
@@ -364,7 +366,7 @@ static unsigned patience_with(const struct model *model, const struct model_memb
     /* etcd itself keeps no memory for us, so a fault that comes and goes, or a restart, has to be seen. */
     bool is_original = model_member_is_original(member);
     bool may_restart = is_original && uptime < 10 && oldest > uptime + 3 && member->start_count < 2;
-    if (member->experience.is_doubtful || is_filling(member) || is_connecting || may_restart)
+    if (member->experience.is_doubtful || is_filling(model, member) || is_connecting || may_restart)
         return PATIENCE_MOST;
     if (is_original && model->voters > 2) return LINKS_WATCH_SECONDS;
     return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ? PATIENCE_SOME

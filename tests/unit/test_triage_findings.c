@@ -27,6 +27,7 @@ static struct told {
     double received[MEMBERS]; /* bytes that arrive from them in a second */
     double fsync;             /* duration of each sync in seconds */
     int64_t size;             /* size of the database in MiB; the quota is 100 */
+    double growth;            /* of the size in the metrics; bytes per second */
     bool hides_metrics;
     int64_t read;   /* how long a linearizable read takes; 0: none is made */
     int64_t status; /* how long the status takes */
@@ -123,6 +124,10 @@ static void tell_metrics(struct model *model, size_t i)
     scrape.disk_space = told[i].disk_space;
     scrape.log_wait = told[i].log_wait;
     scrape.keys = 900;
+    if (told[i].growth > 0) {
+        scrape.db_size = (double)(told[i].size << 20) + told[i].growth * rounds;
+        scrape.quota = 100 << 20;
+    }
     scrape.cluster_version = 3006;
     scrape.is_written_in_go = true;
     for (double bound = 0.001; bound < 2; bound *= 2)
@@ -466,6 +471,17 @@ static void a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads(void **sta
     model_free(model);
 }
 
+static void one_look_lasts_until_growth_can_be_predicted(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].growth = (50 << 20) / 400.0;
+    do refresh(model);
+    while ((unsigned)rounds <= findings_patience(model));
+    assert_int_equal(model->finding_count, 1);
+    finds(model, "quota-high", "full in about 6m");
+}
+
 static void a_deposed_leader_is_no_second_one(void **state)
 {
     (void)state;
@@ -588,6 +604,7 @@ int main(void)
         cmocka_unit_test(a_rolling_restart_is_reported_step_by_step),
         cmocka_unit_test(a_symptom_without_a_cause_is_a_finding),
         cmocka_unit_test(a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads),
+        cmocka_unit_test(one_look_lasts_until_growth_can_be_predicted),
         cmocka_unit_test(a_deposed_leader_is_no_second_one),
         cmocka_unit_test(a_fault_explains_only_the_symptoms_that_it_can_cause),
         cmocka_unit_test(no_member_may_fail_if_the_followers_do_not_reach_each_other),
