@@ -85,10 +85,11 @@ struct detour controller_detour(const struct controller *controller)
     if (unmet == NULL && controller->state == PAGE_ANSWERED)
         unmet = unmet_by_names(controller, &page->answer);
     if (unmet != NULL) return (struct detour){SAY_DETOUR_PREMISE, unmet};
-    unmet = lesson_unmet(&page->limits, frame);
-    if (unmet != NULL) return (struct detour){SAY_DETOUR_LIMIT, unmet};
+    /* Before that, the actions that are counted are those of the setup. */
     if (controller->lesson->is_homework && !frame->tally.has_begun)
         return (struct detour){SAY_DETOUR_PREMISE, "begun"};
+    unmet = lesson_unmet(&page->limits, frame);
+    if (unmet != NULL) return (struct detour){SAY_DETOUR_LIMIT, unmet};
     /* Its questions are about the cluster as it is handed out. */
     if (controller->lesson->is_homework && page->check == NULL && frame->tally.kinds > 0)
         return (struct detour){SAY_DETOUR_TOO_EARLY, "actions = 0"};
