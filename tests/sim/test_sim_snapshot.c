@@ -738,7 +738,7 @@ static void a_damaged_snapshot_file_is_named_at_every_start(void **state)
     for (int tries = 0; tries < 2; tries++) {
         struct error *error = sim_cluster_start(cluster, absence.away);
         assert_true(error_is(error, ERROR_CORRUPT));
-        if (strstr(error->text, path) == NULL || strstr(error->text, "add it again") == NULL)
+        if (strstr(error->text, path) == NULL || strstr(error->text, "put a good copy") == NULL)
             fail_msg("%s", error->text);
         error_free(error);
     }

@@ -97,6 +97,7 @@ static void answer_request(struct app *app, const struct key_request *request)
                      : request->kind == KEY_REQUEST_ROLES ? &roles.base
                                                           : NULL;
     if (request->kind == KEY_REQUEST_USER || request->kind == KEY_REQUEST_ROLE) answer.error = "not found";
+    if (request->kind == KEY_REQUEST_CALL) answer.error = "unavailable";
     answer.name = request->key;
     app_answer(app, &answer);
 }

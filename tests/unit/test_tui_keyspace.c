@@ -411,6 +411,15 @@ static void answer_version(struct key_detail *detail, uint64_t id, int64_t revis
     key_detail_answer(detail, &answer);
 }
 
+/* The last request of a history. */
+static void expect_times_asked(struct key_detail *detail)
+{
+    struct key_request request;
+    assert_true(key_detail_next(detail, &request));
+    assert_int_equal(request.method, API_METHOD_REVISION_TIMES);
+    assert_false(key_detail_next(detail, &request));
+}
+
 static void history_walks_back_to_the_creation(void **state)
 {
     (void)state;
@@ -429,7 +438,7 @@ static void history_walks_back_to_the_creation(void **state)
     assert_true(key_detail_next(&detail, &request));
     assert_int_equal(request.revision, 19);
     answer_version(&detail, request.id, 7, 1);
-    assert_false(key_detail_next(&detail, &request));
+    expect_times_asked(&detail);
     assert_true(detail.history_ended);
     assert_int_equal(detail.history_count, 2);
     assert_string_equal(buf_string(&detail.history[1].value), "v1");
@@ -448,7 +457,7 @@ static void history_ends_at_a_compaction(void **state)
     assert_true(key_detail_next(&detail, &request));
     struct key_answer gone = {.id = request.id, .error = "compacted", .is_compacted = true};
     key_detail_answer(&detail, &gone);
-    assert_false(key_detail_next(&detail, &request));
+    expect_times_asked(&detail);
     assert_string_equal(detail.history_end, "older ones are compacted away");
     key_detail_deinit(&detail);
 }

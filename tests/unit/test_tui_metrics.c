@@ -79,6 +79,7 @@ static void a_page_becomes_numbers(void **state)
                       "\"etcdserverpb.KV\"} 10\n"
                       "grpc_server_handled_total{grpc_code=\"Unavailable\",grpc_method=\"Put\"} 2\n"
                       "grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Range\"} 5\n"
+                      "etcd_mvcc_put_total 13\n"
                       "etcd_server_quota_backend_bytes 2.147483648e+09\n"
                       "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.001\"} 4\n"
                       "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.002\"} 9\n"
@@ -87,7 +88,7 @@ static void a_page_becomes_numbers(void **state)
     struct scrape scrape;
     scrape_read(&scrape, page, 42);
     assert_true(scrape.at == 42);
-    assert_true(scrape.puts == 12); /* counts calls with any result */
+    assert_true(scrape.puts == 13); /* keys, not calls: Kubernetes writes only in transactions */
     assert_true(scrape.ranges == 5);
     assert_true(isnan(scrape.txns)); /* a missing value is unknown, not zero */
     assert_true(scrape.rpc_failures == 2);
