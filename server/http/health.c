@@ -130,7 +130,7 @@ static void serve_health(struct http_exchange *exchange)
     if (alarm != NULL) {
         log_warn(logger, "serving /health false due to an alarm", LOG_STRING("alarm", alarm));
         answer_health(exchange, alarm);
-    } else if (!serializable && metric_gauge_read(&node_of(exchange)->has_leader) == 0) {
+    } else if (!serializable && metric_gauge_read(&node_of(exchange)->expects_leader) == 0) {
         log_warn(logger, "serving /health false; no leader");
         answer_health(exchange, "RAFT NO LEADER");
     } else {

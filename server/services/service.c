@@ -84,7 +84,7 @@ static enum api_error check_call(const struct grpc_call *call)
     if (grpc_call_metadata(call, "client-api-version", &value) && !text_is_utf8(value))
         return API_ERROR_INVALID_CLIENT_API_VERSION;
     if (grpc_call_metadata(call, "hasleader", &value) && bytes_equal(value, BYTES_LITERAL("true")) &&
-        metric_gauge_read(&engine_node_metrics(context->engine)->has_leader) == 0)
+        metric_gauge_read(&engine_node_metrics(context->engine)->expects_leader) == 0)
         return API_ERROR_NO_LEADER;
     if (is_learner(context) && api_method(service_method_of(call)->id)->learner == API_LEARNER_NOTHING)
         return API_ERROR_NOT_SUPPORTED_FOR_LEARNER;

@@ -546,6 +546,9 @@ struct node_metrics {
     metric_counter events;
     metric_counter cache_misses; /* reads that had to wait for a fetch */
     metric_gauge has_leader, is_leader, is_learner, proposals_committed, proposals_applied, proposals_pending;
+    /* It has a leader, or one has just gone. Clients that require a leader are not turned away before an election
+     * timeout has passed, as with etcd: those of the dead leader arrive at just this moment. */
+    metric_gauge expects_leader;
     metric_gauge leader, term, keys, watchers, slow_watchers, watch_streams, pending_events, revision,
         compact_revision;
     metric_gauge put_bytes, db_compaction_last, db_size, db_size_in_use, open_read_transactions, leases;

@@ -91,6 +91,7 @@ void node_peer_gone(struct node *node, uint64_t id)
     if (!node->config.shortcuts || !node->config.pre_vote) return;
     if (status.soft_state.role != RAFT_FOLLOWER || status.soft_state.lead != id) return;
     (void)raft_forget_leader(node->raft);
+    node->expects_leader_until = node->now + node->config.tick * node->config.election_ticks;
     if (status.is_learner) return;
     int64_t step = node->config.tick / 2, before = 0, others = 0;
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {

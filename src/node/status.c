@@ -48,6 +48,7 @@ void node_update_gauges(struct node *node)
     node_status(node, &status);
     take_counts(metrics, &node->kv.counts);
     metric_set(&metrics->has_leader, status.leader != 0);
+    metric_set(&metrics->expects_leader, status.leader != 0 || node->now < node->expects_leader_until);
     metric_set(&metrics->is_leader, node->soft.role == RAFT_LEADER);
     metric_set(&metrics->is_learner, status.is_learner);
     metric_set(&metrics->leader, (int64_t)status.leader);

@@ -88,3 +88,19 @@ def test_a_removed_leader_that_fails_to_hand_over_is_replaced(sandbox):
     asked.connect(timeout=30).put(b"key")
     for member in cluster:
         member.kill()
+
+
+def test_a_client_that_requires_a_leader_waits_for_the_successor(sandbox):
+    cluster = sandbox.cluster(3).start()
+    leader = make_patient(cluster)
+    asked, slow = cluster.followers()
+    slow.freeze()
+    leader.kill()
+    wait_for("the leader is forgotten", lambda: asked.metric("etcd_server_has_leader") == 0)
+    client = asked.connect(metadata=[("hasleader", "true")])
+    assert client.get(b"key", serializable=True).count == 0
+    put = client.later("put_", key=b"key")
+    slow.thaw()
+    put.result()
+    for member in asked, slow:
+        member.kill()  # a leader that stops would wait long for a hand-over
