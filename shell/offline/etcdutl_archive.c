@@ -2,6 +2,7 @@
 
 #include "archive/verify.h"
 #include "base/duration.h"
+#include "base/memory.h"
 #include "base/moment.h"
 #include "base/text.h"
 #include "shell/base/at.h"
@@ -9,14 +10,25 @@
 #include "shell/offline/etcdutl.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
-bool etcdutl_names_archive(const struct invocation *line)
+static bool is_directory(const char *path)
 {
     struct stat status;
-    return flag_changed(&line->flags, "from") ||
-           (line->words.count > 0 && stat(word_string(&line->words, 0), &status) == 0 &&
-            S_ISDIR(status.st_mode));
+    return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
+}
+
+/* A data directory is none. Taken for a snapshot, it gets the advice that fits it. */
+bool etcdutl_names_archive(const struct invocation *line)
+{
+    if (flag_changed(&line->flags, "from")) return true;
+    if (line->words.count == 0) return false;
+    const char *path = word_string(&line->words, 0);
+    char *member = mem_printf("%s/member", path);
+    bool is_archive = is_directory(path) && !is_directory(member);
+    free(member);
+    return is_archive;
 }
 
 static struct archive_place place_of(struct shell *shell, const struct invocation *line)
