@@ -9,14 +9,15 @@ pytestmark = pytest.mark.quick
 
 COMMANDS = ("etcd", "etcd grpc-proxy start", "etcdctl", "etcdctl diff", "etcdctl endpoint status", "etcdctl get", "etcdctl import",
             "etcdctl member add", "etcdutl", "etcdutl snapshot restore", "etcdutl rescue", "etcdutl log", "etcdctl member replace",
-            "etcdtop")
+            "etcdctl revert", "etcdtop")
 
 
 @pytest.mark.parametrize("guide", ["operator.md", "recovery.md", "triage.md"])
 def test_options_in_a_guide_exist(guide):
     helps = [run(built(program), *words, "--help") for program, *words in map(str.split, COMMANDS)]
     known = "".join(shown.stdout + shown.stderr for shown in helps)
-    named = set(re.findall(r"--[a-z][a-z-]+", (SOURCE / "doc" / guide).read_text()))
+    text = re.sub(r"tests/pytest .*", "", (SOURCE / "doc" / guide).read_text())
+    named = set(re.findall(r"--[a-z][a-z-]+", text))
     assert named
     assert {option for option in named if option not in known} == set()
 

@@ -12,6 +12,7 @@ from harness.relay import Relay
 from harness.waiting import wait_for
 
 PREFACE, FRAME_HEADER, DATA = 24, 9, 0  # of HTTP/2
+EMPTY = 5  # the size of a request without fields, such as the Status with which the shell explains a failure
 
 
 class ForgetfulRelay(Relay):
@@ -28,7 +29,7 @@ class ForgetfulRelay(Relay):
             sink.sendall(reader.read(PREFACE if from_client else 0))
             while len(header := reader.read(FRAME_HEADER)) == FRAME_HEADER:
                 payload, stream = reader.read(int.from_bytes(header[:3], "big")), header[5:]
-                if from_client and header[3] == DATA and payload and next(self.requests) % 10 == 0:
+                if from_client and header[3] == DATA and len(payload) > EMPTY and next(self.requests) % 10 == 0:
                     self.doomed[sink] = stream
                 if self.doomed.get(source) == stream:
                     self.dropped += 1

@@ -19,7 +19,7 @@ def own(etcdtop, member):
 
 
 def test_every_view_leads_to_every_other_and_back(top):
-    top.wait("t triage", "r raft", "w watch", "l leases", "q quit")
+    top.wait("t triage", "K keys", "r raft", "w watch", "q quit")
     for first in TITLES:
         top.send(first).wait(TITLES[first], "q back")
         for second in TITLES:
@@ -66,7 +66,7 @@ def test_leases_show_time_and_keys_and_can_be_revoked(etcdtop, server):
     top.send("/", lease, ENTER).wait("keys of the selected lease", "  with/lease", absent=other)
     top.send("R").wait(f"lease {lease} keepalived with TTL(1000)")
     for answer, outcome, keys_left in ("n", "(not done)", 1), ("y", f"lease {lease} revoked", 0):
-        top.send("q", "x").wait(f"Revoke lease {lease} and delete its keys? [y/N]")
+        top.send("q", "x").wait(f"Revoke lease {lease} and delete its key with/lease? [y/N]")
         top.send(answer).wait(outcome)
         assert server.client.everything().count == keys_left
     top.send("q", ESCAPE).wait(like(rf"{other} +\d+m"), absent=lease)
@@ -88,7 +88,7 @@ def test_the_database_is_defragmented_hashed_and_compacted(own, member):
     revision = member.client.put(b"k", b"1").header.revision
     own.send("d").wait(like(r"m1 +\d+K +\d+K +\d+% +2.0G"), "● none")
     own.send("x").wait("there is no alarm")
-    own.send("D").wait("Defragment 1 member?")
+    own.send("D").wait(f"Defragment {member.address}?")
     own.send("y").wait("Finished defragmenting etcd member")
     own.send("q", "H").wait(like(rf"{member.address}, \d+"))
     own.send("q", "c", CLEAR, str(revision), ENTER).wait(f"Forget all history before revision {revision}?")
