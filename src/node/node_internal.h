@@ -233,8 +233,8 @@ struct node {
         int64_t next, end;     /* next 0: there are none */
     } succession;
     int64_t expects_leader_until; /* an election timeout after a leader has gone */
-    int64_t started_at;     /* time of the first tick */
-    bool may_advance_ticks; /* the wait for a leader may still be shortened */
+    int64_t started_at;           /* time of the first tick */
+    bool may_advance_ticks;       /* the wait for a leader may still be shortened */
     struct alarm alarms[NODE_ALARMS_MAX];
     size_t alarm_count;
     struct arena *arena; /* for the entry that is being applied; reset after each one */
