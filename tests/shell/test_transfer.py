@@ -170,7 +170,8 @@ def test_a_short_lease_lasts_through_a_slow_import(sandbox):
     member = sandbox.member("--max-client-bytes-per-second=100000").start()
     lines = [json.dumps({"key": f"k{i:03}", "value": "v" * 1000, **({"lease": "aa", "ttl": 2} if i in (0, 499) else {})}) for i in range(500)]
     member.ctl("import", "-", "--max-txn-ops=20", input="\n".join(lines))
-    assert "attached keys([k000 k499])" in member.ctl("lease", "timetolive", "aa", "--keys").stdout
+    lease = member.http("/v3/lease/timetolive", {"ID": 0xaa, "keys": True}, source="127.0.0.2")  # with an allowance of its own
+    assert sorted(map(base64.b64decode, json.loads(lease.text)["keys"])) == [b"k000", b"k499"]
 
 
 def test_a_value_above_the_clients_usual_limit_is_imported(sandbox):
