@@ -90,7 +90,7 @@ struct error *rescue_repair(const struct member_options *options, const struct n
     }
     error = rescue_source_open(options->fs, options->data_directory, options->wal_directory, &source);
     if (error == NULL && !source->has_usable_database && source->log_refusal == NULL &&
-        source->fence == NULL && !source->lacks_volume)
+        source->fence == NULL && !source->lacks_volume && !source->has_old_database)
         error = rebuild(options, &rescue, source, is_repaired);
     rescue_source_free(source);
     error_free(member_close(&locked)); /* nothing was written to the log */

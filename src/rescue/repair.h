@@ -1,7 +1,8 @@
-/* repair: a member replaces its damaged, outdated or missing database by one that it rebuilds (rescue.h).
+/* repair: a member replaces its damaged or missing database by one that it rebuilds (rescue.h).
  *
  * That is safe if its log is sound, so that it forgets no vote and no entry, and if the result is exact. The old
  * file is kept as "db.damaged". A crash leaves the old database, none, or the new one; the next start goes on.
+ * An intact database that is too old is refused, as by etcd: somebody may have put it there to go back in time.
  */
 #ifndef RESCUE_REPAIR_H
 #define RESCUE_REPAIR_H

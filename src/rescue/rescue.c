@@ -462,6 +462,7 @@ enum rescue_verdict rescue_judge(const struct rescue_source *source, const struc
     if (!source->is_directory) return source->files.items[0]->fault == NULL ? RESCUE_USABLE : RESCUE_NEEDED;
     if (source->log_refusal != NULL) return RESCUE_NEEDED;
     if (source->has_usable_database) return source->fence != NULL ? RESCUE_FENCED : RESCUE_USABLE;
-    bool would_try = source->fence == NULL && !source->lacks_volume && !source->hides_damage;
+    bool would_try =
+        source->fence == NULL && !source->lacks_volume && !source->hides_damage && !source->has_old_database;
     return would_try && outcome->is_exact ? RESCUE_REPAIRABLE : RESCUE_NEEDED;
 }

@@ -334,7 +334,9 @@ static void judge_start(struct examination *examination)
     source->log_refusal = keep_text(source, check_log(examination, &snapshot));
     source->has_usable_database = is_database_usable(examination, &snapshot);
     source->hides_damage = hides_damage(examination);
-    if (!source->has_usable_database && source->parts.items[0].condition == RESCUE_INTACT) {
+    source->has_old_database =
+        !source->has_usable_database && source->parts.items[0].condition == RESCUE_INTACT;
+    if (source->has_old_database) {
         source->parts.items[0].condition = RESCUE_DAMAGED;
         source->parts.items[0].detail = "it is an old copy: the log has a newer snapshot";
     }

@@ -39,6 +39,7 @@ struct rescue_source {
     bool has_usable_database; /* a member would accept it, with that log */
     bool lacks_volume;        /* the database is a link to a missing file */
     bool hides_damage;        /* the database is damaged, but a member would start on it */
+    bool has_old_database;    /* it is intact, but the log's snapshot is newer */
     struct history_log log;
 
     /* The rest is for src/rescue. */

@@ -149,6 +149,21 @@ def test_a_damaged_database_is_rebuilt_from_a_whole_log(copy, kind):
     assert damaged is None or copy.db.with_suffix(".damaged").read_bytes() == damaged
 
 
+def test_an_old_copy_of_the_database_is_refused_and_can_be_rescued(sandbox):
+    member = sandbox.member("--snapshot-count=10").start()
+    member.stop()
+    old = member.db.read_bytes()
+    member.start().client.fill((b"%d" % i, b"v") for i in range(50))
+    member.wait_for_log("saved snapshot")
+    member.stop()
+    member.db.write_bytes(old)
+    assert "failed to find database snapshot file (snap: snapshot file doesn't exist)" in member.start_refused()
+    assert "it is an old copy" in run(OURS.etcdutl, "doctor", member.data, status=None).stdout
+    run(OURS.etcdutl, "rescue", member.data, "--output", sandbox.path("rescued"))
+    member.data = sandbox.path("rescued")
+    assert member.start().client.everything().count == 50
+
+
 @pytest.mark.quick
 @pytest.mark.parametrize("kind", DATABASE_DAMAGE)
 def test_a_damaged_database_is_refused_if_the_log_is_damaged_too(copy, kind):

@@ -846,7 +846,8 @@ static void check_parts(const struct draw *draw, const struct rescue_source *sou
             fail("the database does not reach revision %" PRId64, part->revision);
     }
     bool is_log_enough = draw->past->style == WHOLE_LOG && !draw->is_log_touched;
-    if (verdict == RESCUE_NEEDED && is_log_enough && !source->hides_damage && !source->has_usable_database)
+    if (verdict == RESCUE_NEEDED && is_log_enough && !source->hides_damage && !source->has_usable_database &&
+        !source->has_old_database)
         fail("the member could repair itself");
 }
 
