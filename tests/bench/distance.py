@@ -94,8 +94,9 @@ def kill_leader(cluster: Cluster) -> list[float]:
         writer.start()
     time.sleep(0.5)
     leader.kill()
-    cluster.leader().client.put(KEY)
-    time.sleep(0.5)
+    killed = time.monotonic()
+    while max(ends) < killed + 0.5:  # a writer's success, however long its request waits
+        time.sleep(0.05)
     stop.set()
     for writer in writers:
         writer.join()
