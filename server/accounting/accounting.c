@@ -399,11 +399,16 @@ static void free_connection(struct accounting *accounting, struct connection *co
     free(connection);
 }
 
+bool accounting_end_is_refusal(const struct accounting_end *end)
+{
+    return is_refusal(end->code) ||
+           bytes_equal(end->text, bytes_from_string(api_error_text(API_ERROR_UNHEALTHY)));
+}
+
 /* A defragmentation or a change of members goes on when its call has timed out, and nothing tells how it ends. */
 static void audit_end(struct audit *audit, const struct accounting_end *end, const struct caller *caller)
 {
-    bool is_refused = is_refusal(end->code) ||
-                      bytes_equal(end->text, bytes_from_string(api_error_text(API_ERROR_UNHEALTHY)));
+    bool is_refused = accounting_end_is_refusal(end);
     if (!is_refused && end->identity == NULL) return;
     audit_add(audit, &(struct audit_record){.method = end->method,
                                             .caller = caller,
@@ -464,6 +469,16 @@ static void kill_connection(void *context, void *owner)
     if (!killing->request->dry_run) connection_kill(connection);
 }
 
+/* The client that asks, if it is etcdtop; else NULL. Its polling would top the lists of a quiet cluster. Nobody can
+ * hide by that name, because all others see its requests. */
+static const struct caller *dashboard_of(struct accounting *accounting, struct node *node,
+                                         const struct node_request *request)
+{
+    const struct ledger_connection *account = account_of(accounting, node, &request->identity);
+    bool is_one = account != NULL && caller_is_dashboard(ledger_caller(account)->names.agent);
+    return is_one ? ledger_caller(account) : NULL;
+}
+
 static void answer(void *context, struct node *node, const struct node_request *request, struct buf *out)
 {
     struct accounting *accounting = context;
@@ -471,12 +486,12 @@ static void answer(void *context, struct node *node, const struct node_request *
     struct arena *arena = arena_new();
     void *response = message_new(api_method(origin->method)->response, arena);
     int64_t now = clock_monotonic();
-    (void)node;
     ledger_advance(accounting->ledger, now);
+    const struct caller *left_out = dashboard_of(accounting, node, request);
     if (origin->method == API_METHOD_CLIENT_LIST) {
-        ledger_list(accounting->ledger, request->message, arena, response);
+        ledger_list(accounting->ledger, request->message, left_out, arena, response);
     } else if (origin->method == API_METHOD_SLOW_LOG) {
-        slow_log_list(accounting->slow_log, request->message, now, clock_wall(), arena, response);
+        slow_log_list(accounting->slow_log, request->message, left_out, now, clock_wall(), arena, response);
     } else if (origin->method == API_METHOD_AUTHORS) {
         authors_list(accounting->authors, request->message, arena, response);
     } else {

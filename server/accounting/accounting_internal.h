@@ -60,18 +60,20 @@ struct accounting {
     struct accounting_loop *loops; /* a list that does not change once the loops run */
     atomic_uint_least64_t socket_count;
     pthread_mutex_t users;
+    struct audit *audit; /* or NULL */
 
     /* Node thread. */
     struct ledger *ledger;
     struct slow_log *slow_log;
     struct authors *authors;
-    struct audit *audit;
     struct buf scratch;
     struct unawaited *unawaited; /* by the last bits of the proposal, because their ids are consecutive */
 };
 
 /* ---- accounting.c ---- */
 
+/* Whether the call has certainly had no effect. Any thread. */
+bool accounting_end_is_refusal(const struct accounting_end *end);
 /* `node` is NULL if it has stopped. */
 void accounting_take_note(struct accounting *accounting, struct node *node, const struct note *note);
 

@@ -1,6 +1,7 @@
 #include "server/accounting/audit.h"
 
 #include "api/keys.h"
+#include "api/message.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "base/wire.h"
@@ -91,11 +92,21 @@ static void parse_prefixes(struct audit *audit, const char *list, bool is_exclud
 struct error *audit_open(const struct audit_options *options, const struct logger *logger, struct audit **out)
 {
     *out = NULL;
+    bool is_configured = *options->prefixes != '\0' || *options->excluded_prefixes != '\0' ||
+                         strcmp(options->events, "changes") != 0;
+    if (*options->path == '\0' && is_configured)
+        log_warn(logger, "there is no audit log, because --audit-log-path is not set");
     if (*options->path == '\0') return NULL;
     struct audit *audit = mem_zalloc(1, sizeof(*audit));
     audit->arena = arena_new();
     parse_prefixes(audit, options->prefixes, false);
     parse_prefixes(audit, options->excluded_prefixes, true);
+    for (size_t i = 0; i < audit->prefix_count; i++) {
+        struct bytes from = audit->prefixes[i].from;
+        if (from.data[from.size - 1] == '*')
+            log_warn(logger, "a prefix of the audit log is no pattern: it only means keys that have this *",
+                     LOG_STRING("prefix", arena_string(audit->arena, from)));
+    }
     struct error *error = parse_events(audit, options->events);
     if (error == NULL) error = audit_file_open(options->path, options->rotation, logger, &audit->file);
     if (error == NULL)
@@ -224,13 +235,6 @@ static enum audit_event event_of(const struct audit_record *record)
 
 /* ---- keys and fields ---- */
 
-static void write_base64(struct buf *out, struct bytes bytes)
-{
-    buf_append_byte(out, '"');
-    text_base64(out, bytes);
-    buf_append_byte(out, '"');
-}
-
 /* Nearly all keys and names are ASCII that needs no escape, and are then only copied. */
 static bool is_plain(struct bytes text)
 {
@@ -240,26 +244,35 @@ static bool is_plain(struct bytes text)
     return true;
 }
 
-static void write_plain(struct buf *out, struct bytes text)
+enum quoting { QUOTING_PLAIN, QUOTING_ESCAPED, QUOTING_BASE64 };
+
+static enum quoting quoting_of(struct bytes bytes)
 {
+    return is_plain(bytes) ? QUOTING_PLAIN : text_is_utf8(bytes) ? QUOTING_ESCAPED : QUOTING_BASE64;
+}
+
+static void write_quoted(struct buf *out, struct bytes bytes, enum quoting quoting)
+{
+    if (quoting == QUOTING_ESCAPED) {
+        text_json_quote(out, bytes, false);
+        return;
+    }
     buf_append_byte(out, '"');
-    buf_append_bytes(out, text);
+    if (quoting == QUOTING_PLAIN)
+        buf_append_bytes(out, bytes);
+    else
+        text_base64(out, bytes);
     buf_append_byte(out, '"');
 }
 
 /* `"name":"text"`, or `"name_base64":"…"` if the bytes are no text. */
 static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
 {
-    bool needs_no_escape = is_plain(bytes), is_text = needs_no_escape || text_is_utf8(bytes);
+    enum quoting quoting = quoting_of(bytes);
     buf_append_byte(out, '"');
     buf_append_string(out, name);
-    buf_append_string(out, is_text ? "\":" : "_base64\":");
-    if (needs_no_escape)
-        write_plain(out, bytes);
-    else if (is_text)
-        text_json_quote(out, bytes, false);
-    else
-        write_base64(out, bytes);
+    buf_append_string(out, quoting == QUOTING_BASE64 ? "_base64\":" : "\":");
+    write_quoted(out, bytes, quoting);
 }
 
 static bool has_room(struct audit *audit, size_t size)
@@ -274,15 +287,10 @@ static bool has_room(struct audit *audit, size_t size)
 /* Bytes that are no text go into the list after `list`. */
 static void list_key(struct audit *audit, enum list list, struct bytes key)
 {
-    bool needs_no_escape = is_plain(key), is_text = needs_no_escape || text_is_utf8(key);
-    struct buf *out = &audit->lists[is_text ? list : list + 1];
+    enum quoting quoting = quoting_of(key);
+    struct buf *out = &audit->lists[quoting == QUOTING_BASE64 ? list + 1 : list];
     buf_append_byte(out, ',');
-    if (needs_no_escape)
-        write_plain(out, key);
-    else if (is_text)
-        text_json_quote(out, key, false);
-    else
-        write_base64(out, key);
+    write_quoted(out, key, quoting);
 }
 
 static void list_range(struct audit *audit, struct bytes key, struct bytes range_end)
@@ -293,6 +301,15 @@ static void list_range(struct audit *audit, struct bytes key, struct bytes range
     buf_append_byte(out, ',');
     write_bytes(out, "range_end", range_end);
     buf_append_byte(out, '}');
+}
+
+static void list_asked(struct audit *audit, struct bytes key, struct bytes range_end)
+{
+    if (!has_room(audit, key.size + range_end.size)) return;
+    if (range_end.size > 0)
+        list_range(audit, key, range_end);
+    else
+        list_key(audit, LIST_KEYS, key);
 }
 
 static void list_changes(struct audit *audit, const struct audit_record *record)
@@ -381,12 +398,32 @@ static void list_request(struct audit *audit, const struct audit_record *record,
         if (range_end.size > 0) list_range(audit, key, range_end);
         return;
     }
-    if (natures[record->method] == NATURE_KEYS && !wants_range(audit, key, range_end)) return;
-    if (!has_room(audit, key.size + range_end.size)) return;
-    if (range_end.size > 0)
-        list_range(audit, key, range_end);
-    else
-        list_key(audit, LIST_KEYS, key);
+    if (natures[record->method] != NATURE_KEYS || wants_range(audit, key, range_end))
+        list_asked(audit, key, range_end);
+}
+
+static bool has_changed(const struct audit_record *record, struct bytes key)
+{
+    for (size_t i = 0; i < record->change_count; i++)
+        if (bytes_equal(record->changes[i].key, key)) return true;
+    return false;
+}
+
+/* Lists what a transaction with changes has asked to read, in either branch, but not the keys that it has changed. */
+static void list_reads(struct audit *audit, const struct audit_record *record,
+                       const Etcdserverpb__TxnRequest *txn)
+{
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op =
+            i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
+            list_reads(audit, record, op->request_txn);
+        if (op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) continue;
+        struct bytes key = message_bytes(op->request_range->key),
+                     end = message_bytes(op->request_range->range_end);
+        if (wants_range(audit, key, end) && (end.size > 0 || !has_changed(record, key)))
+            list_asked(audit, key, end);
+    }
 }
 
 /* ---- the line ---- */
@@ -460,13 +497,32 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
     if (line->capacity > SCRATCH_KEPT) buf_deinit(line);
 }
 
+static void clear_lists(struct audit *audit)
+{
+    for (size_t i = 0; i < LISTS; i++) buf_clear(&audit->lists[i]);
+    audit->key_count = audit->listed_count = audit->listed_bytes = 0;
+}
+
+/* Otherwise a write in the same transaction would hide a read. */
+static void add_reads_of_change(struct audit *audit, const struct audit_record *record)
+{
+    Etcdserverpb__TxnRequest *txn =
+        etcdserverpb__txn_request__unpack(NULL, record->request.size, record->request.data);
+    if (txn == NULL) return;
+    clear_lists(audit);
+    list_reads(audit, record, txn);
+    if (audit->key_count > 0) write_line(audit, AUDIT_READ, record);
+    etcdserverpb__txn_request__free_unpacked(txn, NULL);
+}
+
 void audit_add(struct audit *audit, const struct audit_record *record)
 {
     enum audit_event event = event_of(record);
     enum nature nature = natures[record->method];
+    if (event == AUDIT_CHANGE && record->method == API_METHOD_TXN && audit_wants(audit, AUDIT_READ))
+        add_reads_of_change(audit, record);
     if (event == AUDIT_EVENTS || !audit_wants(audit, event)) return;
-    for (size_t i = 0; i < LISTS; i++) buf_clear(&audit->lists[i]);
-    audit->key_count = audit->listed_count = audit->listed_bytes = 0;
+    clear_lists(audit);
     list_changes(audit, record);
     if (record->change_count == 0 || record->method == API_METHOD_DELETE_RANGE)
         list_request(audit, record, api_method(record->method)->request, record->request);
@@ -474,4 +530,9 @@ void audit_add(struct audit *audit, const struct audit_record *record)
     bool needs_key =
         had_keys ? audit->prefix_count > 0 : nature == NATURE_LEASE && audit->has_included_prefix;
     if (audit->key_count > 0 || !needs_key) write_line(audit, event, record);
+}
+
+void audit_drop_refusal(struct audit *audit)
+{
+    if (audit_wants(audit, AUDIT_REFUSAL)) audit_file_drop(audit->file);
 }

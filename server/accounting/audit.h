@@ -49,5 +49,7 @@ struct audit_record {
 bool audit_wants(const struct audit *audit, enum audit_event event);
 /* Writes a line, if the options ask for it. */
 void audit_add(struct audit *audit, const struct audit_record *record);
+/* Counts a refusal that gets no line, if the options ask for refusals. Any thread; `audit` may be NULL. */
+void audit_drop_refusal(struct audit *audit);
 
 #endif

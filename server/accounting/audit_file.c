@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -22,13 +23,15 @@ enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3 };
 struct audit_file {
     const struct logger *logger;
     struct log_rotation *output;
+    size_t piece_max; /* bytes of a write, unless a line is longer */
     pthread_t thread;
     metric_counter written, dropped; /* lines */
 
     pthread_mutex_t lock;
     pthread_cond_t wake;
     struct buf waiting;
-    uint64_t refused; /* lines that came after `waiting` and found no room */
+    uint64_t lost; /* lines since the last batch that are not in `waiting` */
+    bool is_full;  /* it takes no more lines, so that the gap is at its end */
     bool is_idle, is_closing;
 
     /* The writing thread's own. */
@@ -80,9 +83,10 @@ static void write_lines(struct audit_file *file, struct bytes lines)
     log_rotation_follow_path(file->output);
     report_loss(file);
     while (lines.size > 0 && !file->is_failing) {
-        size_t size = lines.size < PIECE_MAX ? lines.size : PIECE_MAX;
-        while (lines.data[size - 1] != '\n') size++;
-        size = write_text(file, bytes_of(lines.data, size));
+        const uint8_t *end =
+            memrchr(lines.data, '\n', lines.size < file->piece_max ? lines.size : file->piece_max);
+        if (end == NULL) end = memchr(lines.data, '\n', lines.size);
+        size_t size = write_text(file, bytes_of(lines.data, (size_t)(end + 1 - lines.data)));
         metric_add(&file->written, count_lines(bytes_of(lines.data, size)));
         lines = bytes_of(lines.data + size, lines.size - size);
     }
@@ -94,7 +98,7 @@ static void write_lines(struct audit_file *file, struct bytes lines)
 static void wait_for_lines(struct audit_file *file)
 {
     struct timespec retry = {.tv_sec = (clock_monotonic() + RETRY_TIME) / SECOND + 1};
-    if (file->waiting.size > 0 || file->is_closing) return;
+    if (file->waiting.size > 0 || file->lost > 0 || file->is_closing) return;
     file->is_idle = true;
     if (file->is_failing)
         pthread_cond_clockwait(&file->wake, &file->lock, CLOCK_MONOTONIC, &retry);
@@ -111,13 +115,14 @@ static void *run(void *context)
         pthread_mutex_lock(&file->lock);
         wait_for_lines(file);
         struct buf lines = file->waiting;
-        uint64_t refused = file->refused;
+        uint64_t lost = file->lost;
         bool is_last = file->is_closing;
         file->waiting = file->batch;
-        file->refused = 0;
+        file->lost = 0;
+        file->is_full = false;
         pthread_mutex_unlock(&file->lock);
         write_lines(file, buf_bytes(&lines));
-        file->unreported += refused;
+        file->unreported += lost;
         report_loss(file);
         buf_clear(&lines);
         file->batch = lines;
@@ -126,20 +131,32 @@ static void *run(void *context)
     }
 }
 
-void audit_file_add(struct audit_file *file, struct bytes line)
+/* An empty line stands for one that is lost. */
+static void offer(struct audit_file *file, struct bytes line)
 {
     pthread_mutex_lock(&file->lock);
-    if (file->refused == 0 &&
-        (file->waiting.size == 0 || file->waiting.size + line.size <= AUDIT_FILE_WAITING_MAX)) {
+    if (file->waiting.size > 0 && file->waiting.size + line.size > AUDIT_FILE_WAITING_MAX)
+        file->is_full = true;
+    if (line.size > 0 && !file->is_full) {
         buf_append_bytes(&file->waiting, line);
     } else {
-        file->refused++;
+        file->lost++;
         metric_add(&file->dropped, 1);
     }
     bool wakes = file->is_idle;
     file->is_idle = false;
     pthread_mutex_unlock(&file->lock);
     if (wakes) pthread_cond_signal(&file->wake);
+}
+
+void audit_file_add(struct audit_file *file, struct bytes line)
+{
+    offer(file, line);
+}
+
+void audit_file_drop(struct audit_file *file)
+{
+    offer(file, BYTES_EMPTY);
 }
 
 /* A member that was killed may have left half a line. */
@@ -153,10 +170,26 @@ static bool ends_within_line(const char *path, off_t size)
     return last != '\n';
 }
 
+/* -1: it is a file. /dev/stdout cannot be opened if it is a socket, as under systemd. */
+static int stream_of(const char *path)
+{
+    static const struct {
+        const char *name;
+        int descriptor;
+    } streams[] = {{"stdout", STDOUT_FILENO}, {"-", STDOUT_FILENO},       {"/dev/stdout", STDOUT_FILENO},
+                   {"stderr", STDERR_FILENO}, {"default", STDERR_FILENO}, {"/dev/stderr", STDERR_FILENO}};
+    for (size_t i = 0; i < sizeof(streams) / sizeof(streams[0]); i++)
+        if (strcmp(path, streams[i].name) == 0) return streams[i].descriptor;
+    return -1;
+}
+
 /* Opening a named pipe would wait until it has a reader, so this is one for a moment. */
 static struct error *open_output(const char *path, const struct log_rotation_options *options,
                                  struct log_rotation **output)
 {
+    if (stream_of(path) >= 0) return log_rotation_open_stream(stream_of(path), output);
+    if (strcmp(path, "systemd/journal") == 0)
+        return error_new(ERROR_INVALID, "write stdout instead of systemd/journal; systemd passes it on");
     struct stat status;
     bool is_pipe = stat(path, &status) == 0 && S_ISFIFO(status.st_mode);
     int reader = is_pipe ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
@@ -178,10 +211,10 @@ struct error *audit_file_open(const char *path, const char *rotation, const stru
     struct audit_file *file = mem_zalloc(1, sizeof(*file));
     file->logger = logger;
     file->output = output;
-    if (lstat(path, &status) == 0 && S_ISREG(status.st_mode))
-        file->is_torn = ends_within_line(path, status.st_size);
-    else
-        log_rotation_set_limit(output, UINT64_MAX); /* such as /dev/stdout, which must not be renamed */
+    bool is_file = stream_of(path) < 0 && lstat(path, &status) == 0 && S_ISREG(status.st_mode);
+    file->is_torn = is_file && ends_within_line(path, status.st_size);
+    file->piece_max = is_file ? PIECE_MAX : PIPE_BUF; /* so that no line of the log gets into a piece */
+    if (!is_file) log_rotation_set_limit(output, UINT64_MAX); /* a link or a device must not be renamed */
     pthread_mutex_init(&file->lock, NULL);
     pthread_cond_init(&file->wake, NULL);
     int failure = pthread_create(&file->thread, NULL, run, file);

@@ -19,7 +19,7 @@ enum { AUDIT_FILE_WAITING_MAX = 8 << 20 };
 struct audit_file;
 struct metrics_writer;
 
-/* `rotation` is the JSON of log_rotation_parse. */
+/* `path` may also be "stdout", "-" or "stderr". `rotation` is the JSON of log_rotation_parse. */
 struct error *audit_file_open(const char *path, const char *rotation, const struct logger *logger,
                               struct audit_file **file) __attribute__((warn_unused_result));
 /* Writes what waits, but gives up after a few seconds. NULL is allowed. */
@@ -27,6 +27,8 @@ void audit_file_close(struct audit_file *file);
 
 /* The line ends with a newline, and is copied. Any thread. */
 void audit_file_add(struct audit_file *file, struct bytes line);
+/* Counts a line that was lost before it came here. Any thread. */
+void audit_file_drop(struct audit_file *file);
 /* Any thread. */
 void audit_file_write_metrics(struct metrics_writer *writer, struct audit_file *file);
 

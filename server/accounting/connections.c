@@ -10,7 +10,7 @@
 
 enum {
     BATCH_NOTES = 256,
-    BATCHES_MAX = 64, /* that wait for the node; beyond that, only the ends of connections are noted */
+    BATCHES_MAX = 64, /* that wait for the node; beyond that, calls that have not asked it are not noted */
     NOTE_TEXT_MAX = 256,
     NOTE_REQUEST_MAX = 4096,
 };
@@ -224,7 +224,10 @@ void accounting_end_call(struct grpc_call *call, const struct accounting_end *en
 {
     struct connection *connection = connection_of(call);
     if (connection == NULL) return;
-    if (end->identity == NULL && atomic_load(&connection->loop->batches_posted) >= BATCHES_MAX) return;
+    if (end->identity == NULL && atomic_load(&connection->loop->batches_posted) >= BATCHES_MAX) {
+        if (accounting_end_is_refusal(end)) audit_drop_refusal(connection->loop->accounting->audit);
+        return;
+    }
     struct note *note = add_note(connection);
     struct arena *arena = connection->loop->batch->arena;
     note->end = (struct accounting_end){.method = end->method, .code = end->code};

@@ -11,6 +11,7 @@
 #include <jansson.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -27,9 +28,9 @@ enum {
 
 struct log_rotation {
     struct log_rotation_options options;
-    char *path, *directory;
-    char *prefix; /* "etcd-" */
-    char *suffix; /* ".log", or "" */
+    char *path, *directory; /* NULL for a stream */
+    char *prefix;           /* "etcd-" */
+    char *suffix;           /* ".log", or "" */
     uint64_t limit, size;
     int file;
     pthread_t helper;
@@ -40,9 +41,17 @@ struct log_rotation {
 
 /* ---- configuration ---- */
 
-static struct error *take_number(const json_t *object, const char *key, int64_t *number)
+/* Go ignores the case of names, so maxSize works in etcd. */
+static const json_t *member_of(json_t *object, const char *key)
 {
-    const json_t *value = json_object_get(object, key);
+    for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at))
+        if (strcasecmp(json_object_iter_key(at), key) == 0) return json_object_iter_value(at);
+    return NULL;
+}
+
+static struct error *take_number(json_t *object, const char *key, int64_t *number)
+{
+    const json_t *value = member_of(object, key);
     if (value == NULL || json_is_null(value)) return NULL;
     if (!json_is_integer(value) || json_integer_value(value) < 0 || json_integer_value(value) > INT32_MAX)
         return error_new(ERROR_INVALID, "invalid log rotation config: %s must be a number from 0 to %d", key,
@@ -51,9 +60,9 @@ static struct error *take_number(const json_t *object, const char *key, int64_t 
     return NULL;
 }
 
-static struct error *take_flag(const json_t *object, const char *key, bool *flag)
+static struct error *take_flag(json_t *object, const char *key, bool *flag)
 {
-    const json_t *value = json_object_get(object, key);
+    const json_t *value = member_of(object, key);
     if (value == NULL || json_is_null(value)) return NULL;
     if (!json_is_boolean(value))
         return error_new(ERROR_INVALID, "invalid log rotation config: %s must be true or false", key);
@@ -302,7 +311,7 @@ static void rotate(struct log_rotation *rotation, int64_t wall)
 void log_rotation_follow_path(struct log_rotation *rotation)
 {
     struct stat ours, named;
-    if (fstat(rotation->file, &ours) != 0 || !S_ISREG(ours.st_mode)) return;
+    if (rotation->path == NULL || fstat(rotation->file, &ours) != 0 || !S_ISREG(ours.st_mode)) return;
     if (stat(rotation->path, &named) == 0 && named.st_dev == ours.st_dev && named.st_ino == ours.st_ino)
         return;
     make_directories(rotation->path);
@@ -346,6 +355,16 @@ struct error *log_rotation_open(const char *path, const struct log_rotation_opti
     }
     if (fstat(rotation->file, &status) == 0) rotation->size = (uint64_t)status.st_size;
     *out = rotation;
+    return NULL;
+}
+
+struct error *log_rotation_open_stream(int descriptor, struct log_rotation **out)
+{
+    int file = fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
+    if (file < 0) return error_system(errno, "copy descriptor %d", descriptor);
+    *out = mem_alloc(sizeof(**out));
+    **out = (struct log_rotation){.limit = UINT64_MAX, .file = file};
+    pthread_mutex_init(&(*out)->mutex, NULL);
     return NULL;
 }
 

@@ -36,6 +36,9 @@ struct error *log_rotation_parse(const char *json, struct log_rotation_options *
 /* Opens or creates the file (mode 0600) and its directory. `path` is copied. */
 struct error *log_rotation_open(const char *path, const struct log_rotation_options *options,
                                 struct log_rotation **rotation) __attribute__((warn_unused_result));
+/* Writes to a copy of the descriptor, and never rotates. */
+struct error *log_rotation_open_stream(int descriptor, struct log_rotation **rotation)
+    __attribute__((warn_unused_result));
 /* Appends one line. `wall` is the current time in nanoseconds, for the name of a rotated file. If no new file
  * can be created, writing continues in the current one. Returns the number of bytes that were written; if that is
  * not all, errno says why. */

@@ -164,13 +164,14 @@ const struct option option_table[] = {
     /* The audit log */
     OURS("audit-log-path", OPTION_STRING, audit_log_path, "",
          "File that gets a line of JSON for each change that this member is asked for: time, revision, user, "
-         "address, operation and keys, but no values. Set it on every member. Empty: no audit log."),
-    OURS("audit-log-events", OPTION_STRING, audit_log_events, "changes",
+         "address, operation and keys, but no values. Set it on every member. Also stdout or stderr. Empty: "
+         "no audit log."),
+    OURS("audit-log-events", OPTION_LIST, audit_log_events, "changes",
          "What the audit log records, separated by commas: changes, reads, refusals."),
-    OURS("audit-log-prefixes", OPTION_STRING, audit_log_prefixes, "",
+    OURS("audit-log-prefixes", OPTION_LIST, audit_log_prefixes, "",
          "The audit log records only keys with one of these prefixes, separated by commas; empty: all keys. "
          "Changes of users, roles and members are always recorded."),
-    OURS("audit-log-exclude-prefixes", OPTION_STRING, audit_log_exclude_prefixes, "",
+    OURS("audit-log-exclude-prefixes", OPTION_LIST, audit_log_exclude_prefixes, "",
          "The audit log leaves out keys with one of these prefixes, separated by commas, unless a longer one "
          "of "
          "--audit-log-prefixes includes them."),

@@ -31,6 +31,18 @@ static inline struct bytes caller_cut(struct bytes text)
     return bytes_of(text.data, text.size < CALLER_TEXT_MAX ? text.size : CALLER_TEXT_MAX);
 }
 
+/* Whether it calls itself etcdtop, which polls all the time. Anybody can. */
+static inline bool caller_is_dashboard(struct bytes agent)
+{
+    return bytes_starts_with(agent, BYTES_LITERAL("etcdtop/"));
+}
+
+/* Whether both belong to one client. `other` may be NULL. */
+static inline bool caller_is_client_of(const struct caller *caller, const struct caller *other)
+{
+    return other != NULL && bytes_equal(caller->client, other->client);
+}
+
 /* Copies the names, and cuts them off. */
 struct caller *caller_new(const struct caller_names *names)
     __attribute__((returns_nonnull, warn_unused_result));

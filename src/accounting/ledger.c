@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Each client may have many kinds of requests, until all together have too many. */
-enum { ROWS_OF_ALL = 8192, ROWS_OF_ONE = 256, ROWS_OF_ONE_AMONG_MANY = 12 };
+/* Each client may have many kinds of requests, as an API server has, until all together have too many. */
+enum { ROWS_OF_ALL = 8192, ROWS_OF_ONE = 1024, ROWS_OF_ONE_AMONG_MANY = 12 };
 
 /* ---- clients ---- */
 

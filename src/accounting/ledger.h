@@ -69,9 +69,9 @@ void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, siz
 
 /* ---- questions ---- */
 
-/* Fills in all but the header. */
-void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *request, struct arena *arena,
-                 Cetcdpb__ClientListResponse *response);
+/* Fills in all but the header. The client of `left_out`, which may be NULL, is not in the sum of the kinds. */
+void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *request,
+                 const struct caller *left_out, struct arena *arena, Cetcdpb__ClientListResponse *response);
 /* Calls `visit` once with the owner of each connection that ClientKillRequest.target means. Returns the client
  * if the target is its id, in `arena`; otherwise NULL. */
 Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,

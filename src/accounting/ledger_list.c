@@ -1,11 +1,13 @@
 /* The ledger's answers. Watchers are not counted as they come and go: their streams are looked at here. */
 #include "accounting/ledger_internal.h"
 
+#include "accounting/target.h"
 #include "api/message.h"
 #include "base/duration.h"
 #include "watch/watch_inspect.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 enum {
     LIMIT_DEFAULT = 100,
@@ -170,7 +172,7 @@ static void list_clients(struct listing *listing, Cetcdpb__ClientListResponse *r
     response->clients = arena_alloc(listing->arena, least(count, listing->limit) * sizeof(void *));
     for (size_t i = 0; i < count; i++) {
         const struct ledger_client *client = ranked[i].item;
-        if (*id != '\0' && strcmp(id, client->id) != 0) continue;
+        if (*id != '\0' && strcasecmp(id, client->id) != 0) continue;
         if (client == ledger->others && ledger->forgotten == 0) continue;
         if (response->n_clients < listing->limit)
             response->clients[response->n_clients++] = client_to_message(listing, client);
@@ -180,20 +182,22 @@ static void list_clients(struct listing *listing, Cetcdpb__ClientListResponse *r
     free(ranked);
 }
 
-static void list_kinds(const struct listing *listing, Cetcdpb__ClientListResponse *response)
+static void list_kinds(const struct listing *listing, const struct caller *left_out,
+                       Cetcdpb__ClientListResponse *response)
 {
     const struct ledger *ledger = listing->ledger;
     struct kinds sum = {0};
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next)
-        kinds_merge(&sum, &client->kinds, ROWS_OF_SUM, ledger->now);
+        if (!caller_is_client_of(client->caller, left_out))
+            kinds_merge(&sum, &client->kinds, ROWS_OF_SUM, ledger->now);
     response->requests =
         kinds_to_messages(&sum, listing->limit, ledger->now, listing->arena, &response->n_requests);
     response->prefixes_merged = sum.is_approximate;
     kinds_deinit(&sum);
 }
 
-void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *request, struct arena *arena,
-                 Cetcdpb__ClientListResponse *response)
+void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *request,
+                 const struct caller *left_out, struct arena *arena, Cetcdpb__ClientListResponse *response)
 {
     struct listing listing = {
         .ledger = ledger,
@@ -207,7 +211,7 @@ void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *reques
     for (struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next)
         read_gauges(ledger, client);
     list_clients(&listing, response);
-    list_kinds(&listing, response);
+    list_kinds(&listing, left_out, response);
     response->load = load_to_message(&listing.all, arena);
     response->clients_forgotten = ledger->forgotten;
 }
@@ -218,15 +222,16 @@ Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
                               void (*visit)(void *context, void *owner), void *context, struct arena *arena)
 {
     Cetcdpb__Caller *found = NULL;
-    struct bytes wanted = bytes_from_string(target);
+    const struct target wanted = target_parse(target, arena);
     struct ledger_connection *connection;
     const struct ledger_stream *stream;
     ledger->searches++;
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
-        if (strcmp(client->id, target) == 0) found = name_of(client, arena);
-        bool is_meant = strcmp(client->id, target) == 0 || bytes_equal(client->caller->names.host, wanted);
+        bool has_id = strcasecmp(client->id, wanted.text) == 0;
+        if (has_id) found = name_of(client, arena);
+        bool is_meant = has_id || target_means(&wanted, client->caller->names.host);
         LIST_FOREACH (connection, &client->connections, link)
-            if (is_meant || bytes_equal(connection->caller->names.address, wanted))
+            if (is_meant || target_means(&wanted, connection->caller->names.address))
                 connection->matched_in = ledger->searches;
         LIST_FOREACH (stream, &client->streams, link) /* their connections may now belong to another client */
             if (is_meant) stream->connection->matched_in = ledger->searches;

@@ -44,7 +44,8 @@ void slow_log_free(struct slow_log *log)
 
 static int64_t rank_of(const struct slow_request *request)
 {
-    return request->took + request->node_time;
+    if (request->caller == NULL) return 0;
+    return (caller_is_dashboard(request->caller->names.agent) ? 1 : request->took) + request->node_time;
 }
 
 static struct entry *least_entry(struct period *period)
@@ -79,6 +80,7 @@ void slow_log_add(struct slow_log *log, const struct slow_request *request)
         clear(period);
         period->number = number;
     }
+    if (rank_of(request) <= period->least) return;
     struct entry *entry = least_entry(period);
     caller_unref(entry->request.caller);
     entry->request = *request;
@@ -118,8 +120,9 @@ static Cetcdpb__SlowRequest *to_message(const struct slow_request *request, stru
     return message;
 }
 
-void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *request, int64_t now,
-                   int64_t wall, struct arena *arena, Cetcdpb__SlowLogResponse *response)
+void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *request,
+                   const struct caller *left_out, int64_t now, int64_t wall, struct arena *arena,
+                   Cetcdpb__SlowLogResponse *response)
 {
     enum { ENTRIES = SLOW_LOG_PERIODS * SLOW_LOG_PER_PERIOD };
     struct weighed *ranked = arena_alloc(arena, ENTRIES * sizeof(*ranked));
@@ -130,7 +133,8 @@ void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *re
     for (size_t i = 0; i < ENTRIES; i++) {
         const struct slow_request *slow =
             &log->periods[i / SLOW_LOG_PER_PERIOD].entries[i % SLOW_LOG_PER_PERIOD].request;
-        if (slow->caller == NULL || now - slow->ended > oldest) continue;
+        if (slow->caller == NULL || now - slow->ended > oldest || caller_is_client_of(slow->caller, left_out))
+            continue;
         ranked[count++] = (struct weighed){.weight = (double)slow->took, .item = (void *)(uintptr_t)slow};
     }
     weighed_sort(ranked, count);

@@ -2,7 +2,9 @@
  *
  * It keeps a few for every ten seconds, so a bad minute cannot push out the others, and needs no threshold that
  * fits the machine. The node's time counts twice: a request that has held up the node is kept before the many that
- * have waited for it. Times are nanoseconds of a monotonic clock. Only the node's thread may use it.
+ * have waited for it. Of etcdtop's requests only the node's time counts, or its polling would fill the log whenever a
+ * member stalls. Times are nanoseconds of a monotonic clock.
+ * Only the node's thread may use it.
  */
 #ifndef ACCOUNTING_SLOW_LOG_H
 #define ACCOUNTING_SLOW_LOG_H
@@ -40,8 +42,10 @@ bool slow_log_wants(const struct slow_log *log, int64_t ended, int64_t took, int
 /* Copies the keys and takes a reference to the caller, if it keeps the request. */
 void slow_log_add(struct slow_log *log, const struct slow_request *request);
 
-/* Fills in all but the header. `wall` is `now` in nanoseconds since 1970. */
-void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *request, int64_t now,
-                   int64_t wall, struct arena *arena, Cetcdpb__SlowLogResponse *response);
+/* Fills in all but the header. `wall` is `now` in nanoseconds since 1970. The client of `left_out`, which may
+ * be NULL, is not listed. */
+void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *request,
+                   const struct caller *left_out, int64_t now, int64_t wall, struct arena *arena,
+                   Cetcdpb__SlowLogResponse *response);
 
 #endif

@@ -8,6 +8,7 @@
 #include "net/address.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 
 #define DEFAULT_CONNECT_TIMEOUT   (20 * SECOND)
@@ -548,8 +549,9 @@ struct grpc_channel *grpc_channel_new(struct loop *loop, const struct grpc_chann
     channel->authority = mem_strdup(config->authority != NULL ? config->authority
                                     : local                   ? "localhost"
                                                               : config->address);
-    channel->user_agent = mem_strdup(config->user_agent != NULL ? config->user_agent
-                                                                : "grpc-c-" PACKAGE_NAME "/" PACKAGE_VERSION);
+    channel->user_agent = config->user_agent != NULL
+                              ? mem_strdup(config->user_agent)
+                              : mem_printf("%s/" PACKAGE_VERSION, program_invocation_short_name);
     channel->server_name =
         config->server_name != NULL ? mem_strdup(config->server_name) : host_of(config->address);
     channel->work.run = on_channel_work;

@@ -37,7 +37,7 @@ enum grpc_channel_state {
 struct grpc_channel_config {
     const char *address;    /* "host:port" or "unix:PATH"; copied */
     const char *authority;  /* :authority; NULL: the address ("localhost" for unix); copied */
-    const char *user_agent; /* NULL: "grpc-c-cetcd/VERSION"; copied */
+    const char *user_agent; /* NULL: "PROGRAM/VERSION"; copied */
     const struct transport_security *security; /* NULL: plain text; borrowed */
     const char *server_name; /* expected in the server's certificate; NULL: the host of the address; copied */
     /* Optional; makes a connected socket for the address at once, instead of transport_connect. */

@@ -1,12 +1,9 @@
 """A member has committed more than it has applied, because the thread that commits to its database stands still."""
-import contextlib
-import ctypes
-import os
 import time
-from pathlib import Path
 
 import pytest
 from harness.client import refusal
+from harness.member import stopped_thread
 from harness.waiting import wait_for
 from harness.wire import message
 
@@ -14,23 +11,6 @@ GAP = 5000  # committed but not applied entries at which writes are refused
 APPLIED = 64 << 20  # bytes that may wait for the database
 TOO_MANY = "etcdserver: too many requests"
 LEASE = 77
-
-
-@contextlib.contextmanager
-def stopped_thread(member, name):
-    seize, interrupt, detach, wait_all = 0x4206, 0x4207, 17, 0x40000000
-    ptrace = ctypes.CDLL(None, use_errno=True).ptrace
-    ptrace.argtypes = [ctypes.c_long, ctypes.c_long, ctypes.c_void_p, ctypes.c_void_p]
-    tasks = Path(f"/proc/{member.pid}/task").iterdir()
-    thread = next(int(task.name) for task in tasks if (task / "comm").read_text().strip() == name)
-    if ptrace(seize, thread, None, None) != 0:
-        pytest.skip(f"no thread can be stopped: {os.strerror(ctypes.get_errno())}")
-    try:
-        assert ptrace(interrupt, thread, None, None) == 0
-        os.waitpid(thread, wait_all)
-        yield
-    finally:
-        ptrace(detach, thread, None, None)
 
 
 def fall_behind(member):

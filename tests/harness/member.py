@@ -1,6 +1,7 @@
 """The process of a member or of a proxy, ours or etcd's. A Sandbox makes them and ends them."""
 import collections
 import contextlib
+import ctypes
 import http.client
 import json
 import os
@@ -9,6 +10,8 @@ import signal
 import socket
 import subprocess
 from pathlib import Path
+
+import pytest
 
 from .client import Client, grpc
 from .programs import OURS, check_output, run
@@ -253,3 +256,20 @@ class Proxy(Server):
         self.launch(self.release.etcd, "grpc-proxy", "start", *self.flags)
         wait_for(f"{self} listens", self.listens)
         return self
+
+
+@contextlib.contextmanager
+def stopped_thread(member, name):
+    seize, interrupt, detach, wait_all = 0x4206, 0x4207, 17, 0x40000000
+    ptrace = ctypes.CDLL(None, use_errno=True).ptrace
+    ptrace.argtypes = [ctypes.c_long, ctypes.c_long, ctypes.c_void_p, ctypes.c_void_p]
+    tasks = Path(f"/proc/{member.pid}/task").iterdir()
+    thread = next(int(task.name) for task in tasks if (task / "comm").read_text().strip() == name)
+    if ptrace(seize, thread, None, None) != 0:
+        pytest.skip(f"no thread can be stopped: {os.strerror(ctypes.get_errno())}")
+    try:
+        assert ptrace(interrupt, thread, None, None) == 0
+        os.waitpid(thread, wait_all)
+        yield
+    finally:
+        ptrace(detach, thread, None, None)

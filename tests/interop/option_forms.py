@@ -96,6 +96,8 @@ VALUES = {
     "backup-dir": (["backups", "$D/backups/", ""], ["/dev/null/backups"]),
     "audit-log-path": (["audit.log", "$D/audit/etcd.log", ""], ["/dev/null/audit"]),
     "audit-log-events": (["changes", "changes,reads", "refusals, changes"], []),
+    "audit-log-prefixes": (["/a/", "/a/,/b/", ""], []),
+    "audit-log-exclude-prefixes": (["/a/b/", ""], []),
     "audit-log-rotation-config-json": (["{}", '{"maxsize": 1, "compress": true}'], []),
     "heartbeat-interval": ([1, 5, 10], [0, 11, 1000]),
     "election-timeout": ([50, 100, 200], [0, 49, 50001]),

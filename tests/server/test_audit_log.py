@@ -5,14 +5,17 @@ import json
 import os
 import random
 import re
+import socket
 
 import grpc
 import pytest
 from harness import users
 from harness.client import put_op, range_op, refusal, rpc
+from harness.crowd import Caller
 from harness.load import Writer
+from harness.member import stopped_thread
 from harness.options import scale, seeds
-from harness.waiting import wait_for
+from harness.waiting import LIMIT, wait_for
 
 
 def path_of(member):
@@ -143,6 +146,30 @@ def test_the_longest_prefix_decides_which_keys_are_recorded(sandbox):
         ["/r/pods/a"], ["/r/leases/ours/a"], ["/r/b"], "Range", "RoleAdd"]
 
 
+def test_a_write_in_the_same_transaction_does_not_hide_a_read(sandbox):
+    member = start(sandbox, "--audit-log-events=changes,reads", "--audit-log-prefixes=/s/")
+    member.client.txn(success=[put_op(b"/other"), rpc.RequestOp(request_txn=rpc.TxnRequest(success=[range_op(b"/s/a")]))])
+    member.client.txn(success=[put_op(b"/s/b"), range_op(b"/other")], failure=[range_op(b"/s/b")])
+    member.stop()
+    assert [(line["event"], line["keys"]) for line in lines_of(member)] == [("read", ["/s/a"]), ("change", ["/s/b"])]
+
+
+def test_lists_of_a_configuration_file_are_understood(sandbox):
+    member, path = sandbox.member(), sandbox.path("etcd.yaml")
+    settings = dict(word.removeprefix("--").split("=", 1) for word in member.command(*flags_of(member))[1:])
+    path.write_text(json.dumps(settings | {"audit-log-events": ["changes", "reads"], "audit-log-prefixes": ["/a/", "/b/"]}))
+    member.launch(member.release.etcd, f"--config-file={path}").wait_until_ready()
+    member.client.put(b"/c/1")
+    member.client.get(b"/b/1")
+    member.stop()
+    assert [line["keys"] for line in lines_of(member)] == [["/b/1"]]
+
+
+def test_options_that_would_record_nothing_get_a_warning(sandbox):
+    assert "--audit-log-path is not set" in sandbox.member().start("--audit-log-events=reads").log()
+    assert "is no pattern" in start(sandbox, "--audit-log-prefixes=/a/*").log()
+
+
 def start_cluster(sandbox):
     cluster = sandbox.cluster()
     for member in cluster:
@@ -214,6 +241,33 @@ def test_a_disk_that_hangs_stops_nothing_and_the_loss_is_marked(sandbox):
         assert json.loads(pipe.readline())["keys"] == ["after"]
 
 
+def test_refusals_that_an_overloaded_member_cannot_record_are_counted(sandbox):
+    member, count = start(sandbox, "--audit-log-events=changes,refusals"), 18000
+    with Caller(member, "garbler") as caller, stopped_thread(member, "etcd-node"):
+        for _ in range(count // 500):
+            for _ in range(500):
+                caller.call(b"Lease/LeaseGrant", rpc.PutRequest(key=b"no number"))
+            assert any(stream == caller.stream for _, _, stream, _ in caller.frames(LIMIT))
+    dropped = member.metric("etcd_server_audit_dropped_lines_total")
+    member.client.put(b"after")
+    member.stop()
+    events = collections.Counter()
+    for line in lines_of(member):
+        events[line["event"]] += line.get("lines", 1)
+    assert dropped > 0 and events == {"refusal": count - dropped, "dropped": dropped, "change": 1}
+
+
+@pytest.mark.parametrize("path, stream", [("stdout", "stdout"), ("-", "stdout"), ("/dev/stdout", "stdout"), ("stderr", "stderr")])
+def test_the_standard_streams_get_the_lines_even_if_they_are_sockets(sandbox, path, stream):
+    ours, theirs = socket.socketpair()
+    with ours, theirs, ours.makefile() as output:
+        ours.settimeout(LIMIT)
+        member = sandbox.member().start(f"--audit-log-path={path}", "--log-level=error", cwd=sandbox.folder, **{stream: theirs})
+        member.client.put(b"a")
+        assert json.loads(output.readline())["keys"] == ["a"] and not sandbox.path(path.lstrip("/")).exists()
+        member.stop()
+
+
 def test_a_pipe_that_nobody_reads_yet_does_not_delay_the_start(sandbox):
     member = sandbox.member()
     path_of(member).parent.mkdir()
@@ -238,7 +292,7 @@ def test_rotation_and_a_torn_end_lose_no_line(sandbox):
     member = sandbox.member()
     path_of(member).parent.mkdir()
     path_of(member).write_text("{}")
-    member.start(*flags_of(member, '--audit-log-rotation-config-json={"maxsize": 1}'))
+    member.start(*flags_of(member, '--audit-log-rotation-config-json={"maxSize": 1}'))
     member.client.fill((b"k" * 50000, b"") for _ in range(100))
     member.client.fill((b"many/%d" % number, b"") for number in range(1005))
     member.client.delete(b"many/", range_end=b"many0")
@@ -270,7 +324,8 @@ def test_a_write_that_the_quota_refuses_is_no_change(sandbox):
 
 @pytest.mark.parametrize("flag, text", [("--audit-log-events=writes", "is none of changes, reads and refusals"),
                                         ("--audit-log-rotation-config-json=100", "--audit-log-rotation-config-json: improperly"),
-                                        ("--audit-log-path=/dev/null/audit", "--audit-log-path: open")])
+                                        ("--audit-log-path=/dev/null/audit", "--audit-log-path: open"),
+                                        ("--audit-log-path=systemd/journal", "write stdout instead")])
 def test_a_wrong_option_ends_the_start_before_any_data_is_written(sandbox, flag, text):
     member = sandbox.member()
     member.start_refused(*flags_of(member, flag))

@@ -46,7 +46,8 @@ def values_of(member, certificates, revoked):
         return f"http://127.0.0.1:{member.sandbox.port()}"
     values = {
         "data-dir": f"{member.data}", "wal-dir": f"{member.data}.wal", "backup-dir": f"{member.data}.backups",
-        "audit-log-path": f"{member.data}.audit", "audit-log-events": "changes,reads",
+        "audit-log-path": f"{member.data}.audit", "audit-log-events": ["changes", "reads"],
+        "audit-log-prefixes": ["/a/", "/b/"], "audit-log-exclude-prefixes": ["/a/b/"],
         "audit-log-rotation-config-json": '{"maxsize": 7}',
         "log-outputs": ["stderr", f"{member.data}.rotated"], "initial-cluster": f"m7={member.peer_url}",
         "listen-client-urls": [member.endpoint], "advertise-client-urls": [member.endpoint],

@@ -4,6 +4,7 @@ import re
 import pytest
 from harness import users
 from harness.crowd import Caller, Crowd
+from harness.member import stopped_thread
 from harness.programs import ETCD35
 from harness.terminal import like
 
@@ -44,6 +45,18 @@ def test_connections_of_one_name_that_stand_out_get_rows_of_their_own(etcdtop, m
     top.send("W")
     crowd.misbehave()
     top.until("they are on top", lambda: all(caller.address in first_rows(top, 5) for caller in (crowd.reader, crowd.watcher, crowd.leaser)))
+
+
+def test_its_own_polling_is_no_request_and_not_slow_but_others_see_it(etcdtop, member):
+    top = etcdtop(on=member.address, width=140, height=40)
+    top.wait("★ leader")
+    top.send("W").wait(like(r"grpc-python.*\n.*\(etcdtop/"))
+    with stopped_thread(member, "etcd-node"):
+        top.pump(2)
+    member.ctl("user", "add", "alice:slow-to-hash")
+    top.send("\t").wait("UserAdd", absent=["ClientList", "Conditions"])
+    top.send("\t").wait("TOOK", "UserAdd", absent="etcdtop/")
+    assert "(etcdtop/" in member.ctl("slowlog").stdout and "Conditions" in member.ctl("client", "requests").stdout
 
 
 def test_sorting_and_read_only(etcdtop, member):

@@ -3,6 +3,7 @@
 #include "accounting/ledger.h"
 #include "accounting/slow_log.h"
 #include "accounting/summary.h"
+#include "accounting/target.h"
 #include "api/message.h"
 #include "base/rng.h"
 #include "expect.h"
@@ -38,7 +39,7 @@ static Cetcdpb__ClientListResponse *list(struct ledger *ledger, struct arena *ar
     Cetcdpb__ClientListResponse *response =
         (void *)message_new(&cetcdpb__client_list_response__descriptor, arena);
     request.limit = UINT64_MAX;
-    ledger_list(ledger, &request, arena, response);
+    ledger_list(ledger, &request, NULL, arena, response);
     return response;
 }
 
@@ -149,7 +150,7 @@ static void among_100000_prefixes_a_heavy_one_that_comes_late_gets_a_row(void **
     }
     const Cetcdpb__ClientListResponse *response = list(ledger, arena);
     assert_true(response->prefixes_merged);
-    assert_in_range(response->n_requests, 2, 260);
+    assert_in_range(response->n_requests, 2, 1030);
     assert_int_equal(calls_of_kinds(response, NULL), JOBS + heavy);
     assert_string_equal(response->requests[0]->prefix, "/jobs/");
     assert_in_range(calls_of_kinds(response, "/registry/pods/busy/"), heavy * 95 / 100, heavy);
@@ -171,6 +172,44 @@ static size_t matches(struct ledger *ledger, const char *target)
     ledger_match(ledger, target, count_match, &count, arena);
     arena_free(arena);
     return count;
+}
+
+static void an_address_is_understood_however_it_is_written(void **state)
+{
+    static const struct {
+        const char *typed, *address;
+        bool is_meant;
+    } cases[] = {
+        {"::1", "[::1]", true},
+        {"[::1]", "[::1]", true},
+        {"::1", "[::1]:80", false},
+        {"[0:0:0:0:0:0:0:1]:80", "[::1]:80", true},
+        {"[::1]:80", "[::1]", false},
+        {"FE80::0A%eth0", "[fe80::a]", true},
+        {"[::1]x", "[::1]", false},
+        {"::ffff:10.0.0.7", "10.0.0.7", true},
+        {"[::ffff:10.0.0.7]:80", "10.0.0.7:80", true},
+        {" 10.0.0.7\r\n", "10.0.0.7", true},
+        {"https://10.0.0.7:80/", "10.0.0.7:80", true},
+        {"10.0.0.7:", "10.0.0.7", false},
+        {"10.0.0.0/8", "10.0.0.0", false},
+        {"10.0.0", "10.0.0.0", false},
+        {"localhost", "127.0.0.1", true},
+        {"localhost:80", "[::1]:80", true},
+        {"unix:///run/a", "unix:/run/a", true},
+        {"/run/a#2", "unix:/run/a#2", true},
+        {"unixs://a:1", "unix:a:1", true},
+        {"unix:/\\xff", "unix:/\xff", true},
+        {"", "", false},
+    };
+    struct arena *arena = arena_new();
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct target target = target_parse(cases[i].typed, arena);
+        if (target_means(&target, bytes_from_string(cases[i].address)) != cases[i].is_meant)
+            fail_msg("%s and %s", cases[i].typed, cases[i].address);
+    }
+    arena_free(arena);
 }
 
 static void the_connections_of_a_client_add_up_over_the_members(void **state)
@@ -227,7 +266,7 @@ static Cetcdpb__SlowLogResponse list_slow(const struct slow_log *log, int64_t no
     Cetcdpb__SlowLogRequest request = CETCDPB__SLOW_LOG_REQUEST__INIT;
     Cetcdpb__SlowLogResponse response = CETCDPB__SLOW_LOG_RESPONSE__INIT;
     request.seconds = seconds;
-    slow_log_list(log, &request, now, now, arena, &response);
+    slow_log_list(log, &request, NULL, now, now, arena, &response);
     return response;
 }
 
@@ -258,6 +297,32 @@ static void the_slow_log_keeps_the_cause_among_its_victims_for_15_minutes(void *
     slow_log_add(log, &request);
     assert_int_equal(list_slow(log, request.ended, 0, arena).n_requests, 2);
     caller_unref(caller);
+    slow_log_free(log);
+    arena_free(arena);
+}
+
+static void polling_that_has_waited_takes_no_place_of_another_request(void **state)
+{
+    struct slow_log *log = slow_log_new(1);
+    struct arena *arena = arena_new();
+    struct caller *other = caller_new(&(struct caller_names){0});
+    struct caller *dashboard = caller_new(&(struct caller_names){.agent = text("etcdtop/1")});
+    const struct slow_request poll = {.method = API_METHOD_STATUS,
+                                      .caller = dashboard,
+                                      .ended = START,
+                                      .took = 2 * SECOND};
+    const struct slow_request put = {.method = API_METHOD_PUT,
+                                     .caller = other,
+                                     .ended = START,
+                                     .took = SECOND};
+    (void)state;
+    for (size_t i = 0; i < SLOW_LOG_PER_PERIOD; i++) {
+        slow_log_add(log, &put);
+        slow_log_add(log, &poll);
+    }
+    assert_string_equal(list_slow(log, START, 0, arena).requests[0]->method, "Put");
+    caller_unref(other);
+    caller_unref(dashboard);
     slow_log_free(log);
     arena_free(arena);
 }
@@ -294,9 +359,11 @@ int main(void)
         cmocka_unit_test(a_rate_is_that_of_the_last_seconds_also_after_a_merge),
         cmocka_unit_test(among_100000_clients_that_come_and_go_the_heavy_one_is_kept),
         cmocka_unit_test(among_100000_prefixes_a_heavy_one_that_comes_late_gets_a_row),
+        cmocka_unit_test(an_address_is_understood_however_it_is_written),
         cmocka_unit_test(the_connections_of_a_client_add_up_over_the_members),
         cmocka_unit_test(answers_without_fields_can_be_added_up),
         cmocka_unit_test(the_slow_log_keeps_the_cause_among_its_victims_for_15_minutes),
+        cmocka_unit_test(polling_that_has_waited_takes_no_place_of_another_request),
         cmocka_unit_test(the_authors_of_the_latest_revisions_are_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
