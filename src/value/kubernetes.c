@@ -107,8 +107,12 @@ static bool contains(struct bytes text, const char *part)
 
 bool kubernetes_contains_secret(json_t *tree)
 {
+    const json_t *kind = json_object_get(tree, "kind");
+    if (json_is_string(tree)) return kubernetes_may_be_secret(tree_text(tree));
+    if (tree_is(kind, "CustomResourceDefinition")) return false; /* its descriptions have examples */
+    if (tree_is(kind, "SecretList")) return true;                /* its items do not say their kind */
     /* A reference to a Secret has no data. They are field 2 if the version is not known. */
-    if (tree_is(json_object_get(tree, "kind"), "Secret") &&
+    if (tree_is(kind, "Secret") &&
         (json_object_get(tree, "data") != NULL || json_object_get(tree, "stringData") != NULL ||
          json_object_get(tree, "2") != NULL))
         return true;
@@ -136,7 +140,7 @@ static bool has_field(struct bytes text, const char *name, const char *word)
     const uint8_t *end = text.data + text.size;
     size_t size = strlen(word);
     for (const uint8_t *at = text.data; (at = memmem(at, (size_t)(end - at), name, strlen(name))) != NULL;) {
-        bool begins_name = at == text.data || !isalnum(at[-1]);
+        bool begins_name = at == text.data || !isalnum(at[-1]) || (at > text.data + 1 && at[-2] == '\\');
         at = skip_quotes_and_blanks(at + strlen(name), end);
         if (!begins_name || at == end || *at != ':') continue;
         if (size == 0) return true;
@@ -153,7 +157,8 @@ bool kubernetes_may_be_secret(struct bytes value)
     if (bytes_starts_with(value, TREE_CBOR_MAGIC)) return contains(value, "kindFSecret");
     if (bytes_starts_with(value, KUBERNETES_MAGIC))
         return contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END), "\x06Secret");
-    return contains(value, "apiVersion") && has_field(value, "kind", "Secret") &&
+    return contains(value, "apiVersion") &&
+           (has_field(value, "kind", "Secret") || has_field(value, "kind", "SecretList")) &&
            (has_field(value, "data", "") || has_field(value, "stringData", ""));
 }
 

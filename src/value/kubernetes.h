@@ -23,7 +23,7 @@ void kubernetes_describe(struct buf *out, const json_t *object);
 json_t *kubernetes_take_managed_fields(json_t *object);
 
 bool kubernetes_is_secret(const json_t *object);
-/* Whether there is a Secret at any depth, as in a list or a template. */
+/* Whether there is a Secret at any depth, as in a list, a template or the text of a ConfigMap. */
 bool kubernetes_contains_secret(json_t *tree);
 /* Whether an API server keeps a Secret under this key. */
 bool kubernetes_is_key_of_secret(struct bytes key);

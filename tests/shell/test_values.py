@@ -57,6 +57,9 @@ AS_YAML = f"apiVersion: v1\nkind: Secret\nstringData:\n  password: {PASSWORD}\n"
 OTHER_YAML = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\n"
 WITHIN = {"/list": json.dumps({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": [AS_JSON]}),
           "/first": f"{AS_YAML}---\n{OTHER_YAML}", "/second": f"{OTHER_YAML}---\n{AS_YAML}",
+          "/api-list": json.dumps({"apiVersion": "v1", "kind": "SecretList", "metadata": {}, "items": [{"stringData": AS_JSON["stringData"]}]}),
+          "/config-map": json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}, "data": {"addon.yaml": AS_YAML}}),
+          "/quoted": json.dumps({"manifest": AS_YAML}),
           "/alias": AS_YAML + "a: &a 1\nb: *a\n", "/cut-json": json.dumps(AS_JSON)[:-1]}
 SECRETS = {DB: secret(), "/other/prefix": secret(), "/cut": secret()[:-30], "/gzip": gzip.compress(secret()),
            "/json": json.dumps(AS_JSON).encode(), "/registry/secrets/shop/odd": PASSWORD.encode(),
