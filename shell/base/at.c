@@ -32,17 +32,22 @@ int at_read(struct shell *shell, const struct invocation *line, const char *time
     return SHELL_OK;
 }
 
-int at_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
-                const char *time_flag, const char *revision_flag, int64_t *revision)
+int at_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+           const char *time_flag, int64_t *revision)
 {
-    int64_t time;
-    int status = at_read(shell, line, time_flag, revision_flag, &time, revision);
-    if (status != SHELL_OK || time == 0) return status;
     int64_t timeout = shell->command_timeout > 0 ? shell->command_timeout : BACKGROUND_TIMEOUT;
     struct error *error = times_revision_at(client, flag_string(&line->flags, time_flag), timeout, revision);
     if (error != NULL) return fail(shell, time_flag, error);
     shell_note(shell, "revision %lld", (long long)*revision);
     return SHELL_OK;
+}
+
+int at_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+                const char *time_flag, const char *revision_flag, int64_t *revision)
+{
+    int64_t time;
+    int status = at_read(shell, line, time_flag, revision_flag, &time, revision);
+    return status != SHELL_OK || time == 0 ? status : at_ask(shell, line, client, time_flag, revision);
 }
 
 int at_start_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,

@@ -17,6 +17,10 @@
 int at_read(struct shell *shell, const struct invocation *line, const char *time_flag,
             const char *revision_flag, int64_t *time, int64_t *revision) __attribute__((warn_unused_result));
 
+/* The revision at the time that the flag names, in the cluster of `client`. */
+int at_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
+           const char *time_flag, int64_t *revision) __attribute__((warn_unused_result));
+
 /* The revision that either flag names in the cluster of `client`; 0 if neither is given. */
 int at_revision(struct shell *shell, const struct invocation *line, struct blocking_client *client,
                 const char *time_flag, const char *revision_flag, int64_t *revision)

@@ -153,7 +153,8 @@ struct survey survey_members(struct blocking_client *client, const struct survey
     struct survey survey = {.client = client, .arena = arena};
     ask_given(question, &survey);
     enum grpc_code code = survey.count == 0 ? survey.failures[0].code : GRPC_OK;
-    bool is_futile = code == GRPC_PERMISSION_DENIED || code == GRPC_UNIMPLEMENTED;
+    bool is_futile =
+        code == GRPC_PERMISSION_DENIED || (code == GRPC_UNIMPLEMENTED && !question->is_worth_waiting);
     if (survey.members != NULL && !question->only_given && !is_futile) ask_others(question, &survey);
     return survey;
 }

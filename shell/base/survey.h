@@ -14,8 +14,9 @@
 struct survey_question {
     enum client_rpc rpc; /* its response begins with a header */
     const ProtobufCMessage *request;
-    int64_t timeout; /* for each of the two rounds */
-    bool only_given; /* ask no other members */
+    int64_t timeout;       /* for each of the two rounds */
+    bool only_given;       /* ask no other members */
+    bool is_worth_waiting; /* ask them even if the endpoints are an original etcd, as they may all be */
 };
 
 struct survey_failure {

@@ -39,13 +39,16 @@ static const char *explain(const struct survey_failure *failure)
 static int ask(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                const ProtobufCMessage *request, struct survey *survey)
 {
+    if (*flag_string(&line->flags, "from") != '\0')
+        return shell_fail(shell, SHELL_FAILED, "only running members know their clients; a file does not");
     int status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     *survey = survey_members(shell->client,
                              &(struct survey_question){.rpc = rpc,
                                                        .request = request,
                                                        .timeout = shell->command_timeout,
-                                                       .only_given = !flag_bool(&line->flags, "cluster")},
+                                                       .only_given = !flag_bool(&line->flags, "cluster"),
+                                                       .is_worth_waiting = true},
                              shell->arena);
     if (survey->count == 0) return shell_fail(shell, SHELL_FAILED, "%s", explain(&survey->failures[0]));
     for (size_t i = 0; i < survey->failure_count; i++)
@@ -248,10 +251,11 @@ static int run_kill(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     for (size_t i = 0; i < survey.count; i++) found += connections_at(&survey, i);
     if (found == 0)
-        return shell_fail(
-            shell, SHELL_FAILED,
-            "\"%s\" is not the id or the address of a connected client; `client list` shows them",
-            request.target);
+        return shell_fail(shell, SHELL_FAILED,
+                          "\"%s\" is not the id or the address of a connected client; `client list "
+                          "--connections` shows them. "
+                          "Names of hosts are not looked up",
+                          request.target);
     if (!confirm_kill(shell, &survey, request.target, found)) return SHELL_FAILED;
     request.dry_run = false;
     for (size_t i = 0; i < survey.count; i++) {

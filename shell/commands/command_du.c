@@ -6,6 +6,9 @@
 #include "shell/commands/commands.h"
 #include "shell/present/present_usage.h"
 
+#include <stdlib.h>
+#include <sys/stat.h>
+
 static const struct flag du_flags[] = {
     {"depth", 0, FLAG_INT, "0", "levels below the prefix (0: down to where a prefix has 1 % of all)", NULL},
     {"limit", 0, FLAG_INT, "20", "rows of prefixes; the smaller ones are summed up (0: up to 10000)", NULL},
@@ -13,8 +16,8 @@ static const struct flag du_flags[] = {
     {"separator", 0, FLAG_STRING, "/", "the character between the levels of a key", NULL},
     {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
     AT_FLAG("at", "the keys as they were at this time"),
-    {"since", 0, FLAG_INT, "0", "count growth from this revision (0: the oldest that is not compacted)",
-     NULL},
+    {"since", 0, FLAG_STRING, "0",
+     "count growth from this revision, or a time such as 1h (0: the last compaction)", NULL},
     {"consistency", 0, FLAG_STRING, "l", "l: linearizable; s: one member's own data, also without a quorum",
      "l s"},
     {"progress", 0, FLAG_BOOL, "true", "on a terminal, show how far the work is", NULL},
@@ -29,8 +32,7 @@ static int read_request(struct shell *shell, const struct invocation *line, Cetc
     } numbers[] = {{"depth", USAGE_DEPTH_MAX},
                    {"limit", USAGE_ROWS_MAX},
                    {"largest", USAGE_ROWS_MAX},
-                   {"rev", INT64_MAX},
-                   {"since", INT64_MAX}};
+                   {"rev", INT64_MAX}};
     const struct flag_set *flags = &line->flags;
     const char *separator = flag_string(flags, "separator"), *consistency = flag_string(flags, "consistency");
     if (line->words.count > 1)
@@ -49,9 +51,20 @@ static int read_request(struct shell *shell, const struct invocation *line, Cetc
     request->keys = (uint32_t)flag_int(flags, "largest");
     request->separator = (uint8_t)separator[0];
     request->revision = flag_int(flags, "rev");
-    request->since = flag_int(flags, "since");
     request->serializable = consistency[0] == 's';
     return SHELL_OK;
+}
+
+static int read_since(struct shell *shell, const struct invocation *line, Cetcdpb__UsageRequest *request)
+{
+    char *end;
+    request->since = strtoll(flag_string(&line->flags, "since"), &end, 0);
+    int status = *end == '\0' ? SHELL_OK : at_ask(shell, line, shell->client, "since", &request->since);
+    if (status == SHELL_OK &&
+        (request->since < 0 || (request->revision != 0 && request->since > request->revision)))
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "--since must lie between 0 and the revision that is summed up");
+    return status;
 }
 
 /* After each page it rests for as long as the page took, so it keeps the member busy half of the time at most. */
@@ -115,6 +128,16 @@ static struct client_error *ask_member(struct shell *shell, const struct invocat
     return error;
 }
 
+/* The du of Unix takes files and patterns. */
+static void explain_nothing(struct shell *shell, struct bytes prefix)
+{
+    struct stat file;
+    if (prefix.size > 0 && prefix.data[prefix.size - 1] == '*')
+        shell_print_error(shell, "No key begins with this. It is a prefix, so leave the * out.\n");
+    else if (stat(arena_string(shell->arena, prefix), &file) == 0 && S_ISREG(file.st_mode))
+        shell_print_error(shell, "No key begins with this. For a snapshot, write du --from FILE.\n");
+}
+
 static int run_du(struct shell *shell, const struct invocation *line)
 {
     enum { LEAST_PART = 100 };
@@ -123,6 +146,7 @@ static int run_du(struct shell *shell, const struct invocation *line)
     int status = read_request(shell, line, &request);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) status = at_revision(shell, line, shell->client, "at", "rev", &request.revision);
+    if (status == SHELL_OK) status = read_since(shell, line, &request);
     if (status != SHELL_OK) return status;
     struct progress progress;
     progress_begin(&progress, shell, line, "summing up", PROGRESS_KEYS);
@@ -142,6 +166,7 @@ static int run_du(struct shell *shell, const struct invocation *line)
                                         .knows_history = !is_original,
                                         .knows_growth = response->since != 0};
     status = shell_show(shell, &present_usage, response, &detail);
+    if (status == SHELL_OK && usage_size(&total) == 0) explain_nothing(shell, detail.prefix);
     if (status == SHELL_OK && is_original && shell->style.format != OUTPUT_JSON)
         shell_print_error(shell,
                           "An original etcd does not tell the size of history; du --from SNAPSHOT does.%s\n",

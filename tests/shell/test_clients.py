@@ -28,7 +28,7 @@ def kinds_of(answer, measure="calls"):
 
 
 def details(member, client, *flags):
-    return listed(member, "client", "get", client["id"], *flags)["clients"][0]
+    return listed(member, "client", "get", client["id"].upper(), *flags)["clients"][0]
 
 
 @pytest.mark.quick
@@ -112,8 +112,8 @@ def test_clients_add_up_over_the_members_and_are_killed_on_all(cluster):
     wait_for("all watch", lambda: (watchers("app"), watchers("other")) == (6, 1))
     assert find(cluster[0], "--cluster=false", agent="app")["connection_count"] == 2
     assert re.search(rf"^{callers[2].address} +{cluster[1].name} ", cluster[0].ctl("client", "list", "--connections").stdout, re.M)
-    assert cluster[0].ctl("client", "kill", callers[2].address).stdout == "closed 1 connection\n"
-    assert listed(cluster[0], "client", "kill", find(cluster[0], agent="app")["id"]) == {"connections": 5}
+    assert cluster[0].ctl("client", "kill", callers[2].address.replace("127.0.0.1", "[::ffff:127.0.0.1]")).stdout == "closed 1 connection\n"
+    assert listed(cluster[0], "client", "kill", find(cluster[0], agent="app")["id"].upper()) == {"connections": 5}
     for caller in callers[:6]:
         while caller.socket.recv(65536):
             pass
@@ -158,8 +158,16 @@ def test_what_a_client_calls_itself_stays_text(member):
 def test_wrong_words_and_an_original_etcd_are_explained(sandbox, member):
     assert "--sort takes one of" in member.ctl("client", "list", "--sort=size", status=4).stderr
     assert "one argument" in member.ctl("client", "kill", status=128).stderr
+    assert "only running members" in run(OURS.etcdctl, "slowlog", "--from", member.db, status=1).stderr
     assert "no member knows" in member.ctl("client", "get", "0", status=1).stderr
     assert "original etcd" in sandbox.member(release=ETCD35).start().ctl("slowlog", status=1).stderr
+
+
+def test_our_members_are_asked_although_the_endpoint_is_an_original_etcd(sandbox):
+    ours, original = sandbox.cluster([OURS, ETCD35]).start()
+    ours.http("/v3/kv/range", {"key": "YQ=="}, {"User-Agent": "curl/8"})
+    done = original.ctl("client", "list", status=1)
+    assert "curl/8" in done.stdout and f"{original.endpoint} (this server does not account" in done.stderr
 
 
 def test_a_proxy_passes_the_question_on_unless_it_has_a_namespace(sandbox, member):

@@ -75,11 +75,19 @@ def test_the_largest_comes_first_and_a_compaction_frees_history(member):
     assert "compacted" in member.ctl("du", f"--since={revision}", status=1).stderr
 
 
+def test_growth_is_counted_from_a_time(member):
+    revision = member.client.put(b"/a/1", b"x").header.revision
+    report = du(member, "--since=0s")
+    assert (report["since"], report["total"]["growth"]) == (revision, 0)
+
+
 def test_other_separators_and_wrong_flags(server):
     server.client.fill([(b"user:1:name", b"x"), (b"user:2:name", b"x"), (b"job:1", b"")])
     assert sums(du(server, "--separator=:", "--depth=1")) == {"user:": 24, "job:": 5}
     assert du(server, "nothing")["total"]["keys"] == 0
-    for flag in "--depth=33", "--limit=-1", "--separator=::":
+    assert "leave the * out" in server.ctl("du", "user:*").stderr and "du --from FILE" in server.ctl("du", server.db).stderr
+    assert "--since must lie" in server.ctl("du", "--rev=1", "--since=2", status=128).stderr
+    for flag in "--since=-1", "--since=soon", "--depth=33", "--limit=-1", "--separator=::":
         assert flag.split("=")[0] in server.ctl("du", flag, status=128).stderr
 
 
