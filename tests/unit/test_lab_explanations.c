@@ -69,27 +69,16 @@ static unsigned count_votes(const struct lab_frame *frame, const struct lab_mess
     return count;
 }
 
-/* Whether the words of the verdict fit the receiver before (a) and after (b). */
-static bool fits(const struct run *run, const struct lab_message *message)
+/* These four tell whether the words of the verdict fit the receiver before (a) and after (b). Each passes the
+ * verdicts that it does not know to the one above it. */
+static bool fits_election(const struct run *run, const struct lab_message *message, bool is_same)
 {
     const struct lab_outcome *said = &message->outcome;
     const struct lab_member *a = &run->before.member[message->to], *b = &run->after.member[message->to];
-    bool is_same = a->role == b->role && a->term == b->term && a->vote == b->vote && a->last == b->last &&
-                   a->commit == b->commit;
     bool is_behind =
         message->log_term < a->last_term || (message->log_term == a->last_term && message->index < a->last);
-    bool is_majority = said->count > said->voters / 2, commits = b->commit > a->commit;
-    uint64_t match = b->progress[message->from].match;
+    bool is_majority = said->count > said->voters / 2;
     switch (said->verdict) {
-    case LAB_FINDS_NOBODY:
-        return a->life == LAB_DOWN || a->life == LAB_REMOVED;
-    case LAB_FINDS_FROZEN:
-        return a->life == LAB_FROZEN;
-    case LAB_STALE:
-    case LAB_STALE_ANSWERED:
-        return is_same && said->term == a->term && message->term < a->term;
-    case LAB_ONLY_TERM:
-        return said->raises_term && a->commit == b->commit;
     case LAB_HEARS_LEADER:
         return is_same && a->leader == said->other && a->leader != LAB_NOBODY;
     case LAB_VOTES:
@@ -120,6 +109,18 @@ static bool fits(const struct run *run, const struct lab_message *message)
         return a->role == RAFT_PRE_CANDIDATE && b->role == RAFT_CANDIDATE && b->term == a->term + 1;
     case LAB_LOSES:
         return a->role != RAFT_FOLLOWER && b->role == RAFT_FOLLOWER && message->reject;
+    default:
+        return is_same;
+    }
+}
+
+static bool fits_replication(const struct run *run, const struct lab_message *message, bool is_same)
+{
+    const struct lab_outcome *said = &message->outcome;
+    const struct lab_member *a = &run->before.member[message->to], *b = &run->after.member[message->to];
+    bool is_majority = said->count > said->voters / 2, commits = b->commit > a->commit;
+    uint64_t match = b->progress[message->from].match;
+    switch (said->verdict) {
     case LAB_LACKS_PREVIOUS:
         return a->last <= message->index && a->last == b->last;
     case LAB_HAS_OTHER_PREVIOUS:
@@ -153,6 +154,16 @@ static bool fits(const struct run *run, const struct lab_message *message)
                has_term(&run->after, message->to, said->index, said->index_term);
     case LAB_TOO_FEW_COPIES:
         return is_same && (!is_majority || said->is_joint) && match == said->index;
+    default:
+        return fits_election(run, message, is_same);
+    }
+}
+
+static bool fits_heartbeat_or_request(const struct run *run, const struct lab_message *message, bool is_same)
+{
+    const struct lab_outcome *said = &message->outcome;
+    const struct lab_member *a = &run->before.member[message->to], *b = &run->after.member[message->to];
+    switch (said->verdict) {
     case LAB_FINDS_LEADER:
         return b->role == RAFT_FOLLOWER && b->leader == message->from && b->term == message->term;
     case LAB_WAITS_ANEW:
@@ -179,13 +190,34 @@ static bool fits(const struct run *run, const struct lab_message *message)
     case LAB_MAY_READ:
     case LAB_NO_EFFECT:
         return is_same || said->raises_term;
+    default:
+        return fits_replication(run, message, is_same);
+    }
+}
+
+static bool fits(const struct run *run, const struct lab_message *message)
+{
+    const struct lab_outcome *said = &message->outcome;
+    const struct lab_member *a = &run->before.member[message->to], *b = &run->after.member[message->to];
+    bool is_same = a->role == b->role && a->term == b->term && a->vote == b->vote && a->last == b->last &&
+                   a->commit == b->commit;
+    switch (said->verdict) {
+    case LAB_FINDS_NOBODY:
+        return a->life == LAB_DOWN || a->life == LAB_REMOVED;
+    case LAB_FINDS_FROZEN:
+        return a->life == LAB_FROZEN;
+    case LAB_STALE:
+    case LAB_STALE_ANSWERED:
+        return is_same && said->term == a->term && message->term < a->term;
+    case LAB_ONLY_TERM:
+        return said->raises_term && a->commit == b->commit;
     case LAB_FENCES:
         return !run->is_fair;
     case LAB_UNKNOWN:
     case LAB_DROPPED:
         return false;
     default:
-        return is_same;
+        return fits_heartbeat_or_request(run, message, is_same);
     }
 }
 
