@@ -100,7 +100,7 @@ def test_a_film_and_a_story_are_written(tmp_path):
     assert "S3 down" in last_frame
     story = (tmp_path / "film.txt").read_text(encoding="utf-8")
     assert story.endswith(last_frame + "\n")
-    for line in "1.101  S3 leads term 2", "you: crash leader", "client of S3: put x=1: OK, revision 2":
+    for line in "1.101  S3 leads term 2", "action: crash leader", "client of S3: put x=1: OK, revision 2":
         assert line in story
 
 

@@ -13,7 +13,9 @@ from harness.terminal import ENTER, RIGHT
 VISITOR = """<script>
 const seen = [], text = id => document.getElementById(id).textContent;
 const press = key => document.dispatchEvent(new KeyboardEvent("keydown", {key}));
-const look = () => seen.push({title: text("title"), page: text("page"), why: text("why"), ring: text("ring"), logs: text("logs")});
+const look = () => seen.push({title: text("title"), page: text("page"), why: text("why"), ring: text("ring"), logs: text("logs"),
+                              cut: [...document.querySelectorAll("td")].some(cell => cell.scrollWidth > cell.clientWidth),
+                              hidden: document.getElementById("page").getBoundingClientRect().top > innerHeight / 1.5});
 look();
 document.querySelector("#page button").click();
 look();
@@ -50,19 +52,20 @@ def run_lab(*arguments, **options):
 
 
 @pytest.mark.skipif(not shutil.which("chromium"), reason="chromium is not installed")
-def test_a_page_plays_in_a_browser_and_its_texts_stay_text(tmp_path):
+@pytest.mark.parametrize("phone", ["500,900", "740,420"], ids=["upright", "sideways"])
+def test_a_page_plays_in_a_browser_and_its_texts_stay_text(tmp_path, phone):
     (tmp_path / "own.lesson").write_text(LESSON)
     page = tmp_path / "own.html"
     run_lab("--lesson", tmp_path / "own.lesson", "--export", page)
     page.write_text(page.read_text(encoding="utf-8").replace("</body>", VISITOR + "</body>"), encoding="utf-8")
     shown = run(shutil.which("chromium"), "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking",
-                "--host-resolver-rules=MAP * ~NOTFOUND", f"--user-data-dir={tmp_path}/profile", "--window-size=500,900",
+                "--host-resolver-rules=MAP * ~NOTFOUND", f"--user-data-dir={tmp_path}/profile", f"--window-size={phone}",
                 "--dump-dom", page.as_uri(), timeout=240).stdout
     result = json.loads(html.unescape(re.search("<pre>(.*)</pre>", shown)[1]))
     first, chosen, *steps, end, before_end, home = result["seen"]
     assert (result["marked"], result["ran"], result["overflows"]) == (0, False, False)
     assert first == home
-    assert first["logs"].lstrip().startswith("log12345S1")  # more columns would cut the entries' texts on a phone
+    assert not any(step["cut"] or step["hidden"] for step in result["seen"])
     assert first["title"] == f"{MARKUP} 1/2"
     assert "Wait and see" not in first["page"]
     assert f'You predicted "{MARKUP}". That is not so.Wait and see.' == chosen["page"]
@@ -80,6 +83,7 @@ def test_a_page_of_a_run_is_complete_and_overwrites_only_a_page(tmp_path):
     recording = json.loads(re.search(r'id="recording">(.*?)</script>', page, re.DOTALL)[1])
     assert "领导者完备性被破坏" in "".join(recording["parts"][recording["moments"][-1][2]]["broken"])
     assert not re.search("https?:", page)
+    assert "nothing happens in this run" in run_lab("--export", "empty.html", cwd=tmp_path, status=2).stderr
     (tmp_path / "index.html").write_text("<p>My course</p>")
     assert "would overwrite" in run_lab("run", "--export", "index.html", cwd=tmp_path, status=2).stderr
 
@@ -89,7 +93,7 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     pupil.send("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER).wait("To hand it in")
     pupil.send(f":save {tmp_path}/ada", ENTER).wait("saved")
     pupil.send("\x7f", "w").wait("no longer counts")
-    pupil.send(f":save {tmp_path}/peeked", ENTER).wait("saved")
+    pupil.send(f":save {tmp_path}/peeked", ENTER).wait("saved, but it does not count")
     good = (tmp_path / "ada").read_text()
     (tmp_path / "played-on").write_bytes((good + "crash S1\nheal\nheal\nrun 1s\n").replace("\n", "\r\n").encode("utf-16"))
     (tmp_path / "busy").write_text(good.replace("begin\n", "begin\nheal S3 S4\nheal S3 S4\nheal S3 S4\n"))
@@ -99,17 +103,66 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     (tmp_path / "bo/week-1").mkdir(parents=True)
     (tmp_path / "bo/week-1/run").write_text(good)
     (tmp_path / "bo/circle").symlink_to(tmp_path)
+    (tmp_path / "cy").mkdir()
+    (tmp_path / "di").symlink_to("bo/week-1")
+    (tmp_path / "a-far-end").write_text(good + "to 99999999999\n")
     printed = run_lab("--grade", tmp_path).stdout
     rows = {line.split()[0]: " ".join(line.split()[1:]) for line in printed.splitlines() if line}
     assert re.fullmatch(r"lose-an-entry passed 2 \S+ 1/1", rows["ada"])
-    assert rows["bo/week-1/run"] == rows["ada"]
+    assert rows["bo/week-1/run"] == rows["di/run"] == rows["ada"]
+    assert rows["cy"] == "failed the folder is empty"
+    assert "events into the future" in rows["a-far-end"]
     assert rows["played-on"].startswith("lose-an-entry passed 2 ")
-    assert "a limit is not kept: the number of actions (any) is at most 4" in rows["busy"]
-    assert "0/1 the goal is not reached: no member has x=1 in its log" in rows["idle"]
+    assert "a limit is not kept: it needs that the number of actions is at most 4" in rows["busy"]
+    assert "0/1 the goal is not reached: it needs that no member has x=1 in its log" in rows["idle"]
     assert "does not begin as the homework does" in rows["other-start"]
     assert "names no homework" in rows["peeked"]
     assert "\x1b" not in printed
-    assert printed.endswith("3 of 8 passed\n")
+    assert printed.endswith("4 of 11 passed\n")
+    assert run_lab("--grade", tmp_path / "ada").stdout.endswith("1 of 1 passed\n")
+
+
+def test_unfinished_homework_is_saved_with_a_warning_and_resumed(lab, terminal, tmp_path):
+    pupil = lab("--lesson", "24", HOME=str(tmp_path))
+    pupil.send("2", ENTER, "3t:until leader S3", ENTER, ":save ~/ada", ENTER).wait("saved, but the task is not done")
+    terminal(OURS.etcdtop, "lab", "--lesson", "23", tmp_path / "ada").wait("no run of this homework")
+    pupil = lab("--lesson", "24", tmp_path / "ada")
+    pupil.wait("Make x=1 vanish", "S3 LEADER")
+    pupil.send("h:until not logged x=1", ENTER, f":save {tmp_path}/ada", ENTER).wait("saved", absent="saved, but")
+    assert re.search(r"passed +2 +\S+ +1/1", run_lab("--grade", tmp_path).stdout)
+
+
+def test_own_homework_has_its_question_and_its_task_on_one_page(lab, tmp_path):
+    exam, runs = tmp_path / "exam.lesson", tmp_path / "runs"
+    exam.write_text("title: Exam\nhomework: yes\ndo: until leader\npage:\nask: Which?\nchoice: this\nchoice: that\nright: 2\n"
+                    "answer: That.\ntask: Cut S2 off.\ncheck: alone S2\nshow: cut S2\n")
+    runs.mkdir()
+    run_lab("--check", "--lesson", exam)
+    pupil = lab("--lesson", exam, "--members", "5", "--seed", "7")
+    pupil.wait("[2] that", absent="Cut S2 off")
+    pupil.send("2").wait("Right.")
+    pupil.send(ENTER).wait("Cut S2 off")
+    pupil.send("2c").wait("To hand it in")
+    pupil.send(f"h:save {runs}/ada", ENTER).wait("saved")  # the goal has held between two actions only
+    assert re.search(r"passed +1 +\S+ +1/1", run_lab("--lesson", exam, "--grade", runs).stdout)
+    assert "name its file with --lesson" in run_lab("--grade", runs).stdout
+
+
+def test_the_end_of_a_lesson_promises_a_next_one_only_if_there_is_one(lab, tmp_path):
+    (tmp_path / "own.lesson").write_text("title: Short\npage:\ntext: That is all.\n")
+    lab(tmp_path / "own.lesson").send(ENTER).wait("The lesson is over", absent="the next one")
+    lab("--lesson", "2").send(":speed 10", ENTER, "3", ENTER, ENTER, "ww", ENTER * 3, "ww", ENTER).wait("Enter opens the next one")
+
+
+def test_homework_saved_by_an_earlier_release_still_passes():
+    assert run_lab("--grade", SOURCE / "tests/tui/lab/format-2").stdout.endswith("8 of 8 passed\n")
+
+
+def test_a_rule_stays_off_when_the_cluster_starts_again(lab):
+    session = lab()
+    session.send("X1X3:timers off", ENTER).wait("timers off  off: one-vote, up-to-date")
+    session.send(":crash S1 S2", ENTER).wait('"S2" is too much: crash MEMBER', absent="down")
+    session.send(":reset", ENTER).wait(absent="one-vote")
 
 
 def test_the_lesson_in_the_guide_works(tmp_path):

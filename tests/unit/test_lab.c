@@ -92,6 +92,8 @@ static void a_change_in_the_past_leads_to_another_future(void **state)
     for (int i = 0; i < 2 * JOURNAL_BRANCHES_MAX; i++) must(session_read(session, "to 20\nput S1\nstep"));
     assert_int_equal(session_history(session)->branch_count, JOURNAL_BRANCHES_MAX);
     must_fail(session_do(session, "branch 10"), ERROR_INVALID, "1 to 9");
+    must(session_do(session, "branch 1"));
+    assert_true(trace(session) == first);
     session_free(session);
 }
 
@@ -248,7 +250,11 @@ static void conditions_have_alternatives_and_counts(void **state)
         assert_false(holds(session, false_ones[i]));
     struct buf text = {0};
     condition_say_missing("up S2 and not down or count up >= 4", session_frame(session), &text);
-    assert_string_equal(buf_string(&text), "no member is down; or for at least 4 of the members: it runs");
+    assert_string_equal(buf_string(&text), "no member is down; or at least 4 members run");
+    buf_clear(&text);
+    condition_say("not broken and not off majority and count logged x= = 1", session_frame(session), &text);
+    assert_string_equal(buf_string(&text), "no property is broken, and no rule is off (majority), and "
+                                           "exactly 1 member has a value of x in its log");
     buf_deinit(&text);
     session_free(session);
 }
@@ -455,6 +461,11 @@ static void a_lesson_that_does_not_work_is_detected(void **state)
     check_text("title: T\npage:\ntext: x\npage:\ndo: until leader\nmust: not leader\n",
                "this is not as the lesson says");
     check_text("title: T\npage:\ndo: until leader\ndo: crash S7\n", "is no member");
+    check_text("title: T\npage:\ncheck: down\ntask: Crash.\ncheck: cut\n", "line 5 replaces an earlier line");
+    check_text("title: T\npage:\ntask: x\ncheck: down\nlimit: actions <= 2 and actions cut,kill = 0\n",
+               "no command \"kill\"");
+    check_text("title: T\npage:\ntask: Crash one.\n", "page 1: task and check go together");
+    check_text("title: T\npage:\ntask: Crash one.\ncheck: down\n", "page 1: the task has no show lines");
     struct buf text = {0};
     buf_append_string(&text, "title: T\npage:\ntext: ");
     for (int i = 0; i < 100; i++) buf_append_string(&text, "much too long ");

@@ -223,13 +223,69 @@ static void who_steps_too_far_is_told_so_and_led_back(void **state)
     type(&pupil, "\n");
     /* As the page says. */
     for (int i = 0; i < 20 && !sees(&pupil, "(c) Three of five"); i++) press(&pupil, INPUT_RIGHT);
-    type(&pupil, "\n1\n\n");
-    assert_true(sees(&pupil, "(d) S5 leads") && holds(pupil.session, "leader S5"));
+    type(&pupil, "\n1\n\n\n\n");
+    assert_true(sees(&pupil, "(d) Entry 2") && holds(pupil.session, "leader S5"));
     type(&pupil, "5k");
     assert_true(sees(&pupil, "This page needs that S5 leads") && sees(&pupil, "You did: crash S5."));
     type(&pupil, "\n\n");
-    assert_true(sees(&pupil, "(d) S5 leads"));
+    assert_true(sees(&pupil, "(d) Entry 2"));
     leave(&pupil);
+}
+
+/* The paper's five pictures: the term of each entry of S1 to S5. In (d) the leader has added its own entry. */
+static void figure_8_has_the_logs_of_the_paper(void **state)
+{
+    (void)state;
+    static const char *const pictures[][2] = {{"(a).", "12 12 1 1 1 "},
+                                              {"(b) S5", "12 12 1 1 13 "},
+                                              {"(c) Three", "124 12 12 1 13 "},
+                                              {"(d) Entry", "135 135 135 135 135 "},
+                                              {"(e) This", "124 124 124 1 13 "}};
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "06-old-terms.lesson");
+    const struct lab_frame *frame = session_frame(pupil.session);
+    for (size_t i = 0; i < sizeof(pictures) / sizeof(pictures[0]); i++) {
+        for (int step = 0; step < STEPS_MAX && !sees(&pupil, pictures[i][0]); step++) obey(&pupil);
+        buf_clear(&pupil.text);
+        for (size_t member = 0; member < frame->members; member++) {
+            for (size_t k = 0; k < frame->member[member].last; k++)
+                buf_append_string(&pupil.text, LAB_NUMBER(frame->member[member].entries[k].term));
+            buf_append_byte(&pupil.text, ' ');
+        }
+        assert_string_equal(buf_string(&pupil.text), pictures[i][1]);
+    }
+    leave(&pupil);
+}
+
+static void a_digit_that_is_no_choice_selects_a_member(void **state)
+{
+    (void)state;
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "01-election.lesson");
+    type(&pupil, "5k");
+    assert_true(holds(pupil.session, "down S5") && sees(&pupil, "exactly 5 members run"));
+    leave(&pupil);
+}
+
+static void a_task_that_is_lost_says_so(void **state)
+{
+    (void)state;
+    static const char *const ways[][3] = {
+        {LESSONS "05-survival.lesson", "1cpk", "because S1 does not believe that it leads, and"},
+        {LESSONS "21-choose-leader.lesson", "1\n5t:run 1s\nt:run 1s\nt", "no further action"},
+        {LESSONS "22-split-five.lesson", "2\n1t:until leader\n", "because a member believes that it leads."},
+        {LESSONS "25-silent-commit.lesson", "2\n1pk", "no member has x=1 in its log"},
+    };
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
+        struct pupil pupil = {.seed = 0};
+        sit_down(&pupil, ways[i][0]);
+        type(&pupil, ways[i][1]);
+        if (!sees(&pupil, "can no longer be solved") || !sees(&pupil, ways[i][2]))
+            fail_msg("%s", buf_string(&pupil.text));
+        type(&pupil, "\n");
+        assert_int_equal(controller_lesson(pupil.controller), CONTROLLER_WAITS_FOR_TASK);
+        leave(&pupil);
+    }
 }
 
 static void hints_come_one_by_one_and_a_prediction_before_the_answer(void **state)
@@ -305,6 +361,9 @@ int main(int count, char **arguments)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_does_as_the_text_says_never_goes_astray),
         cmocka_unit_test(who_steps_too_far_is_told_so_and_led_back),
+        cmocka_unit_test(figure_8_has_the_logs_of_the_paper),
+        cmocka_unit_test(a_digit_that_is_no_choice_selects_a_member),
+        cmocka_unit_test(a_task_that_is_lost_says_so),
         cmocka_unit_test(hints_come_one_by_one_and_a_prediction_before_the_answer),
         cmocka_unit_test(homework_is_handed_in_only_where_it_is_solved),
         cmocka_unit_test(a_sentence_is_not_said_beside_its_way),

@@ -143,6 +143,18 @@ static void a_member_with_an_empty_disk_stays_out(void **state)
     }
 }
 
+/* Nobody is left who could tell them that they had a past. */
+static void a_majority_with_empty_disks_founds_a_second_cluster(void **state)
+{
+    (void)state;
+    for (int is_plain = 0; is_plain < 2; is_plain++) {
+        struct session *session = BEGIN(is_plain ? "log plain" : "log full", "timeout S1", "until settled",
+                                        "put x=1", "run 1s", "crash S1", "wipe S2", "wipe S3", "run 6s");
+        assert_true(holds(session, "count fenced = 0 and leader and count logged x=1 = 1 and broken"));
+        session_free(session);
+    }
+}
+
 static void a_joint_change_needs_both_majorities_even_after_a_restart(void **state)
 {
     (void)state;
@@ -166,6 +178,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(members_that_apply_different_entries_are_noticed),
         cmocka_unit_test(only_stale_reads_break_linearizability),
         cmocka_unit_test(a_member_with_an_empty_disk_stays_out),
+        cmocka_unit_test(a_majority_with_empty_disks_founds_a_second_cluster),
         cmocka_unit_test(a_joint_change_needs_both_majorities_even_after_a_restart),
         cmocka_unit_test(two_removals_at_once_are_safe_only_with_the_rule),
         cmocka_unit_test(five_rules_are_shown_to_be_needed_in_three_moves),

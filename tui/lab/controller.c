@@ -7,6 +7,7 @@
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/session/search.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -169,6 +170,13 @@ static void open_text(struct controller *controller, enum cover cover, enum lab_
     buf_deinit(text);
 }
 
+/* There is no shell that would expand "~/". */
+static void expand_home(const char *typed, char path[PATH_MAX])
+{
+    const char *home = strncmp(typed, "~/", 2) == 0 ? getenv("HOME") : NULL;
+    snprintf(path, PATH_MAX, "%s%s", home != NULL ? home : "", typed + (home != NULL));
+}
+
 static struct error *run_lesson(struct controller *controller, const struct lab_words *words)
 {
     struct lesson *lesson = NULL;
@@ -179,7 +187,9 @@ static struct error *run_lesson(struct controller *controller, const struct lab_
         open_text(controller, COVER_LESSONS, SAY_KEY_LESSON, &text);
         return NULL;
     }
-    TRY(lesson_open(words->rest, &lesson));
+    char name[PATH_MAX];
+    expand_home(words->rest, name);
+    TRY(lesson_open(name, &lesson));
     return controller_begin_lesson(controller, lesson);
 }
 
@@ -240,13 +250,21 @@ static bool may_write(const char *path)
 static struct error *run_save(struct controller *controller, const struct lab_words *words)
 {
     if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_FILE);
-    if (!may_write(words->rest)) return lab_error(ERROR_EXISTS, SAY_NOT_A_SESSION, words->rest);
+    char path[PATH_MAX];
+    expand_home(words->rest, path);
+    if (!may_write(path)) return lab_error(ERROR_EXISTS, SAY_NOT_A_SESSION, words->rest);
     struct buf text = {0};
     history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
-    struct error *error = replacement_write(words->rest, 0, buf_bytes(&text));
+    struct error *error = replacement_write(path, 0, buf_bytes(&text));
     buf_deinit(&text);
     if (error != NULL) return error;
-    controller_tell(controller, SAY_SAVED);
+    bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
+    if (is_homework && session_history(controller->session)->task[0] == 0)
+        controller_warn(controller, lab_text(SAY_SAVED_SHOWN));
+    else if (is_homework && !controller->solved.is_set)
+        controller_warn(controller, lab_text(SAY_SAVED_UNSOLVED));
+    else
+        controller_tell(controller, SAY_SAVED);
     return NULL;
 }
 
@@ -323,13 +341,28 @@ static void tell_search(struct controller *controller)
     controller_tell(controller, SAY_FOUND, LAB_NUMBER(result->moves));
 }
 
+/* A rule that the class has switched off stays so when it starts the cluster again. */
+static struct error *switch_off(struct controller *controller, unsigned rules)
+{
+    for (enum lab_rule i = 0; i < LAB_RULES; i++) {
+        char line[JOURNAL_LINE_MAX];
+        snprintf(line, sizeof(line), "rule %s off", lab_rule_name(i));
+        if ((rules >> i & 1) != 0) TRY(controller_run(controller, line));
+    }
+    return NULL;
+}
+
 static struct error *do_line(struct controller *controller, const char *line)
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
+    TRY(lab_command_check_words(command, line));
     if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
+    unsigned rules_off = session_frame(controller->session)->rules_off;
     struct error *error = controller_run(controller, line);
     controller->is_own_way = false;
+    if (error == NULL && command->kind == LAB_SETUP && strcmp(command->name, "reset") != 0)
+        error = switch_off(controller, rules_off);
     if (error == NULL && command->kind != LAB_TIME) remember_action(controller, line);
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
     /* Even while a command has waited in vain, the task may have been fulfilled. */

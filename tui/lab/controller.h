@@ -20,6 +20,9 @@ void controller_free(struct controller *controller); /* Accepts NULL. */
 /* Runs one line as if the user had entered it. An error is shown on the screen, too. */
 struct error *controller_do(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));
+/* Opens a lesson after a file was read. Homework goes on where a saved run of it ends. */
+struct error *controller_resume(struct controller *controller, const char *name)
+    __attribute__((warn_unused_result));
 void controller_handle(struct controller *controller, const struct input *input);
 /* Tells the controller how much real time has passed. */
 void controller_advance(struct controller *controller, int64_t nanoseconds);
@@ -55,7 +58,10 @@ const struct lesson_page *controller_page_open(const struct controller *controll
 const char *controller_unmet(const struct controller *controller);
 /* Whether digits choose a prediction now. */
 bool controller_offers_choices(const struct controller *controller);
+/* Only while it does; `choice` is one of them, from 1. */
 void controller_choose(struct controller *controller, size_t choice);
+/* Whether the page's first paragraph says if the prediction was right. */
+bool controller_shows_verdict(const struct controller *controller);
 /* Counted from 1. */
 size_t controller_page(const struct controller *controller);
 /* Whether the last canvas had no room for all of the page's text. */

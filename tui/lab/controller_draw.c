@@ -118,8 +118,11 @@ static void describe_page(const struct panel *panel)
     const struct lesson_page *page = panel->page;
     if (controller->hints == 0 && controller_may_say(controller, &page->text, &page->must))
         add_phrase(panel, STYLE_NORMAL, "", &page->text);
-    add_phrase(panel, STYLE_ACCENT, "? ", &page->ask);
-    if (page->choices.count > 0) describe_choices(panel);
+    if (controller->state == PAGE_READ && lesson_say(&page->ask) != NULL) {
+        add_phrase(panel, STYLE_ACCENT, "? ", &page->ask);
+        if (page->choices.count > 0) describe_choices(panel);
+        return;
+    }
     add_phrase(panel, STYLE_WARNING, controller->glyphs->ascii ? "> " : "▶ ", &page->task);
     if (controller->hints == 0) return;
     struct buf *out = add_paragraph(panel, STYLE_ACCENT);
@@ -151,8 +154,10 @@ static void describe_run(const struct panel *panel)
             lab_violation_text(panel->frame, i, add_paragraph(panel, STYLE_BAD));
     const struct lesson *lesson = panel->controller->lesson;
     if (lesson != NULL)
-        lab_say(add_paragraph(panel, STYLE_GOOD),
-                session_history(panel->controller->session)->task[0] != 0 ? SAY_HAND_IN : SAY_LESSON_OVER);
+        lab_say(add_paragraph(panel, STYLE_GOOD), session_history(panel->controller->session)->task[0] != 0
+                                                      ? SAY_HAND_IN
+                                                  : lesson->has_next ? SAY_LESSON_OVER
+                                                                     : SAY_LAST_LESSON_OVER);
     else if (panel->frame->now == 0)
         lab_say(add_paragraph(panel, STYLE_NORMAL), SAY_WELCOME);
 }

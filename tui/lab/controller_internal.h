@@ -9,7 +9,8 @@
 
 enum { MESSAGE_SIZE = 512, BUTTONS_MAX = 32, RECENT_ACTIONS = 3 };
 
-enum page_state { PAGE_READ, PAGE_ANSWERED, PAGE_DONE };
+/* A page goes through those that it has, in this order. */
+enum page_state { PAGE_READ, PAGE_ANSWERED, PAGE_TASK, PAGE_DONE };
 
 /* Why a page cannot be shown. */
 struct detour {
@@ -50,8 +51,9 @@ struct controller {
         bool is_set;
         uint64_t event;
         size_t branch;
-    } solved;                   /* where the task was done */
-    struct detour dead_end;     /* lasts until the pupil is led back */
+    } solved;               /* where the task was done */
+    bool is_spent;          /* the limits allow no further action, and the task will not be done by waiting */
+    struct detour dead_end; /* lasts until the pupil is led back */
     char failure[MESSAGE_SIZE]; /* of its command */
     bool is_own_way;            /* since the lesson began, only the lesson has moved the cluster */
     char actions[RECENT_ACTIONS][JOURNAL_LINE_MAX]; /* the pupil's last ones, the newest last */

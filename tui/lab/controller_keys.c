@@ -145,7 +145,8 @@ void controller_handle(struct controller *controller, const struct input *input)
         open_prompt(controller, "");
     } else if (key == INPUT_WHEEL_DOWN || key == INPUT_WHEEL_UP) {
         type(controller, key == INPUT_WHEEL_DOWN ? "%s" : "%b");
-    } else if (key >= '1' && key <= '9' && controller_offers_choices(controller)) {
+    } else if (controller_offers_choices(controller) && key >= '1' &&
+               key - '0' <= controller_page_open(controller)->choices.count) {
         controller_choose(controller, key - '0');
     } else if (key >= '1' && key <= '0' + LAB_MEMBERS_MAX) {
         char line[] = "select S1";

@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/tally.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -79,8 +80,8 @@ struct detour controller_detour(const struct controller *controller)
     if (page == NULL || controller->dead_end.reason != SAY_NOTHING) return controller->dead_end;
     if (controller->play_until != NULL || controller->state == PAGE_DONE)
         return (struct detour){SAY_NOTHING, NULL};
-    const char *unmet = page->check != NULL ? lesson_unmet(&controller->lesson->must, frame)
-                                            : unmet_premise(controller, &page->text, &page->must);
+    const char *unmet = controller->state == PAGE_TASK ? lesson_unmet(&controller->lesson->must, frame)
+                                                       : unmet_premise(controller, &page->text, &page->must);
     if (unmet == NULL) unmet = unmet_by_names(controller, &page->ask);
     if (unmet == NULL && controller->state == PAGE_ANSWERED)
         unmet = unmet_by_names(controller, &page->answer);
@@ -91,8 +92,9 @@ struct detour controller_detour(const struct controller *controller)
     unmet = lesson_unmet(&page->limits, frame);
     if (unmet != NULL) return (struct detour){SAY_DETOUR_LIMIT, unmet};
     /* Its questions are about the cluster as it is handed out. */
-    if (controller->lesson->is_homework && page->check == NULL && frame->tally.kinds > 0)
+    if (controller->lesson->is_homework && controller->state != PAGE_TASK && frame->tally.kinds > 0)
         return (struct detour){SAY_DETOUR_TOO_EARLY, "actions = 0"};
+    if (controller->is_spent) return (struct detour){SAY_DETOUR_SPENT, page->check};
     bool is_lost = page->lost != NULL && holds(controller, page->lost);
     return (struct detour){is_lost ? SAY_DETOUR_LOST : SAY_NOTHING, is_lost ? page->lost : NULL};
 }
@@ -109,8 +111,7 @@ enum controller_lesson controller_lesson(const struct controller *controller)
     if (page == NULL) return CONTROLLER_LESSON_OVER;
     if (controller_detour(controller).reason != SAY_NOTHING) return CONTROLLER_ASTRAY;
     if (controller->play_until != NULL) return CONTROLLER_PLAYS_SCENE;
-    return page->check != NULL && controller->state != PAGE_DONE ? CONTROLLER_WAITS_FOR_TASK
-                                                                 : CONTROLLER_WAITS_FOR_ENTER;
+    return controller->state == PAGE_TASK ? CONTROLLER_WAITS_FOR_TASK : CONTROLLER_WAITS_FOR_ENTER;
 }
 
 /* ---- scenes and tasks ---- */
@@ -171,8 +172,16 @@ static void show_on(struct controller *controller)
 static void present(struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
-    const char *unmet = page->check == NULL ? NULL : unmet_premise(controller, &page->text, &page->must);
+    const char *unmet =
+        controller->state != PAGE_TASK ? NULL : unmet_premise(controller, &page->text, &page->must);
     if (unmet != NULL) give_up(controller, SAY_DETOUR_PREMISE, unmet);
+}
+
+/* For homework, whose task is on its last page. */
+static void return_to_task(struct controller *controller)
+{
+    controller->page = controller->lesson->page_count - 1;
+    controller->state = PAGE_TASK;
 }
 
 /* A saved run ends at the present moment. So before its solution, or on another branch, homework is not done. */
@@ -183,8 +192,22 @@ static void reopen_homework(struct controller *controller)
         session_history(controller->session)->branch == controller->solved.branch)
         return;
     controller->solved.is_set = false;
-    controller->page = controller->lesson->page_count - 1;
-    controller->state = PAGE_READ;
+    return_to_task(controller);
+}
+
+/* Whether one more action of some kind would keep the page's limits. */
+static bool may_act(const struct controller *controller, const struct lesson_page *page)
+{
+    struct lab_frame after = *session_frame(controller->session);
+    const struct lab_tally so_far = after.tally;
+    for (size_t i = 0; i < lab_command_count(); i++) {
+        const struct lab_command *command = lab_command_at(i);
+        if (command->kind != LAB_CHANGE || strcmp(command->name, "begin") == 0) continue;
+        after.tally = so_far;
+        lab_tally_count(&after.tally, command->name);
+        if (lesson_unmet(&page->limits, &after) == NULL) return true;
+    }
+    return false;
 }
 
 void controller_look_at_lesson(struct controller *controller, bool may_derail)
@@ -202,6 +225,9 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail)
     } else if (scene != NULL && may_derail && !session_would_reach(controller->session, scene)) {
         give_up(controller, SAY_DETOUR_SCENE, scene);
     }
+    if (may_derail)
+        controller->is_spent = controller->state == PAGE_TASK && !may_act(controller, page) &&
+                               !session_would_reach(controller->session, page->check);
     if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK || !holds(controller, page->check)) return;
     controller->state = PAGE_DONE;
     controller->solved.is_set = true;
@@ -224,11 +250,12 @@ static void open_page(struct controller *controller, size_t number)
     controller->page = number;
     controller->state = PAGE_READ;
     controller->dead_end = (struct detour){SAY_NOTHING, NULL};
-    controller->shows = controller->was_asked_to_choose = false;
+    controller->shows = controller->was_asked_to_choose = controller->is_spent = false;
     controller->hints = controller->choice = 0;
     end_scene(controller);
     const struct lesson_page *page = controller_page_open(controller);
     if (page == NULL) return;
+    if (page->check != NULL && lesson_say(&page->ask) == NULL) controller->state = PAGE_TASK;
     set_picture(controller, page->picture);
     for (size_t i = 0; i < page->start.count; i++)
         if (!run(controller, page->start.lines[i])) return;
@@ -259,6 +286,9 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
     controller->solved.is_set = false;
     memset(controller->actions, 0, sizeof(controller->actions));
     if (resets) TRY(controller_run(controller, "reset"));
+    /* It is graded from this start, whatever cluster the pupil has had before. */
+    if (lesson->is_homework)
+        TRY(run_all(controller, &(const struct lesson_lines){{"members 3", "seed 1"}, 2}));
     TRY(run_all(controller, &lesson->start));
     if (lesson->is_homework) TRY(controller_run(controller, "begin"));
     for (size_t i = 0; i < number; i++) {
@@ -282,16 +312,39 @@ static bool sets_up(const struct lesson *lesson)
     return lesson->is_homework;
 }
 
-struct error *controller_begin_lesson(struct controller *controller, struct lesson *lesson)
+static void take_lesson(struct controller *controller, struct lesson *lesson)
 {
     lesson_free(controller->lesson);
     controller->lesson = lesson;
     controller->solved.is_set = false;
     open_page(controller, lesson->page_count); /* none is open yet */
     set_picture(controller, lesson->picture == LESSON_SAME_PICTURE ? LESSON_DETAILED : lesson->picture);
+}
+
+struct error *controller_begin_lesson(struct controller *controller, struct lesson *lesson)
+{
+    take_lesson(controller, lesson);
     if (session_history(controller->session)->task[0] != 0 || lesson->is_homework)
         TRY(run_with(controller, "task", lesson->is_homework ? lesson->name : ""));
     return go_own_way(controller, 0, sets_up(lesson));
+}
+
+struct error *controller_resume(struct controller *controller, const char *name)
+{
+    struct lesson *lesson = NULL;
+    TRY(lesson_open(name, &lesson));
+    if (!lesson->is_homework || strcmp(lesson->name, session_history(controller->session)->task) != 0) {
+        if (sets_up(lesson)) controller_warn(controller, lab_text(SAY_RUN_NOT_USED));
+        return controller_begin_lesson(controller, lesson);
+    }
+    take_lesson(controller, lesson);
+    controller->is_own_way = false;
+    if (session_frame(controller->session)->tally.kinds == 0)
+        open_page(controller, 0);
+    else
+        return_to_task(controller);
+    controller_look_at_lesson(controller, false);
+    return NULL;
 }
 
 struct error *controller_lead_back(struct controller *controller)
@@ -303,13 +356,9 @@ struct error *controller_lead_back(struct controller *controller)
 static struct error *open_next_lesson(struct controller *controller)
 {
     struct lesson *next = NULL;
-    if (controller->lesson->number == 0 || controller->lesson->is_homework) return NULL;
-    struct error *error = lesson_open(LAB_NUMBER(controller->lesson->number + 1), &next);
-    if (error_is(error, ERROR_NOT_FOUND)) { /* it was the last one */
-        error_free(error);
-        return NULL;
-    }
-    return error != NULL ? error : controller_begin_lesson(controller, next);
+    if (!controller->lesson->has_next) return NULL;
+    TRY(lesson_open(LAB_NUMBER(controller->lesson->number + 1), &next));
+    return controller_begin_lesson(controller, next);
 }
 
 /* ---- keys ---- */
@@ -320,10 +369,15 @@ bool controller_offers_choices(const struct controller *controller)
            controller_page_open(controller)->choices.count > 0;
 }
 
+bool controller_shows_verdict(const struct controller *controller)
+{
+    return controller_lesson(controller) == CONTROLLER_WAITS_FOR_ENTER &&
+           controller->state == PAGE_ANSWERED && controller->choice != 0;
+}
+
 void controller_choose(struct controller *controller, size_t choice)
 {
     char line[64];
-    if (choice > controller_page_open(controller)->choices.count) return;
     controller->choice = choice;
     controller->state = PAGE_ANSWERED;
     snprintf(line, sizeof(line), "predicted %zu %zu", controller->page + 1, choice);
@@ -349,6 +403,9 @@ struct error *controller_go_on(struct controller *controller)
         controller->state = PAGE_ANSWERED;
     } else if (state == CONTROLLER_WAITS_FOR_TASK) {
         controller_tell(controller, page->hints.count > 0 ? SAY_NOT_YET_HINT : SAY_NOT_YET);
+    } else if (state != CONTROLLER_ASTRAY && page->check != NULL && controller->state == PAGE_ANSWERED) {
+        controller->state = PAGE_TASK;
+        controller_look_at_lesson(controller, false);
     } else {
         open_page(controller, controller->page + 1);
     }

@@ -4,6 +4,7 @@
 #include "tui/app/plain_text.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/lesson.h"
+#include "tui/lab/session/session.h"
 #include "tui/screen/canvas.h"
 
 #include <dirent.h>
@@ -31,8 +32,10 @@ struct run {
 static struct error *read_run(struct session *session, const char *path, struct buf *text, struct run *run)
 {
     const struct history *history = session_history(session);
+    struct stat status;
+    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode))
+        return lab_error(ERROR_INVALID, S_ISDIR(status.st_mode) ? SAY_GRADE_EMPTY_FOLDER : SAY_GRADE_NO_FILE);
     TRY(plain_text_read(path, text));
-    TRY(session_read(session, "task\nmembers 3\nseed 1\nreset\n"));
     TRY(session_read(session, buf_string(text)));
     run->journal = history->journal;
     memcpy(run->task, history->task, sizeof(run->task));
@@ -81,7 +84,34 @@ static void write_effort(const struct lab_frame *frame, struct row *row)
     buf_printf(&row->cells[SECONDS], "%.1f", (double)(frame->now - frame->tally.since) / 1e9);
 }
 
-/* A pupil may have played on after reaching the goal. So the end counts, or else the first moment of success. */
+static bool has_passed_now(struct session *session, const struct lesson *lesson, const char *lines)
+{
+    struct error *error = session_read(session, lines);
+    if (error == NULL) error = judge(lesson, session_frame(session));
+    error_free(error);
+    return error == NULL;
+}
+
+/* Looks for the first moment of success up to the event `end`: as time passes, or else right after an action. */
+static bool has_passed_earlier(struct session *session, const struct lesson *lesson, const struct run *run,
+                               uint64_t start, uint64_t end)
+{
+    char *lines = mem_printf("to %" PRIu64 "\ntime %" PRId64 " %s", start, run->ends,
+                             lesson->pages[lesson->page_count - 1].check);
+    bool has_passed = has_passed_now(session, lesson, lines) && session_frame(session)->event <= end;
+    free(lines);
+    if (has_passed) return true;
+    error_free(check_start(session, lesson, run, &start));
+    for (size_t i = session_journal(session)->count;
+         i < run->journal.count && run->journal.actions[i].event <= end && !has_passed; i++) {
+        lines = mem_printf("to %" PRIu64 "\n%s", run->journal.actions[i].event, run->journal.actions[i].line);
+        has_passed = has_passed_now(session, lesson, lines);
+        free(lines);
+    }
+    return has_passed;
+}
+
+/* A pupil may have played on after reaching the goal. So the end counts, or else an earlier moment. */
 static struct error *replay(struct session *session, const struct lesson *lesson, const char *text,
                             const struct run *run, struct row *row)
 {
@@ -92,19 +122,20 @@ static struct error *replay(struct session *session, const struct lesson *lesson
     TRY(session_read(session, text));
     write_effort(frame, row);
     struct error *at_end = judge(lesson, frame);
-    if (at_end == NULL) return NULL;
-    uint64_t end = frame->event;
-    char *lines = mem_printf("to %" PRIu64 "\ntime %" PRId64 " %s", start, run->ends,
-                             lesson->pages[lesson->page_count - 1].check);
-    struct error *earlier = session_read(session, lines);
-    free(lines);
-    if (earlier == NULL) earlier = judge(lesson, frame);
-    bool has_passed = earlier == NULL && frame->event <= end;
-    error_free(earlier);
-    if (!has_passed) return at_end;
+    if (at_end == NULL || !has_passed_earlier(session, lesson, run, start, frame->event)) return at_end;
     write_effort(frame, row);
     error_free(at_end);
     return NULL;
+}
+
+/* A pupil's file must not make the teacher open other files. */
+static struct error *open_installed(const char *name, struct lesson **lesson)
+{
+    if (strpbrk(name, "/.") != NULL) return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK);
+    struct error *error = lesson_open(name, lesson);
+    if (!error_is(error, ERROR_NOT_FOUND)) return error;
+    error_free(error);
+    return lab_error(ERROR_NOT_FOUND, SAY_GRADE_UNKNOWN_TASK);
 }
 
 static void write_predictions(const struct lesson *lesson, const struct run *run, struct buf *out)
@@ -117,17 +148,16 @@ static void write_predictions(const struct lesson *lesson, const struct run *run
     if (asked > 0) buf_printf(out, "%u/%u", right, asked);
 }
 
-/* `given` may be NULL. Returns whether it has passed. */
-static bool grade_file(struct session *session, const char *path, const struct lesson *given, struct row *row)
+/* `given` may be NULL. Returns whether it has passed. Each file has its own session, so none can spoil another. */
+static bool grade_file(const char *path, const struct lesson *given, struct row *row)
 {
     struct run *run = mem_zalloc(1, sizeof(*run));
     struct lesson *named = NULL;
     struct buf text = {0};
-    struct error *error = read_run(session, path, &text, run);
-    /* A pupil's file must not make the teacher open other files. */
-    if (error == NULL && given == NULL)
-        error = strpbrk(run->task, "/.") != NULL ? lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK)
-                                                 : lesson_open(run->task, &named);
+    struct session *session = NULL;
+    struct error *error = session_new(NULL, &session);
+    if (error == NULL) error = read_run(session, path, &text, run);
+    if (error == NULL && given == NULL) error = open_installed(run->task, &named);
     const struct lesson *lesson = given != NULL ? given : named;
     if (error == NULL && lesson != NULL) {
         if (strcmp(lesson->name, run->task) == 0) write_predictions(lesson, run, &row->cells[PREDICTIONS]);
@@ -138,6 +168,7 @@ static bool grade_file(struct session *session, const char *path, const struct l
     lab_say(&row->cells[RESULT], has_passed ? SAY_GRADE_PASSED : SAY_GRADE_FAILED);
     if (error != NULL) buf_append_string(&row->cells[REMARK], error->text);
     error_free(error);
+    session_free(session);
     lesson_free(named);
     buf_deinit(&text);
     free(run);
@@ -175,38 +206,49 @@ static void print_table(struct row *rows, size_t count, FILE *out)
 
 static int is_visible(const struct dirent *entry)
 {
-    return entry->d_name[0] != '.';
+    return entry->d_name[0] != '.' && strcmp(entry->d_name, "__MACOSX") != 0;
 }
 
-/* Appends the names of the files in `folder`/`below`, from `folder` on, each with a zero byte. Course platforms make
- * a folder for each pupil. Links to folders are not followed, because they may form a circle. */
-static struct error *list_files(const char *folder, const char *below, struct buf *names, size_t *count)
+/* The paths of what is to be graded, each with a zero byte. */
+struct listing {
+    struct buf paths;
+    size_t count;
+};
+
+/* A folder and those around it, because links may form a circle. */
+struct visit {
+    struct stat status;
+    const struct visit *outer;
+};
+
+/* Course platforms make a folder for each pupil. One that is empty is listed, too. */
+static struct error *list_files(const char *path, const struct visit *outer, struct listing *listing)
 {
+    struct visit visit = {.outer = outer};
     struct dirent **entries = NULL;
-    char *place = mem_printf("%s%s%s", folder, *below != 0 ? "/" : "", below);
-    int found = scandir(place, &entries, is_visible, alphasort);
-    struct error *error = found < 0 ? error_system(errno, "%s", place) : NULL;
+    bool exists = stat(path, &visit.status) == 0;
+    if (!exists && outer == NULL) return error_system(errno, "%s", path);
+    for (const struct visit *at = outer; exists && at != NULL; at = at->outer)
+        if (at->status.st_dev == visit.status.st_dev && at->status.st_ino == visit.status.st_ino) return NULL;
+    bool is_folder = exists && S_ISDIR(visit.status.st_mode);
+    int found = is_folder ? scandir(path, &entries, is_visible, alphasort) : 0;
+    struct error *error = found < 0 ? error_system(errno, "%s", path) : NULL;
+    if (found == 0 && (outer != NULL || !is_folder)) {
+        buf_append_bytes(&listing->paths, bytes_of(path, strlen(path) + 1));
+        listing->count++;
+    }
     for (int i = 0; i < found; i++) {
-        struct stat status;
-        char *name = mem_printf("%s%s%s", below, *below != 0 ? "/" : "", entries[i]->d_name);
-        char *path = mem_printf("%s/%s", folder, name);
-        if (lstat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
-            if (error == NULL) error = list_files(folder, name, names, count);
-        } else if (stat(path, &status) == 0 && S_ISREG(status.st_mode)) {
-            buf_append_bytes(names, bytes_of(name, strlen(name) + 1));
-            (*count)++;
-        }
-        free(path);
-        free(name);
+        char *inner = mem_printf("%s/%s", path, entries[i]->d_name);
+        if (error == NULL) error = list_files(inner, &visit, listing);
+        free(inner);
         free(entries[i]);
     }
     free(entries);
-    free(place);
     return error;
 }
 
-static void grade_all(struct session *session, const char *folder, const char *names, size_t count,
-                      const struct lesson *given, FILE *out)
+static void grade_all(const char *folder, const char *paths, size_t count, const struct lesson *given,
+                      FILE *out)
 {
     static const enum lab_text headings[COLUMNS] = {SAY_GRADE_FILE,    SAY_GRADE_TASK,
                                                     SAY_GRADE_RESULT,  SAY_GRADE_ACTIONS,
@@ -215,11 +257,10 @@ static void grade_all(struct session *session, const char *folder, const char *n
     struct row *rows = mem_zalloc(count + 1, sizeof(*rows));
     size_t passed = 0;
     for (size_t k = 0; k < COLUMNS; k++) lab_say(&rows[0].cells[k], headings[k]);
-    for (size_t i = 1; i <= count; i++, names += strlen(names) + 1) {
-        char *path = mem_printf("%s/%s", folder, names);
-        buf_append_string(&rows[i].cells[FILE_NAME], names);
-        passed += grade_file(session, path, given, &rows[i]);
-        free(path);
+    for (size_t i = 1; i <= count; i++, paths += strlen(paths) + 1) {
+        const char *below = paths + strlen(folder);
+        buf_append_string(&rows[i].cells[FILE_NAME], *below != 0 ? below + 1 : paths);
+        passed += grade_file(paths, given, &rows[i]);
     }
     struct buf sum = {0};
     lab_say(&sum, SAY_GRADE_SUM, LAB_NUMBER(passed), LAB_NUMBER(count));
@@ -229,17 +270,16 @@ static void grade_all(struct session *session, const char *folder, const char *n
     free(rows);
 }
 
-struct error *grade_folder(struct session *session, const char *folder, const char *name, FILE *out)
+struct error *grade_folder(const char *folder, const char *name, FILE *out)
 {
     struct lesson *given = NULL;
     if (name[0] != 0) TRY(lesson_open(name, &given));
-    struct buf names = {0};
-    size_t count = 0;
+    struct listing listing = {.count = 0};
     struct error *error = given != NULL && !given->is_homework
                               ? lab_error(ERROR_INVALID, SAY_NO_HOMEWORK, name)
-                              : list_files(folder, "", &names, &count);
-    if (error == NULL) grade_all(session, folder, buf_string(&names), count, given, out);
-    buf_deinit(&names);
+                              : list_files(folder, NULL, &listing);
+    if (error == NULL) grade_all(folder, buf_string(&listing.paths), listing.count, given, out);
+    buf_deinit(&listing.paths);
     lesson_free(given);
     return error;
 }

@@ -5,13 +5,13 @@
 #ifndef TUI_LAB_GRADE_H
 #define TUI_LAB_GRADE_H
 
-#include "tui/lab/session/session.h"
+#include "base/error.h"
 
 #include <stdio.h>
 
 /* Prints a table. `name` is the homework as for lesson_open; "": the installed one that each run names. A run that
  * fails is a row of the table, not an error. */
-struct error *grade_folder(struct session *session, const char *folder, const char *name, FILE *out)
+struct error *grade_folder(const char *folder, const char *name, FILE *out)
     __attribute__((warn_unused_result));
 
 #endif

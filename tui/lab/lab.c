@@ -135,6 +135,11 @@ static int read_options(struct lab_options *options, struct arena *arena, int co
     if (rest.count > 1) return mistake(lab_text(SAY_ONE_FILE));
     options->file = rest.count == 1 ? word_string(&rest, 0) : NULL;
     options->lesson = flag_string(&set, "lesson");
+    const char *ending = options->file != NULL ? strrchr(options->file, '.') : NULL;
+    if (options->lesson[0] == 0 && ending != NULL && strcmp(ending, ".lesson") == 0) {
+        options->lesson = options->file;
+        options->file = NULL;
+    }
     options->members = flag_int(&set, "members");
     options->seed = flag_uint(&set, "seed");
     options->ascii = flag_bool(&set, "ascii") || strcmp(nl_langinfo(CODESET), "UTF-8") != 0;
@@ -206,7 +211,9 @@ static struct error *begin(struct session *session, struct controller *controlle
     if (ended != NULL && !error_is(ended, ERROR_CORRUPT)) return ended;
     if (session_frame(session)->log != LAB_LOG_FULL) error_free(controller_do(controller, "picture plain"));
     char *line = options->lesson[0] == 0 ? mem_strdup("time 0") : mem_printf("lesson %s", options->lesson);
-    struct error *error = controller_do(controller, line);
+    bool resumes = options->lesson[0] != 0 && options->file != NULL;
+    struct error *error =
+        resumes ? controller_resume(controller, options->lesson) : controller_do(controller, line);
     free(line);
     if (ended != NULL) controller_warn(controller, ended->text);
     error_free(ended);
@@ -347,7 +354,7 @@ int lab_open(const struct stage_guest *guest, int count, char **arguments)
             options.attach[0] != 0 ? session_attach(options.attach, &session) : session_new(guest, &session);
         status = 0;
         if (error == NULL && options.grade[0] != 0)
-            error = grade_folder(session, options.grade, options.lesson, stdout);
+            error = grade_folder(options.grade, options.lesson, stdout);
         else if (error == NULL)
             error = options.check ? lesson_check(session, options.lesson, NULL)
                                   : open_controller(session, &options, &status);

@@ -146,7 +146,13 @@ static struct error *split_language(char *name, enum lab_language *language)
     return lab_error(ERROR_INVALID, SAY_NO_LANGUAGE, dot + 1);
 }
 
-static struct error *take_line(struct lesson *lesson, char *name, const char *value)
+static bool is_replaced(enum line_kind kind, const void *place, enum lab_language language)
+{
+    return kind == LINE_PHRASE ? ((const struct lab_phrase *)place)->text[language] != NULL
+                               : kind == LINE_CONDITION && *(const char *const *)place != NULL;
+}
+
+static struct error *take_line(struct lesson *lesson, char *name, const char *value, bool *replaces)
 {
     enum lab_language language;
     TRY(split_language(name, &language));
@@ -162,6 +168,7 @@ static struct error *take_line(struct lesson *lesson, char *name, const char *va
     if (key->name == NULL)
         return lab_error(ERROR_INVALID, has_page ? SAY_NO_KEY : SAY_NOT_BEFORE_PAGES, name);
     char *owner = has_page ? (char *)&lesson->pages[lesson->page_count - 1] : (char *)lesson;
+    *replaces = is_replaced(key->kind, owner + key->offset, language);
     TRY(take_value(key->kind, owner + key->offset, language, value));
     return lesson->format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }
@@ -182,7 +189,7 @@ static void read_value(const char **text, struct buf *value)
     }
 }
 
-static struct error *read_line(struct lesson *lesson, const char **text)
+static struct error *read_line(struct lesson *lesson, const char **text, bool *replaces)
 {
     size_t size = strcspn(*text, ":\r\n");
     if ((*text)[size] != ':')
@@ -192,7 +199,7 @@ static struct error *read_line(struct lesson *lesson, const char **text)
     struct buf value = {0};
     *text += size + 1;
     read_value(text, &value);
-    struct error *error = take_line(lesson, name, arena_string(lesson->arena, buf_bytes(&value)));
+    struct error *error = take_line(lesson, name, arena_string(lesson->arena, buf_bytes(&value)), replaces);
     buf_deinit(&value);
     return error;
 }
@@ -243,7 +250,9 @@ struct error *lesson_parse(const char *text, struct lesson **made)
             at += *at == '\n';
             continue;
         }
-        error = read_line(lesson, &at);
+        bool replaces = false;
+        error = read_line(lesson, &at, &replaces);
+        if (replaces && lesson->repeated_line == 0) lesson->repeated_line = line_number(text, start);
         if (error != NULL) error = lab_error_in(error, SAY_AT_LINE, LAB_NUMBER(line_number(text, start)));
     }
     if (error == NULL) error = check_whole(lesson);
@@ -358,13 +367,22 @@ struct error *lesson_open(const char *name, struct lesson **lesson)
     if (strchr(name, '/') != NULL || strchr(name, '.') != NULL) return open_file(name, lesson);
     size_t count;
     TRY(find_files(folder, names, &count));
+    unsigned long number = 0;
+    bool has_next = false;
     for (size_t i = 0; i < count; i++) {
-        if (path == NULL && is_called(names[i], name)) path = mem_printf("%s/%s", folder, names[i]);
+        if (path == NULL && is_called(names[i], name)) {
+            path = mem_printf("%s/%s", folder, names[i]);
+            number = strtoul(names[i], NULL, 10);
+        }
+        has_next |= number != 0 && strtoul(names[i], NULL, 10) == number + 1;
         free(names[i]);
     }
     if (path == NULL) return lab_error(ERROR_NOT_FOUND, SAY_NO_LESSON, name);
     struct error *error = open_file(path, lesson);
-    if (error == NULL) (*lesson)->number = strtoul(strrchr(path, '/') + 1, NULL, 10);
+    if (error == NULL) {
+        (*lesson)->number = number;
+        (*lesson)->has_next = has_next && !(*lesson)->is_homework;
+    }
     free(path);
     return error;
 }

@@ -4,6 +4,7 @@
 #include "tui/lab/session/command.h"
 #include "tui/lab/words/words.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 enum { WIDTH = 80, HEIGHT = 24, STEPS_MAX = 1000 };
@@ -54,6 +55,7 @@ static struct error *solve(struct controller *controller, struct canvas *canvas)
         TRY(press(controller, 'i'));
         TRY(look(controller, canvas, NULL));
     }
+    if (page->show.count == 0) return lab_error(ERROR_INVALID, SAY_SHOW_MISSING);
     TRY(press(controller, 'w'));
     while (controller_lesson(controller) == CONTROLLER_PLAYS_SCENE) TRY(press(controller, INPUT_ENTER));
     TRY(check_premises(controller));
@@ -71,7 +73,8 @@ static struct error *go_on(struct controller *controller, struct canvas *canvas,
     enum controller_lesson state = controller_lesson(controller);
     if (state == CONTROLLER_WAITS_FOR_TASK) return solve(controller, canvas);
     if (state == CONTROLLER_PLAYS_SCENE || !is_new) return press(controller, INPUT_ENTER);
-    if (page->check != NULL) return lab_error(ERROR_INVALID, SAY_DONE_AT_ONCE);
+    if (page->check != NULL && lesson_say(&page->ask) == NULL)
+        return lab_error(ERROR_INVALID, SAY_DONE_AT_ONCE);
     return press(controller,
                  controller_offers_choices(controller) ? '0' + (uint32_t)page->right : INPUT_ENTER);
 }
@@ -93,6 +96,43 @@ static struct error *play(struct controller *controller, struct canvas *canvas, 
     return NULL;
 }
 
+/* A limit for a kind of action that does not exist would always be kept. */
+static struct error *check_kinds(const char *limit)
+{
+    for (const char *at = strstr(limit, "actions"); at != NULL; at = strstr(at, "actions")) {
+        at += strcspn(at, " ");
+        for (at += strspn(at, " "); islower((unsigned char)*at); at += strspn(at, ", ")) {
+            const struct lab_command *command = NULL;
+            char name[LAB_TEXT];
+            size_t size = strcspn(at, ", <=>");
+            snprintf(name, sizeof(name), "%.*s", (int)size, at);
+            TRY(lab_command_find(name, &command));
+            at += size;
+        }
+    }
+    return NULL;
+}
+
+static struct error *check_task(const struct lesson_page *page)
+{
+    if ((page->check == NULL) != (lesson_say(&page->task) == NULL))
+        return lab_error(ERROR_INVALID, SAY_TASK_NEEDS);
+    for (size_t i = 0; i < page->limits.count; i++) TRY(check_kinds(page->limits.lines[i]));
+    return NULL;
+}
+
+/* Mistakes that do not keep a lesson from opening. */
+static struct error *check_lines(const struct lesson *lesson)
+{
+    if (lesson->repeated_line != 0)
+        return lab_error(ERROR_INVALID, SAY_KEY_REPEATED, LAB_NUMBER(lesson->repeated_line));
+    for (size_t i = 0; i < lesson->page_count; i++) {
+        struct error *error = check_task(&lesson->pages[i]);
+        if (error != NULL) return lab_error_in(error, SAY_AT_PAGE, LAB_NUMBER(i + 1));
+    }
+    return NULL;
+}
+
 struct error *lesson_check(struct session *session, const char *name, struct buf *out)
 {
     struct canvas canvas = {.cells = NULL};
@@ -104,6 +144,7 @@ struct error *lesson_check(struct session *session, const char *name, struct buf
         lab_speak((spoken + i) % LAB_LANGUAGES);
         struct controller *controller = controller_new(session, glyphs_get(false));
         error = controller_do(controller, line);
+        if (error == NULL) error = check_lines(controller_lesson_open(controller));
         if (error == NULL) error = play(controller, &canvas, out);
         controller_free(controller);
     }

@@ -152,8 +152,7 @@ static void record_rest(struct recording *recording, const struct lab_frame *fra
         add_text(recording, NULL);
     }
     end_list(out, ']');
-    for (enum lab_rule i = 0; i < LAB_RULES; i++)
-        if ((frame->rules_off >> i & 1) != 0) lab_say(&recording->text, SAY_RULE_IS_OFF, lab_rule_name(i));
+    lab_rules_off(frame, &recording->text);
     add_text(recording, "off");
     buf_append_string(out, "\"notes\":[");
     for (size_t i = 0; i < frame->note_count && i < 2 && frame->notes[i].event > 0; i++) {
@@ -170,11 +169,11 @@ static void record_page(struct recording *recording, const struct lab_picture *p
     const struct lesson_page *page = controller_page_open(recording->controller);
     enum controller_lesson state = controller_lesson(recording->controller);
     bool offers = controller_offers_choices(recording->controller);
-    bool has_verdict = !offers && state == CONTROLLER_WAITS_FOR_ENTER && page->choices.count > 0;
+    bool has_verdict = controller_shows_verdict(recording->controller);
     struct buf *out = &recording->part;
     add_string(out, "title", picture->title);
-    buf_printf(out, "\"waits\":%d,\"heartbeats\":%d,\"answers\":%d,\"texts\":[",
-               page != NULL && state != CONTROLLER_PLAYS_SCENE, picture->shows_heartbeats, has_verdict);
+    buf_printf(out, "\"waits\":%d,\"heartbeats\":%d,\"texts\":[",
+               page != NULL && state != CONTROLLER_PLAYS_SCENE, picture->shows_heartbeats);
     for (size_t i = has_verdict; page != NULL && i + offers < picture->panel_count; i++) {
         enum style style = picture->panel[i].style;
         buf_append_byte(out, '[');
@@ -235,6 +234,7 @@ static struct error *record_run(struct recording *recording)
     const struct lab_frame *frame = session_frame(recording->session);
     uint64_t end = frame->event;
     char line[32];
+    if (frame->now == 0) return lab_error(ERROR_INVALID, SAY_WEB_EMPTY);
     TRY(controller_do(controller, "picture plain"));
     TRY(controller_do(controller, "to 0"));
     TRY(controller_do(controller, "play"));

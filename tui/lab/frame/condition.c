@@ -446,11 +446,15 @@ static uint64_t seconds(const struct question *question)
 
 #define CONDITION(name, arguments, test, text)                                                               \
     {                                                                                                        \
-        name, arguments, test, NULL, SAY_IF_##text, SAY_IF_NOT_##text, SAY_ABOUT_##text                      \
+        name, arguments, test, NULL, SAY_IF_##text, SAY_IF_NOT_##text, SAY_ABOUT_##text, SAY_NOTHING         \
+    }
+#define COUNTABLE(name, arguments, test, text)                                                               \
+    {                                                                                                        \
+        name, arguments, test, NULL, SAY_IF_##text, SAY_IF_NOT_##text, SAY_ABOUT_##text, SAY_IF_MANY_##text  \
     }
 #define QUANTITY(name, arguments, measure, text)                                                             \
     {                                                                                                        \
-        name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_NOTHING, SAY_ABOUT_##text                   \
+        name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_NOTHING, SAY_ABOUT_##text, SAY_NOTHING      \
     }
 
 /* In `arguments`, M and O are a member and another one, T is the rest as text, P a property and R a rule. Lower
@@ -460,33 +464,34 @@ static const struct condition {
     bool (*test)(const struct question *question);
     uint64_t (*measure)(const struct question *question);
     enum lab_text is, is_not, help;
+    enum lab_text are; /* about several members; SAY_NOTHING: it cannot be counted */
 } conditions[] = {
-    CONDITION("leader", "m", leads, LEADER),
-    CONDITION("leading", "m", believes_to_lead, LEADING),
+    COUNTABLE("leader", "m", leads, LEADER),
+    COUNTABLE("leading", "m", believes_to_lead, LEADING),
     CONDITION("majority", "", has_majority, MAJORITY),
     CONDITION("same", "", are_same, SAME),
     CONDITION("settled", "", is_settled, SETTLED),
-    CONDITION("candidate", "m", is_candidate, CANDIDATE),
+    COUNTABLE("candidate", "m", is_candidate, CANDIDATE),
     CONDITION("split", "", is_split, SPLIT),
-    CONDITION("follows", "MO", follows, FOLLOWS),
-    CONDITION("up", "M", is_up, UP),
-    CONDITION("down", "m", is_down, DOWN),
-    CONDITION("frozen", "M", is_frozen, FROZEN),
-    CONDITION("fenced", "M", is_fenced, FENCED),
-    CONDITION("removed", "M", is_removed, REMOVED),
-    CONDITION("learner", "M", is_learning, LEARNER),
+    COUNTABLE("follows", "MO", follows, FOLLOWS),
+    COUNTABLE("up", "M", is_up, UP),
+    COUNTABLE("down", "m", is_down, DOWN),
+    COUNTABLE("frozen", "M", is_frozen, FROZEN),
+    COUNTABLE("fenced", "M", is_fenced, FENCED),
+    COUNTABLE("removed", "M", is_removed, REMOVED),
+    COUNTABLE("learner", "M", is_learning, LEARNER),
     CONDITION("voters", "T", has_voters, VOTERS),
     CONDITION("joint", "", is_joint, JOINT),
-    CONDITION("cut", "mo", is_cut, CUT),
-    CONDITION("alone", "M", is_alone, ALONE),
-    CONDITION("sending", "mo", is_sending, SENDING),
-    CONDITION("logged", "mT", has_logged, LOGGED),
-    CONDITION("entry", "MT", has_entry, ENTRY),
+    COUNTABLE("cut", "mo", is_cut, CUT),
+    COUNTABLE("alone", "M", is_alone, ALONE),
+    COUNTABLE("sending", "mo", is_sending, SENDING),
+    COUNTABLE("logged", "mT", has_logged, LOGGED),
+    COUNTABLE("entry", "MT", has_entry, ENTRY),
     CONDITION("committed", "T", is_committed, COMMITTED),
-    CONDITION("applied", "MT", has_applied, APPLIED),
-    CONDITION("uncommitted", "m", has_uncommitted, UNCOMMITTED),
-    CONDITION("waits", "m", waits, WAITS),
-    CONDITION("answered", "mT", is_answered, ANSWERED),
+    COUNTABLE("applied", "MT", has_applied, APPLIED),
+    COUNTABLE("uncommitted", "m", has_uncommitted, UNCOMMITTED),
+    COUNTABLE("waits", "m", waits, WAITS),
+    COUNTABLE("answered", "mT", is_answered, ANSWERED),
     CONDITION("told", "T", has_told, TOLD),
     CONDITION("term", "T", has_term, TERM),
     CONDITION("snapshot", "", is_sending_snapshot, SNAPSHOT),
@@ -633,7 +638,7 @@ static struct error *read_part(char *text, const struct lab_frame *frame, struct
         if (strcmp(conditions[i].name, name) == 0) part->condition = &conditions[i];
     const struct condition *condition = part->condition;
     if (condition == NULL) return lab_error(ERROR_INVALID, SAY_NO_CONDITION, name);
-    if (part->counts && (condition->test == NULL || tolower((unsigned char)condition->arguments[0]) != 'm'))
+    if (part->counts && condition->are == SAY_NOTHING)
         return lab_error(ERROR_INVALID, SAY_CANNOT_COUNT, name);
     if (part->counts || condition->measure != NULL)
         TRY(read_comparison(part, text, part->counts ? "count" : name));
@@ -662,26 +667,52 @@ static const char *said_member(const char *name, enum lab_text otherwise)
     return lab_text(name[0] == 'l' ? SAY_THE_LEADER : name[0] == 'f' ? SAY_A_FOLLOWER : SAY_THE_ONE_DOWN);
 }
 
+/* "x=" stands for any value. An optional text is a remark in brackets. */
+static void say_text(const struct part *part, struct buf *out)
+{
+    const char *text = part->question.text;
+    size_t size = strlen(text);
+    if (strpbrk(part->condition->arguments, "trp") != NULL) {
+        if (size > 0) lab_say(out, SAY_IN_BRACKETS, text);
+    } else if (size > 1 && text[size - 1] == '=') {
+        char key[CONDITION_MAX];
+        snprintf(key, sizeof(key), "%.*s", (int)size - 1, text);
+        lab_say(out, SAY_ANY_VALUE, key);
+    } else {
+        buf_append_string(out, text);
+    }
+}
+
 static void say_part(const struct part *part, struct buf *out)
 {
     const struct condition *condition = part->condition;
     bool is_about_any = condition->arguments[0] == 'm' && part->member == NULL;
     bool is_denied = part->is_negated && part->comparison == NULL;
-    struct buf amount = {0};
+    bool is_none = part->counts && part->number == 0 && !part->is_negated && !part->comparison->if_more;
+    bool are_many = part->counts && part->number != 1 && !is_none;
+    struct buf amount = {0}, who = {0}, text = {0};
     if (part->comparison != NULL) {
         if (part->is_negated) lab_say(&amount, SAY_NOT);
         lab_say(&amount, part->comparison->text, LAB_NUMBER(part->number));
     }
-    const char *who = said_member(part->member, is_denied ? SAY_NO_MEMBER_AT_ALL : SAY_A_MEMBER);
-    const char *text = part->question.text;
-    const struct lab_value values[] = {{"member", part->counts ? lab_text(SAY_IT) : who},
+    if (part->counts && !is_none)
+        lab_say(&who, are_many ? SAY_SO_MANY_MEMBERS : SAY_ONE_MEMBER, buf_string(&amount));
+    else
+        buf_append_string(&who, said_member(part->member,
+                                            is_denied || is_none ? SAY_NO_MEMBER_AT_ALL : SAY_A_MEMBER));
+    say_text(part, &text);
+    const struct lab_value values[] = {{"member", buf_string(&who)},
                                        {"other", said_member(part->other, SAY_ANOTHER)},
-                                       {"text", *text != 0 ? text : lab_text(SAY_ANY)},
+                                       {"text", buf_string(&text)},
                                        {"amount", buf_string(&amount)}};
-    if (part->counts) lab_say(out, SAY_FOR_SO_MANY, buf_string(&amount));
-    lab_fill(out, lab_text(is_denied && !is_about_any ? condition->is_not : condition->is), values,
-             sizeof(values) / sizeof(values[0]));
+    lab_fill(out,
+             lab_text(are_many                     ? condition->are
+                      : is_denied && !is_about_any ? condition->is_not
+                                                   : condition->is),
+             values, sizeof(values) / sizeof(values[0]));
     buf_deinit(&amount);
+    buf_deinit(&who);
+    buf_deinit(&text);
 }
 
 /* Ends the text at the word, and returns what follows it; NULL: it is not there. */
@@ -735,6 +766,13 @@ void condition_say_missing(const char *text, const struct lab_frame *frame, stru
 
 void condition_say(const char *text, const struct lab_frame *frame, struct buf *out)
 {
-    bool holds;
+    char copy[CONDITION_MAX];
+    bool holds = false;
+    snprintf(copy, sizeof(copy), "%s", text);
+    for (char *choice = copy, *choices; choice != NULL && !holds; choice = choices) {
+        choices = split_at(choice, " or ");
+        error_free(condition_test(choice, frame, &holds));
+        if (holds) text = choice;
+    }
     error_free(go_through(text, frame, &holds, out, true));
 }

@@ -18,7 +18,7 @@ struct error *condition_test(const char *text, const struct lab_frame *frame, bo
 
 /* Appends in words what is wanted, but not so, of a condition that does not hold. */
 void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out);
-/* Appends the whole condition in words. */
+/* Appends the condition in words: the first alternative that holds, or else all of it. */
 void condition_say(const char *text, const struct lab_frame *frame, struct buf *out);
 
 /* The member with this name: S1 to S7 or 1 to 7; leader; follower or down for the first one. LAB_NOBODY:

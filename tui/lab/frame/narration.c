@@ -60,6 +60,16 @@ const char *lab_rule_text(enum lab_rule rule)
     return lab_text(rules[rule].text);
 }
 
+void lab_rules_off(const struct lab_frame *frame, struct buf *out)
+{
+    struct buf names = {0};
+    for (enum lab_rule i = 0; i < LAB_RULES; i++)
+        if ((frame->rules_off >> i & 1) != 0)
+            buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", rules[i].name);
+    if (names.size > 0) lab_say(out, SAY_RULE_IS_OFF, buf_string(&names));
+    buf_deinit(&names);
+}
+
 const char *lab_property_name(enum lab_property property)
 {
     return properties[property].name;

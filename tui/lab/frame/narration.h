@@ -27,6 +27,8 @@ void lab_cuts(const struct lab_frame *frame, struct buf *out);
 /* The name by which commands and conditions know it. */
 const char *lab_rule_name(enum lab_rule rule);
 const char *lab_rule_text(enum lab_rule rule);
+/* Names the rules that are off, if any is. */
+void lab_rules_off(const struct lab_frame *frame, struct buf *out);
 const char *lab_property_name(enum lab_property property);
 const char *lab_property_title(enum lab_property property);
 const char *lab_property_label(enum lab_property property); /* shorter */

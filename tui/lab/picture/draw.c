@@ -157,10 +157,10 @@ static void draw_title(const struct lab_picture *picture, struct canvas *canvas)
 
 static void write_remarks(const struct lab_picture *picture, struct buf *out)
 {
-    for (enum lab_rule rule = 0; rule < LAB_RULES; rule++)
-        if ((picture->frame->rules_off >> rule & 1) != 0) lab_say(out, SAY_RULE_IS_OFF, lab_rule_name(rule));
     if (picture->branch_count > 1)
         lab_say(out, SAY_BRANCH, LAB_NUMBER(picture->branch + 1), LAB_NUMBER(picture->branch_count));
+    if (picture->frame->holds_timers) lab_say(out, SAY_TIMERS_ARE_OFF);
+    lab_rules_off(picture->frame, out);
 }
 
 /* The past is bold. The part of the future that was already seen is thin; the user can return to it. Other branches

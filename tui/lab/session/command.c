@@ -16,6 +16,9 @@
 
 #define PATIENCE (60000 * MILLISECOND)
 
+/* Hours of five members, and about as much as is played before a session loses its patience. */
+enum { EVENTS_AHEAD_MAX = 5000000 };
+
 /* Columns of the list of commands: the keys, and where the explanation begins. */
 enum { HELP_KEYS = 7, HELP_INDENT = 32 };
 
@@ -248,6 +251,8 @@ static struct error *run_to(struct player *player, struct lab_words *words)
     uint64_t event;
     if (strcmp(lab_word(words, 0), "end") == 0) return player_go(player, player_history(player)->journal.end);
     TRY(lab_parse_number(lab_word(words, 0), 0, &event));
+    if (event > EVENTS_AHEAD_MAX + player_history(player)->journal.end)
+        return lab_error(ERROR_LIMIT, SAY_TOO_FAR, LAB_NUMBER(EVENTS_AHEAD_MAX));
     return player_go(player, event);
 }
 
@@ -540,7 +545,7 @@ static const struct lab_command commands[] = {
 
     KEY("rules", "", LAB_SCREEN, NULL, 'X', 0, "X", "rules", SAY_KEY_RULES, SAY_HELP_RULES),
     LINE("rule", "RULE [on|off]", LAB_CHANGE, run_rule, SAY_HELP_RULE),
-    KEY("find", "[RULE]", LAB_OTHER, run_find, 'F', 0, "F", "find", SAY_NOTHING, SAY_HELP_FIND),
+    KEY("find", "[RULE...]", LAB_OTHER, run_find, 'F', 0, "F", "find", SAY_NOTHING, SAY_HELP_FIND),
 
     LINE("members", "N", LAB_SETUP, run_members, SAY_HELP_MEMBERS),
     LINE("seed", "N", LAB_SETUP, run_seed, SAY_HELP_SEED),
@@ -601,6 +606,20 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
     char name[LAB_LINE_MAX];
     snprintf(name, sizeof(name), "%.*s", (int)size, line);
     return lab_error(ERROR_INVALID, SAY_NO_COMMAND, name);
+}
+
+struct error *lab_command_check_words(const struct lab_command *command, const char *line)
+{
+    static const char *const of_any_length[] = {"CONDITION", "FILE", "NAME", "..."};
+    struct lab_words words;
+    size_t most = command->arguments[0] != 0;
+    for (size_t i = 0; i < sizeof(of_any_length) / sizeof(of_any_length[0]); i++)
+        if (strstr(command->arguments, of_any_length[i]) != NULL) return NULL;
+    for (const char *at = command->arguments; *at != 0; at++) most += *at == ' ';
+    lab_words_split(line, &words);
+    return words.count <= most ? NULL
+                               : lab_error(ERROR_INVALID, SAY_WORD_TOO_MANY, words.items[most], command->name,
+                                           command->arguments);
 }
 
 const struct lab_command *lab_command_of_key(uint32_t key)

@@ -40,6 +40,9 @@ const struct lab_command *lab_command_at(size_t position);
 /* Finds the command by the first word of the line. Fails if there is none. */
 struct error *lab_command_find(const char *line, const struct lab_command **command)
     __attribute__((warn_unused_result));
+/* Fails if the line has more words than the command reads. Files are not held to this: older ones must open. */
+struct error *lab_command_check_words(const struct lab_command *command, const char *line)
+    __attribute__((warn_unused_result));
 /* NULL: the key has no command. */
 const struct lab_command *lab_command_of_key(uint32_t key);
 /* Runs a line that is not for the screen, without writing it to the journal. */

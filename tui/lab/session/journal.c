@@ -69,7 +69,7 @@ void history_branch(struct history *history)
     copy(&history->branches[history->branch], &history->journal);
     if (history->branch_count == JOURNAL_BRANCHES_MAX) {
         history->branch_count--;
-        for (size_t i = history->branch == 0; i < history->branch_count; i++)
+        for (size_t i = 1 + (history->branch == 1); i < history->branch_count; i++)
             copy(&history->branches[i], &history->branches[i + 1]);
     }
     history->branch = history->branch_count++;

@@ -69,7 +69,7 @@ bool journal_begins_with(const struct journal *journal, const struct journal *st
 void history_init(struct history *history);
 /* Begins a course without actions, and forgets all others. */
 void history_begin(struct history *history, const struct stage_options *options);
-/* Keeps the present course, and goes on in a copy of it. With too many, the oldest is forgotten. */
+/* Keeps the present course, and goes on in a copy of it. With too many, the oldest but the first is forgotten. */
 void history_branch(struct history *history);
 void history_switch(struct history *history, size_t branch);
 /* Writes the present course up to `event` as text. */

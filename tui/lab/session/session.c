@@ -224,12 +224,14 @@ static struct error *recover(struct session *session, struct error *why, const c
     struct shared *shared = session->shared;
     const struct lab_command *command = NULL;
     error_free(lab_command_find(line, &command));
-    bool was_time = command != NULL && command->kind == LAB_TIME;
+    /* A way that has taken too long would take as long again. */
+    bool was_time = command != NULL && command->kind == LAB_TIME && !error_is(why, ERROR_TIMEOUT);
     read_last_words(session, words, sizeof(words));
     if (shared->history.journal.count > shared->safe_count)
         shared->history.journal.count = shared->safe_count;
     struct error *error = start_again(session, was_time ? shared->history.reached : shared->safe_event);
     if (error != NULL) {
+        end_child(session); /* its late answer would be taken for that to the next line */
         error_free(why);
         return lab_error_in(error, SAY_NO_WAY_BACK);
     }

@@ -1,6 +1,7 @@
 /* Determines what an event or an action has changed, and notes it. */
 #include "raft/codec.h"
 #include "raft/core.h"
+#include "tui/lab/frame/tally.h"
 #include "tui/lab/stage/stage_internal.h"
 
 #include <assert.h>
@@ -33,23 +34,10 @@ struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t
                                         });
 }
 
-static void count_action(struct lab_tally *tally, const char *text)
-{
-    char command[LAB_TEXT];
-    size_t kind = 0;
-    text += strspn(text, " ");
-    snprintf(command, sizeof(command), "%.*s", (int)strcspn(text, " "), text);
-    if (strcmp(command, "begin") == 0) return;
-    while (kind < tally->kinds && strcmp(tally->used[kind].command, command) != 0) kind++;
-    assert(kind < LAB_COMMANDS_MAX);
-    if (kind == tally->kinds) snprintf(tally->used[tally->kinds++].command, LAB_TEXT, "%s", command);
-    tally->used[kind].count++;
-}
-
 void stage_note_action(struct stage *stage, const char *text)
 {
     snprintf(stage_note(stage, LAB_NOTE_ACTION, 0)->text, LAB_ANSWER, "%s", text);
-    count_action(&stage->tally, text);
+    lab_tally_count(&stage->tally, text);
     stage->sight_ends = -1; /* what follows is a sight of its own */
 }
 

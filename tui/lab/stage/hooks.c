@@ -207,10 +207,12 @@ void hook_raft_tick(struct raft *raft)
 
 void hook_node_publish(struct node *node)
 {
-    if (hooks == NULL || !hooks->is_without_bookkeeping)
+    if (hooks == NULL || !hooks->is_without_bookkeeping) {
         real_node_publish(node);
-    else if (node_has_past(node))
+    } else if (node_has_past(node)) {
         raft_ids_insert(&hooks->started, node->config.member_id);
+        raft_ids_remove(&hooks->wiped, node->config.member_id);
+    }
 }
 
 void hook_node_agree_on_version(struct node *node)
@@ -222,6 +224,8 @@ void hook_node_agree_on_version(struct node *node)
 void hook_node_witness(struct node *node, uint64_t id, const struct node_testimony *testimony)
 {
     struct node_testimony told = testimony != NULL ? *testimony : (struct node_testimony){0};
-    if (hooks != NULL && raft_ids_contain(&hooks->started, node->config.member_id)) told.has_started = true;
+    if (hooks != NULL && raft_ids_contain(&hooks->started, node->config.member_id) &&
+        !raft_ids_contain(&hooks->wiped, id))
+        told.has_started = true;
     real_node_witness(node, id, testimony != NULL ? &told : NULL);
 }

@@ -15,6 +15,7 @@ struct hooks {
     bool holds_timers;           /* no election timer runs out by itself */
     bool is_without_bookkeeping; /* members log neither their names nor the cluster's version */
     struct raft_ids started;     /* without bookkeeping: those that would have logged their names */
+    struct raft_ids wiped;       /* those that have lost their disk, and so know of nobody */
     struct joint_history *joints;
     /* A member has handled a message. `other` is the raft id for lab_outcome.other. */
     void (*on_outcome)(void *context, const struct raft_message *message, const struct lab_outcome *outcome,

@@ -155,6 +155,7 @@ void stage_free(struct stage *stage)
     stage_free_calls(stage);
     safety_free(stage->safety);
     raft_ids_deinit(&stage->hooks.started);
+    raft_ids_deinit(&stage->hooks.wiped);
     joint_history_deinit(&stage->joints);
     free(stage->stops.events);
     free(stage->sights.events);
@@ -360,6 +361,7 @@ struct error *stage_wipe(struct stage *stage, size_t member)
     fs_sim_free(sim_member_set_disk(sim_cluster_member(stage->cluster, member), fs_sim_new(&empty)));
     memset(&stage->remains[member], 0, sizeof(stage->remains[member]));
     stage->is_fenced[member] = false;
+    raft_ids_insert(&stage->hooks.wiped, sim_member_id(sim_cluster_member(stage->cluster, member)));
     stage_look(stage);
     error_free(stage_restart(stage, member));
     return NULL;
