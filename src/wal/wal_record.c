@@ -32,9 +32,7 @@ static uint64_t header_of(uint64_t body)
 
 static bool is_zero(struct bytes bytes)
 {
-    size_t zeros = 0;
-    while (zeros < bytes.size && bytes.data[zeros] == 0) zeros++;
-    return zeros == bytes.size;
+    return bytes.size == 0 || (bytes.data[0] == 0 && memcmp(bytes.data, bytes.data + 1, bytes.size - 1) == 0);
 }
 
 /* The part of `bytes` that is in the same sector as their first. `offset` is their position in the file. */
