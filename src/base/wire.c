@@ -8,24 +8,28 @@ void wire_varint(struct buf *out, uint64_t value)
     out->size += (size_t)(wire_varint_put(at, value) - at);
 }
 
+/* A tag and the varint after it: a value or a length. */
+static void append_head(struct buf *out, uint32_t field, enum wire_type type, uint64_t value)
+{
+    uint8_t *at = buf_reserve(out, (size_t)2 * WIRE_VARINT_MAX);
+    out->size += (size_t)(wire_varint_put(wire_varint_put(at, (uint64_t)field << 3 | type), value) - at);
+}
+
 void wire_uint_field(struct buf *out, uint32_t field, uint64_t value)
 {
-    wire_tag(out, field, WIRE_VARINT);
-    wire_varint(out, value);
+    append_head(out, field, WIRE_VARINT, value);
 }
 
 void wire_bytes_field(struct buf *out, uint32_t field, struct bytes value)
 {
-    wire_tag(out, field, WIRE_LENGTH);
-    wire_varint(out, value.size);
+    append_head(out, field, WIRE_LENGTH, value.size);
     buf_append_bytes(out, value);
 }
 
 /* Reserves one byte for the length, which usually suffices. wire_message_end moves a longer content. */
 size_t wire_message_begin(struct buf *out, uint32_t field)
 {
-    wire_tag(out, field, WIRE_LENGTH);
-    buf_append_byte(out, 0);
+    append_head(out, field, WIRE_LENGTH, 0);
     return out->size;
 }
 

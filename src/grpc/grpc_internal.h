@@ -223,7 +223,7 @@ struct grpc_call {
     bool crowded_out : 1;
     bool content_type_seen : 1, content_type_valid : 1, is_post : 1;
     bool regular_header_seen : 1;
-    uint8_t pseudo_headers_seen; /* bits in the order of pseudo_headers */
+    uint8_t pseudo_headers_seen; /* enum pseudo_header */
     enum encoding encoding;
     struct arena *arena;
     struct grpc_metadata *metadata;
@@ -247,8 +247,10 @@ struct grpc_call {
     SLIST_ENTRY(grpc_call) pool_link;
 };
 
-/* Handles one request header. */
-void request_header(struct grpc_call *call, struct bytes name, struct bytes value);
+/* Handles one request header. Returns false if it is malformed by RFC 9113, 8.2 and 8.3. Any :authority is accepted,
+ * because etcdctl 3.4 sends a URL there. nghttp2 would refuse that, and its checks can only be disabled all together. */
+bool request_header(struct grpc_call *call, struct bytes name, struct bytes value);
+bool request_has_pseudo_headers(const struct grpc_call *call);
 /* Checks the complete headers. Either answers with an error or starts the call. */
 void request_headers_done(struct grpc_call *call);
 

@@ -40,6 +40,11 @@ static void on_method(struct grpc_call *call, struct bytes value)
     if (!call->is_post || call->connection->router != NULL) call->http_method = keep(call, value);
 }
 
+static void on_authority(struct grpc_call *call, struct bytes value)
+{
+    metadata_add(call, BYTES_LITERAL(":authority"), keep(call, value));
+}
+
 static void on_content_type(struct grpc_call *call, struct bytes value)
 {
     call->content_type_seen = true;
@@ -91,24 +96,46 @@ static void ignore(struct grpc_call *call, struct bytes value)
     (void)value;
 }
 
-static const struct {
-    const char *name;
-    size_t size;
-    void (*take)(struct grpc_call *call, struct bytes value);
-} known_headers[] = {
-    {":path", 5, on_path},
-    {":method", 7, on_method},
-    {":scheme", 7, ignore},
-    {"content-type", 12, on_content_type},
-    {"te", 2, ignore},
-    {"user-agent", 10, on_agent},
-    {"grpc-timeout", 12, on_timeout},
-    {"grpc-encoding", 13, on_encoding},
-    {"grpc-accept-encoding", 20, ignore},
-    {"grpc-message-type", 17, ignore},
-    {"grpc-status", 11, ignore},
-    {"grpc-message", 12, ignore},
+enum pseudo_header { REGULAR = 0, METHOD = 1, SCHEME = 2, PATH = 4, AUTHORITY = 8 };
+
+struct known_header {
+    struct bytes name;
+    enum pseudo_header pseudo;
+    void (*take)(struct grpc_call *call, struct bytes value); /* NULL: forbidden in HTTP/2 */
 };
+
+static const struct known_header known_headers[] = {
+    {BYTES_LITERAL(":path"), PATH, on_path},
+    {BYTES_LITERAL(":method"), METHOD, on_method},
+    {BYTES_LITERAL(":scheme"), SCHEME, ignore},
+    {BYTES_LITERAL(":authority"), AUTHORITY, on_authority},
+    {BYTES_LITERAL("content-type"), REGULAR, on_content_type},
+    {BYTES_LITERAL("te"), REGULAR, ignore},
+    {BYTES_LITERAL("user-agent"), REGULAR, on_agent},
+    {BYTES_LITERAL("grpc-timeout"), REGULAR, on_timeout},
+    {BYTES_LITERAL("grpc-encoding"), REGULAR, on_encoding},
+    {BYTES_LITERAL("grpc-accept-encoding"), REGULAR, ignore},
+    {BYTES_LITERAL("grpc-message-type"), REGULAR, ignore},
+    {BYTES_LITERAL("grpc-status"), REGULAR, ignore},
+    {BYTES_LITERAL("grpc-message"), REGULAR, ignore},
+    {BYTES_LITERAL("connection"), REGULAR, NULL},
+    {BYTES_LITERAL("keep-alive"), REGULAR, NULL},
+    {BYTES_LITERAL("proxy-connection"), REGULAR, NULL},
+    {BYTES_LITERAL("transfer-encoding"), REGULAR, NULL},
+    {BYTES_LITERAL("upgrade"), REGULAR, NULL},
+};
+
+/* Size and last byte tell nearly all names apart, without a call of memcmp. */
+static const struct known_header *find_header(struct bytes name)
+{
+    for (size_t i = 0; i < sizeof(known_headers) / sizeof(known_headers[0]); i++) {
+        struct bytes known = known_headers[i].name;
+        if (known.size == name.size && known.data[known.size - 1] == name.data[known.size - 1] &&
+            bytes_equal(known, name))
+            return &known_headers[i];
+    }
+    return NULL;
+}
 
 /* Returns the position that Go's decoder reports for invalid base64. */
 static size_t base64_fault(struct bytes text)
@@ -140,19 +167,35 @@ static void binary_header(struct grpc_call *call, struct bytes key, struct bytes
     buf_deinit(&decoded);
 }
 
-void request_header(struct grpc_call *call, struct bytes name, struct bytes value)
+static bool other_header(struct grpc_call *call, struct bytes name, struct bytes value)
 {
-    for (size_t i = 0; i < sizeof(known_headers) / sizeof(known_headers[0]); i++) {
-        if (name.size == known_headers[i].size && memcmp(name.data, known_headers[i].name, name.size) == 0) {
-            known_headers[i].take(call, value);
-            return;
-        }
-    }
+    if (nghttp2_check_header_name(name.data, name.size) == 0 || name.data[0] == ':') return false;
     struct bytes key = keep(call, name);
     if (name.size > 4 && memcmp(name.data + name.size - 4, "-bin", 4) == 0)
         binary_header(call, key, value);
     else
         metadata_add(call, key, keep(call, value));
+    return true;
+}
+
+bool request_header(struct grpc_call *call, struct bytes name, struct bytes value)
+{
+    const struct known_header *known = find_header(name);
+    if (nghttp2_check_header_value(value.data, value.size) == 0) return false;
+    if (known == NULL || known->pseudo == REGULAR)
+        call->regular_header_seen = true;
+    else if (call->regular_header_seen || (call->pseudo_headers_seen & known->pseudo) != 0)
+        return false;
+    if (known == NULL) return other_header(call, name, value);
+    if (known->take == NULL) return false;
+    call->pseudo_headers_seen |= (uint8_t)known->pseudo;
+    known->take(call, value);
+    return true;
+}
+
+bool request_has_pseudo_headers(const struct grpc_call *call)
+{
+    return (call->pseudo_headers_seen & (METHOD | SCHEME | PATH)) == (METHOD | SCHEME | PATH);
 }
 
 static void refuse_quoted(struct grpc_call *call, int http_status, enum grpc_code code, const char *before,

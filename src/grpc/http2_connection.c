@@ -419,57 +419,24 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     return 0;
 }
 
-static const struct bytes pseudo_headers[] = {BYTES_LITERAL(":method"), BYTES_LITERAL(":scheme"),
-                                              BYTES_LITERAL(":path"), BYTES_LITERAL(":authority")};
-static const struct bytes connection_headers[] = {BYTES_LITERAL("connection"), BYTES_LITERAL("keep-alive"),
-                                                  BYTES_LITERAL("proxy-connection"),
-                                                  BYTES_LITERAL("transfer-encoding"),
-                                                  BYTES_LITERAL("upgrade")};
-enum { PSEUDO_HEADERS = 4, CONNECTION_HEADERS = 5, PSEUDO_HEADERS_NEEDED = 7 };
-
-/* Returns `count` if the name is not in the list. */
-static size_t find_name(const struct bytes *names, size_t count, struct bytes name)
-{
-    size_t i = 0;
-    while (i < count && (names[i].size != name.size || memcmp(names[i].data, name.data, name.size) != 0)) i++;
-    return i;
-}
-
-/* Checks a header by RFC 9113, 8.2 and 8.3, but accepts any :authority, because etcdctl 3.4 sends a URL
- * there. nghttp2 would refuse that, and its checks can only be disabled all together. */
-static bool header_allowed(struct grpc_call *call, struct bytes name, struct bytes value)
-{
-    if (!nghttp2_check_header_value(value.data, value.size)) return false;
-    if (name.size == 0 || name.data[0] != ':') {
-        call->regular_header_seen = true;
-        return find_name(connection_headers, CONNECTION_HEADERS, name) == CONNECTION_HEADERS &&
-               nghttp2_check_header_name(name.data, name.size) != 0;
-    }
-    size_t i = find_name(pseudo_headers, PSEUDO_HEADERS, name);
-    bool first = (call->pseudo_headers_seen >> i & 1) == 0;
-    if (call->regular_header_seen || i == PSEUDO_HEADERS) return false;
-    call->pseudo_headers_seen = (uint8_t)(call->pseudo_headers_seen | 1u << i);
-    return first;
-}
-
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
                      void *user_data)
 {
+    (void)session;
     (void)flags;
-    (void)user_data;
+    struct grpc_connection *connection = user_data;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
-    struct grpc_call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
-    if (call == NULL) return 0;
-    assert(call->kind == STREAM_CALL);
+    /* No other stream begins within the headers of one, so theirs is the newest call, unless it was refused. */
+    struct grpc_call *call = LIST_FIRST(&connection->calls);
+    if (call == NULL || call->stream_id != frame->hd.stream_id) return 0;
     size_t size = name_size + value_size + 32; /* overhead by RFC 9113, 6.5.2 */
     call->header_bytes += size;
-    call->connection->header_bytes += size;
+    connection->header_bytes += size;
     call->header_count++;
-    if (call->connection->header_bytes > HEADER_LIST_MAX || call->header_count > HEADERS_MAX ||
-        !header_allowed(call, bytes_of(name, name_size), bytes_of(value, value_size)))
+    if (connection->header_bytes > HEADER_LIST_MAX || call->header_count > HEADERS_MAX ||
+        !request_header(call, bytes_of(name, name_size), bytes_of(value, value_size)))
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    request_header(call, bytes_of(name, name_size), bytes_of(value, value_size));
     return 0;
 }
 
@@ -495,7 +462,7 @@ static void on_stream_frame(nghttp2_session *session, const nghttp2_frame *frame
     if (stream == NULL) return;
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
         struct grpc_call *call = (struct grpc_call *)stream;
-        if ((call->pseudo_headers_seen & PSEUDO_HEADERS_NEEDED) != PSEUDO_HEADERS_NEEDED) {
+        if (!request_has_pseudo_headers(call)) {
             connection_reset_stream(call->connection, frame->hd.stream_id, NGHTTP2_PROTOCOL_ERROR);
             return;
         }
@@ -639,7 +606,7 @@ nghttp2_option *connection_option_new(void)
     (void)status;
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
-    nghttp2_option_set_no_http_messaging(option, 1); /* see header_allowed */
+    nghttp2_option_set_no_http_messaging(option, 1); /* see request_header */
 #if HAVE_DECL_NGHTTP2_OPTION_SET_STREAM_RESET_RATE_LIMIT
     /* GIVEN_UP_MAX limits resets instead. */
     nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);

@@ -335,6 +335,28 @@ static void requests_that_are_not_grpc_get_grpc_gos_answers(void **state)
     }
 }
 
+static void a_malformed_header_resets_its_stream_and_no_other(void **state)
+{
+    (void)state;
+    static const struct header malformed[] = {
+        {"connection", "close"},    {"keep-alive", "1"}, {"proxy-connection", "close"},
+        {"transfer-encoding", "x"}, {"upgrade", "h2c"},  {":status", "200"},
+        {"a name", "value"},        {"", "value"},       {"user-agent", "a\nb"},
+    };
+    for (size_t i = 0; i < sizeof(malformed) / sizeof(malformed[0]); i++) {
+        const struct header headers[] = {malformed[i], {"content-type", "application/grpc"}, {NULL, NULL}};
+        struct upload refused = {.rest = MESSAGE_ABC}, served = refused;
+        struct peer peer;
+        peer_connect(&peer, (struct grpc_server_config){0}, NULL);
+        request(&peer, "/test.T/Echo", headers, &refused);
+        request(&peer, "/test.T/Echo", grpc_headers, &served);
+        exchange(&peer);
+        assert_int_equal(peer.resets, 1);
+        assert_true(bytes_equal(buf_bytes(&peer.data), MESSAGE_ABC));
+        peer_end(&peer);
+    }
+}
+
 static void a_call_without_te_is_accepted_and_its_content_type_is_echoed(void **state)
 {
     (void)state;
@@ -803,6 +825,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_that_are_not_grpc_get_grpc_gos_answers),
+        cmocka_unit_test(a_malformed_header_resets_its_stream_and_no_other),
         cmocka_unit_test(a_call_without_te_is_accepted_and_its_content_type_is_echoed),
         cmocka_unit_test(an_early_answer_stops_the_rest_of_the_request),
         cmocka_unit_test(an_early_http_answer_leaves_time_for_a_short_body),
