@@ -26,7 +26,6 @@ static void forget_ranges(struct auth_user *user)
 {
     auth_ranges_deinit(&user->ranges[AUTH_READ]);
     auth_ranges_deinit(&user->ranges[AUTH_WRITE]);
-    user->has_ranges = false;
 }
 
 static void free_user(struct auth_user *user)
@@ -412,12 +411,12 @@ const struct auth_role *auth_role_at(const struct auth_store *store, size_t posi
 
 void auth_forget_ranges(struct auth_store *store)
 {
-    for (size_t i = 0; i < store->user_count; i++)
-        if (store->users[i]->has_ranges) forget_ranges(store->users[i]);
+    store->epoch++;
 }
 
 static void find_ranges(const struct auth_store *store, struct auth_user *user)
 {
+    forget_ranges(user);
     for (size_t i = 0; i < user->role_count; i++) {
         const struct auth_role *role = auth_find_role(store, user->roles[i]);
         for (size_t j = 0; role != NULL && j < role->permission_count; j++) {
@@ -430,7 +429,7 @@ static void find_ranges(const struct auth_store *store, struct auth_user *user)
     }
     auth_ranges_merge(&user->ranges[AUTH_READ]);
     auth_ranges_merge(&user->ranges[AUTH_WRITE]);
-    user->has_ranges = true;
+    user->ranges_epoch = store->epoch + 1;
 }
 
 enum api_error auth_check_keys(struct auth_store *store, const struct auth_identity *identity,
@@ -444,7 +443,7 @@ enum api_error auth_check_keys(struct auth_store *store, const struct auth_ident
     if (!found) return API_ERROR_PERMISSION_DENIED;
     struct auth_user *user = store->users[place];
     if (auth_user_has_role(user, AUTH_ROOT)) return API_OK;
-    if (!user->has_ranges) find_ranges(store, user);
+    if (user->ranges_epoch != store->epoch + 1) find_ranges(store, user);
     return auth_ranges_cover(&user->ranges[access], key, range_end) ? API_OK : API_ERROR_PERMISSION_DENIED;
 }
 

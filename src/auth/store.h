@@ -67,7 +67,7 @@ struct auth_user {
     size_t role_count;
     bool has_options; /* the row has this field; older releases did not write it */
     bool no_password;
-    bool has_ranges;              /* `ranges` is valid; it is computed on first use */
+    uint64_t ranges_epoch; /* 1 + the store's epoch when `ranges` was computed, on first use; 0: never */
     struct auth_ranges ranges[2]; /* indexed by enum auth_access */
 };
 

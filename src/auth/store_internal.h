@@ -28,6 +28,7 @@ struct auth_store {
     const struct logger *logger;
     bool is_enabled;
     uint64_t revision;
+    uint64_t epoch;           /* counts the calls of auth_forget_ranges */
     struct auth_user **users; /* sorted by name */
     size_t user_count, user_capacity;
     struct auth_role **roles;
