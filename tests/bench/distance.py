@@ -17,7 +17,7 @@ import time
 import types
 from collections.abc import Callable
 
-from machine import fdatasync_time
+from machine import fdatasync_time, processor_ticks
 from servers import Failure, Sandbox, Steps, end_on_signal, frame, run_program, unit_seconds
 from tail import Load, program
 
@@ -47,6 +47,14 @@ def h2load(member: Member, call: str, clients: int, seconds: int) -> tuple[float
     if not rate or not mean:
         raise Failure("h2load printed no result")
     return float(rate[1]), unit_seconds(mean[1]) * 1e3
+
+
+def latency(member: Member, call: str, clients: int, seconds: int) -> list[float]:
+    """The mean in milliseconds, and the percentage of the processors that was not idle meanwhile."""
+    before = processor_ticks()
+    mean = h2load(member, call, clients, seconds)[1]
+    idle, _, whole = (now - then for now, then in zip(processor_ticks(), before, strict=True))
+    return [mean, 100 - 100 * idle / whole]
 
 
 def round_trip(cluster: Cluster) -> float:
@@ -142,8 +150,10 @@ def measure_distance(table: Table, seconds: int, sync: float) -> None:
     for call, counts in ("get", (1, 10, 500)), ("put", (1, 500)):
         for place, floor in trips.items():
             for clients in counts:
-                table.rows({f"{call} at {place}, {clients} clients, mean ms": floor + (sync if call == "put" else 0)},
-                           lambda cluster, place, *load: [h2load(at(cluster, place), *load)[1]], place, call, clients, seconds)
+                rows: dict[str, float | None] = {f"{call} at {place}, {clients} clients, mean ms": floor + (sync if call == "put" else 0)}
+                if clients == max(counts):
+                    rows["the same: processors in use, %"] = None
+                table.rows(rows, lambda cluster, place, *load: latency(at(cluster, place), *load), place, call, clients, seconds)
     table.rows({"renewals at the leader, 50 clients, per second": None},
                lambda cluster: [h2load(cluster.leader(), "renewal", 50, seconds)[0]])
     floor = trips["a follower"]
