@@ -209,6 +209,8 @@ enum node_hand_over node_hand_over(struct node *node)
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
         struct raft_progress_status other = raft_progress_at(node->raft, i);
         if (!other.voter || !other.recent_active || other.id == node->config.member_id) continue;
+        const struct node_peer *peer = node_find_peer(node, other.id);
+        if (peer != NULL && peer->is_lost) continue;
         if (best.id == RAFT_NONE || is_better_leader(node, other, best)) best = other;
     }
     if (best.id == RAFT_NONE) return NODE_HAND_OVER_NOBODY;

@@ -87,6 +87,7 @@ struct node_peer {
     uint64_t id;
     struct version version; /* zero: unknown */
     int64_t active_since;   /* time since which a connection is up; 0: none */
+    bool is_lost;           /* there was a connection, and now there is none */
     int64_t heartbeat_at;   /* when the last heartbeat was sent to it */
 };
 

@@ -71,12 +71,25 @@ static void advance_initial_ticks(struct node *node)
     for (unsigned i = 0; i < ticks && node->soft.lead == RAFT_NONE; i++) raft_tick(node->raft);
 }
 
+/* No write is appended during a transfer of leadership, so it does not wait for a member that has gone. One that an
+ * operator has ordered fails; the leader's own goes to the next best member. */
+static void transfer_elsewhere(struct node *node, uint64_t gone)
+{
+    if (raft_status(node->raft).lead_transferee != gone) return;
+    raft_transfer_leader(node->raft, node->config.member_id);
+    if (TAILQ_EMPTY(&node->transfers)) (void)node_hand_over(node);
+}
+
 void node_peer_active(struct node *node, uint64_t id, int64_t since)
 {
     struct node_peer *peer = node_find_or_add_peer(node, id);
     if (peer == NULL) return;
     peer->active_since = since;
-    if (since != 0) advance_initial_ticks(node);
+    peer->is_lost = since == 0;
+    if (peer->is_lost)
+        transfer_elsewhere(node, id);
+    else
+        advance_initial_ticks(node);
 }
 
 /* ---- a leader that is gone ----

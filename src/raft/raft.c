@@ -83,6 +83,7 @@ static void reset(struct raft *raft, uint64_t term)
     }
     raft->pending_conf_index = 0;
     raft->uncommitted_size = 0;
+    raft_messages_deinit(&raft->shortcuts.held);
     raft->shortcuts = (struct raft_shortcuts){0};
     raft_read_only_reset(&raft->read_only);
 }
@@ -182,6 +183,7 @@ static void tick_heartbeat(struct raft *raft)
         /* Give up a transfer that did not succeed within an election timeout, and accept proposals again
          * (Raft dissertation, 3.10). */
         if (raft->role == RAFT_LEADER) raft->lead_transferee = RAFT_NONE;
+        raft_shortcuts_release(raft);
     }
     if (raft->role == RAFT_LEADER && raft->heartbeat_elapsed >= raft->config.heartbeat_tick) {
         raft->heartbeat_elapsed = 0;
@@ -434,6 +436,7 @@ void raft_switch_members(struct raft *raft, struct raft_members *members)
     }
     if (raft->lead_transferee != RAFT_NONE && !raft_members_is_voter(&raft->members, raft->lead_transferee)) {
         raft->lead_transferee = RAFT_NONE;
+        raft_shortcuts_release(raft);
     }
 }
 
@@ -584,6 +587,7 @@ void raft_free(struct raft *raft)
     raft_ids_deinit(&raft->votes_rejected);
     raft_read_only_deinit(&raft->read_only);
     raft_messages_deinit(&raft->pending_reads);
+    raft_messages_deinit(&raft->shortcuts.held);
     raft_messages_deinit(&raft->messages);
     raft_messages_deinit(&raft->messages_after_append);
     raft_messages_deinit(&raft->steps_on_advance);

@@ -24,6 +24,8 @@
  */
 #include "raft/core.h"
 
+enum { HELD_BYTES_MAX = 64 << 20 };
+
 static bool is_majority_with(const struct raft *raft, uint64_t follower)
 {
     const struct raft_ids *voters = &raft->members.config.voters;
@@ -68,6 +70,28 @@ void raft_shortcuts_announce(struct raft *raft, uint64_t stored)
                                               .log_term = raft->term,
                                               .index = index});
     }
+}
+
+/* A transfer that fails begins no new term, so nobody would repeat what was dropped during it. */
+bool raft_shortcuts_hold(struct raft *raft, const struct raft_message *proposal)
+{
+    struct raft_shortcuts *shortcuts = &raft->shortcuts;
+    struct raft_message copy = {0};
+    if (!raft->config.shortcuts || proposal->from == raft->id || shortcuts->held_bytes > HELD_BYTES_MAX)
+        return false;
+    raft_message_copy(&copy, proposal);
+    raft_messages_append(&shortcuts->held, copy);
+    shortcuts->held_bytes += sizeof(copy) + raft_entries_encoded_size(copy.entries.items, copy.entries.count);
+    return true;
+}
+
+void raft_shortcuts_release(struct raft *raft)
+{
+    struct raft_messages held = raft->shortcuts.held;
+    raft->shortcuts.held = (struct raft_messages){0};
+    raft->shortcuts.held_bytes = 0;
+    for (size_t i = 0; i < held.count; i++) (void)raft_step_leader(raft, &held.items[i]);
+    raft_messages_deinit(&held);
 }
 
 /* ---- a follower ---- */

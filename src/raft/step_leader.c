@@ -86,6 +86,7 @@ static enum raft_result handle_proposal(struct raft *raft, const struct raft_mes
     /* A removed member may still be leading. */
     if (raft_members_find(&raft->members, raft->id) == NULL) return RAFT_PROPOSAL_DROPPED;
     if (raft->lead_transferee != RAFT_NONE) {
+        if (raft_shortcuts_hold(raft, message)) return RAFT_OK;
         note_debug(raft->logger,
                    HEX " [term " DEC "] transfer leadership to " HEX " is in progress; dropping proposal",
                    raft->id, raft->term, raft->lead_transferee);
@@ -345,6 +346,7 @@ static void handle_transfer(struct raft *raft, const struct raft_message *messag
     }
     if (transferee == raft->id) {
         note_debug(raft->logger, HEX " is already leader. Ignored transferring leadership to self", raft->id);
+        raft_shortcuts_release(raft);
         return;
     }
     note_info(raft->logger, HEX " [term " DEC "] starts to transfer leadership to " HEX, raft->id, raft->term,

@@ -13,7 +13,7 @@ BUGS = [pytest.param(simulator, patch, id=patch.stem)
 @pytest.mark.parametrize("simulator, patch", BUGS)
 def test_the_simulator_finds_a_known_bug(simulator, patch):
     run(SOURCE / "tests/sim/planted/run", built(f"tests/sim/{simulator}"), patch.parent, 1000, 1, 1, patch.stem,
-        env={"HINTS": str(patch.parent / "seeds")}, timeout=None)
+        env={"HINTS": "1"}, timeout=None)
 
 
 def test_a_failing_seed_shrinks_to_half_of_its_choices_and_fails_in_the_same_way():

@@ -165,6 +165,62 @@ static void a_write_that_reaches_a_former_leader_takes_effect_once(void **state)
     }
 }
 
+static void tell_connection(const struct distant *distant, size_t other, int64_t since)
+{
+    node_peer_active(story_node(distant->story, distant->leader), id_of(distant, other), since);
+    sim_member_wake(sim_cluster_member(distant->story->cluster, distant->leader));
+}
+
+static void hand_over_to_the_paused_third(const struct distant *distant)
+{
+    tell_connection(distant, distant->third, 1);
+    tell_connection(distant, distant->follower, now(distant));
+    sim_cluster_pause(distant->story->cluster, distant->third, true);
+    assert_int_equal(node_hand_over(story_node(distant->story, distant->leader)), NODE_HANDING_OVER);
+}
+
+static void a_write_at_a_follower_outlives_a_transfer_that_fails(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    int64_t revision = story_status(distant.story, distant.follower).revision;
+    hand_over_to_the_paused_third(&distant);
+    assert_in_range(time_of_put(&distant, distant.follower), SECOND / 2, SECOND + 3 * ROUND_TRIP);
+    story_run(distant.story, 10 * SECOND);
+    assert_int_equal(story_status(distant.story, distant.follower).revision, revision + 1);
+    story_free(distant.story);
+}
+
+static void a_leader_hands_over_to_another_when_its_choice_has_gone(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    hand_over_to_the_paused_third(&distant);
+    tell_connection(&distant, distant.third, 0);
+    story_run(distant.story, 4 * ROUND_TRIP);
+    assert_int_equal(story_status(distant.story, distant.leader).leader, id_of(&distant, distant.follower));
+    story_free(distant.story);
+}
+
+static void an_ordered_transfer_fails_as_soon_as_its_target_has_gone(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    struct story *story = distant.story;
+    Etcdserverpb__MoveLeaderRequest move = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
+    move.targetid = id_of(&distant, distant.third);
+    sim_cluster_pause(story->cluster, distant.third, true);
+    story_submit(story, distant.leader, NODE_MOVE_LEADER, &move.base);
+    story_run(story, MILLISECOND);
+    tell_connection(&distant, distant.third, 0);
+    story_run(story, MILLISECOND);
+    assert_true(story->answered);
+    assert_null(story_answer(story));
+    assert_in_range(time_of_put(&distant, distant.follower), ROUND_TRIP, ROUND_TRIP + SYNC);
+    assert_int_equal(story_status(story, distant.follower).leader, id_of(&distant, distant.leader));
+    story_free(story);
+}
+
 static void a_read_is_asked_again_of_the_new_leader(void **state)
 {
     (void)state;
@@ -268,6 +324,9 @@ int main(void)
         cmocka_unit_test(a_read_does_not_wait_for_the_round_before_it),
         cmocka_unit_test(a_write_outlives_its_leader_and_takes_effect_once),
         cmocka_unit_test(a_write_that_reaches_a_former_leader_takes_effect_once),
+        cmocka_unit_test(a_write_at_a_follower_outlives_a_transfer_that_fails),
+        cmocka_unit_test(an_ordered_transfer_fails_as_soon_as_its_target_has_gone),
+        cmocka_unit_test(a_leader_hands_over_to_another_when_its_choice_has_gone),
         cmocka_unit_test(a_read_is_asked_again_of_the_new_leader),
         cmocka_unit_test(a_read_does_not_wait_for_announced_entries_that_were_lost),
         cmocka_unit_test(a_leader_that_one_follower_cannot_reach_keeps_its_place),
