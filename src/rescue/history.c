@@ -1,5 +1,6 @@
 #include "rescue/history.h"
 
+#include "base/search.h"
 #include "base/wire.h"
 #include "cluster/cluster.h"
 #include "rescue/array.h"
@@ -9,17 +10,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+static bool is_before(const void *entry, const void *index)
+{
+    return ((const struct history_entry *)entry)->index < *(const uint64_t *)index;
+}
+
 size_t history_position(const struct history *history, uint64_t index)
 {
-    size_t low = 0, high = history->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (history->items[middle].index < index)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return search_lower_bound(&index, history->items, history->count, sizeof(history->items[0]), is_before);
 }
 
 const struct history_entry *history_find(const struct history *history, uint64_t index)

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
+#include "base/search.h"
 #include "sim/answer.h"
 
 #include <assert.h>
@@ -479,17 +480,15 @@ const struct sim_change *sim_model_change(const struct sim_model *model, size_t 
     return &model->changes[position];
 }
 
+static bool is_before(const void *change, const void *revision)
+{
+    return ((const struct sim_change *)change)->revision < *(const int64_t *)revision;
+}
+
 size_t sim_model_position(const struct sim_model *model, int64_t revision)
 {
-    size_t low = 0, high = model->change_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (model->changes[middle].revision < revision)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return search_lower_bound(&revision, model->changes, model->change_count, sizeof(model->changes[0]),
+                              is_before);
 }
 
 size_t sim_model_key_count(const struct sim_model *model)
