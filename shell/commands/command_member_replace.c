@@ -161,7 +161,13 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
     if (named > 1)
         return shell_fail(replacement->shell, SHELL_BAD_ARGUMENTS, "%zu members are called %s: give the id",
                           named, shown(replacement, replacement->word));
-    if (*found == NULL && unstarted == 1) *found = waiting;
+    if (*found == NULL && unstarted == 1) {
+        *found = waiting;
+        shell_print(
+            replacement->shell,
+            "No member is called %s, so this goes on with the learner at %s, which has not started.\n",
+            shown(replacement, replacement->word), shown(replacement, peer_urls_of(replacement, waiting)));
+    }
     if (*found != NULL || replacement->peer_urls[0] != 0) return SHELL_OK;
     const char *names = "";
     for (size_t i = 0; i < list->n_members; i++)
@@ -185,7 +191,13 @@ static bool may_pass(const struct client_error *error)
 static int stop(struct replacement *replacement, struct client_error *error)
 {
     struct shell *shell = replacement->shell;
+    const char *remedy =
+        client_error_is(error, API_ERROR_TOO_MANY_LEARNERS) ? "Promote or remove the other learner first.\n"
+        : client_error_is(error, API_ERROR_UNHEALTHY)
+            ? "If another member is down, start it, or remove it with `etcdctl member remove`.\n"
+            : "";
     shell_fail_call(shell, SHELL_FAILED, error);
+    shell_print_error(shell, "%s", remedy);
     shell_print_error(shell, "To go on: etcdctl member replace %s --peer-urls %s\n",
                       shown(replacement, replacement->name), shown(replacement, replacement->peer_urls));
     return SHELL_FAILED;
@@ -210,6 +222,27 @@ static int change(struct replacement *replacement, enum client_rpc rpc, const Pr
     }
 }
 
+/* A cluster has room for one learner by default, so the member could be removed, but not added again. */
+static int check_may_remove_live(struct replacement *replacement, const Etcdserverpb__Member *member)
+{
+    if (!flag_bool(&replacement->line->flags, "force"))
+        return shell_fail(
+            replacement->shell, SHELL_FAILED,
+            "%s votes and answers, so there is nothing to do, or it has been replaced already. To "
+            "replace it anyway, stop it or give --force",
+            title_of(replacement, member));
+    for (size_t i = 0; i < replacement->list->n_members; i++) {
+        const Etcdserverpb__Member *other = replacement->list->members[i];
+        if (other->islearner && other != member)
+            return shell_fail(
+                replacement->shell, SHELL_FAILED,
+                "%s is still a learner, and there may be no room for a second one: promote or remove it "
+                "first. If --max-learners allows more, stop %s and run this command again",
+                title_of(replacement, other), title_of(replacement, member));
+    }
+    return SHELL_OK;
+}
+
 static int remove_member(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
     struct shell *shell = replacement->shell;
@@ -217,12 +250,8 @@ static int remove_member(struct replacement *replacement, const Etcdserverpb__Me
     ProtobufCMessage *response;
     int status = check_quorum(replacement, member);
     if (status != SHELL_OK) return status;
-    if (!flag_bool(&replacement->line->flags, "force") && find_endpoint(replacement, member) != NULL)
-        return shell_fail(
-            shell, SHELL_FAILED,
-            "%s votes and answers, so there is nothing to do, or it has been replaced already. To "
-            "replace it anyway, stop it or give --force",
-            title_of(replacement, member));
+    if (find_endpoint(replacement, member) != NULL) status = check_may_remove_live(replacement, member);
+    if (status != SHELL_OK) return status;
     if (!shell_confirm(shell, "Remove member %s from the cluster, and add it anew?",
                        title_of(replacement, member)))
         return SHELL_FAILED;
@@ -267,7 +296,8 @@ static void print_command_line(const struct replacement *replacement, uint64_t i
     shell_print(
         shell,
         "3/4 On its host, stop the old process and move its data directory (and its --wal-dir) away. Then\n"
-        "    start it with these options, and its usual ones for directories, listening and TLS:\n\n"
+        "    start it with these options, and its usual ones for directories, client URLs, listening and "
+        "TLS:\n\n"
         "    etcd --name %s --initial-cluster-state existing \\\n"
         "      --initial-advertise-peer-urls %s \\\n",
         shown(replacement, replacement->name), shown(replacement, replacement->peer_urls));

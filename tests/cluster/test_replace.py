@@ -34,6 +34,8 @@ def test_a_replacement_goes_on_from_every_step(sandbox, release):
     assert "2/4" in said
     again = other.ctl("member", "replace", "new", "--no-wait").stdout
     assert "2/4" not in again
+    assert f"learner at {new.peer_url}, which has not started" in again
+    assert "still a learner" in other.ctl("member", "replace", other.name, "--force", status=1).stderr
     new.initial_cluster = again.split("--initial-cluster ")[1].split()[0]
     wait_for("all know the learner", lambda: all(len(names(member)) == 3 for member in cluster.running()))
     new.spawn("--initial-cluster-state=existing")
