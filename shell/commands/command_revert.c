@@ -51,6 +51,13 @@ static struct error *read_then(struct revert *revert, struct paced paced)
     if (error != NULL) return error;
     error = keys_read_range(paced, revert->key, revert->range_end, revert->revision, SIZE_MAX, shell->arena,
                             &revert->then);
+    if (error != NULL && paced.client != shell->client &&
+        strstr(error->text, api_error_text(API_ERROR_FUTURE_REVISION)) != NULL) {
+        error_free(error);
+        return error_new(ERROR_NOT_FOUND,
+                         "it ends before revision %lld; without --at and --rev you get its newest state",
+                         (long long)revert->revision);
+    }
     if (error == NULL || strstr(error->text, api_error_text(API_ERROR_COMPACTED)) == NULL) return error;
     error_free(error);
     return error_new(ERROR_NOT_FOUND, "revision %lld has been compacted%s", (long long)revert->revision,
@@ -164,6 +171,9 @@ static int run_revert(struct shell *shell, const struct invocation *line)
                     revert.added);
     if (revert.plan.count == 0) {
         shell_print(shell, "nothing to put back\n");
+        if (revert.revision == 0)
+            shell_print_error(shell, "That is the newest state of %s. --at or --rev names an earlier one.\n",
+                              from);
         return SHELL_OK;
     }
     if (!flag_bool(&line->flags, "dry-run")) return carry_out(&revert);

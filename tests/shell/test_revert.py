@@ -57,6 +57,8 @@ def test_a_backup_reaches_past_a_compaction(member, sandbox):
     assert "--from PATH" in member.ctl("revert", "secret", f"--rev={revision}", status=1).stderr
     assert "has ended" in member.ctl("revert", "secret", "--from", backup).stdout
     assert member.client.get(b"secret").kvs[0].value == b"\xff"
+    assert "--at or --rev names an earlier one" in member.ctl("revert", "secret", "--from", backup).stderr
+    assert "it ends before revision" in member.ctl("revert", "secret", "--from", backup, "--at=now", status=1).stderr
 
 
 @pytest.mark.timed
