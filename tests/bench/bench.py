@@ -2,13 +2,15 @@
 """Compares our etcd with a real one: throughput, latency, memory, start time.
 
   usage: bench.py --ours DIR/etcd [--peer etcd] [--rounds N] [--seconds S] [--keys N] [--loader DIR/bench_load]
-                  [--watcher DIR/bench_watch] [--tls]
+                  [--watcher DIR/bench_watch] [--tls] [--archive]
 
 Both servers run on loopback with their data on the same disk. h2load measures them in turns, so that a slow
 moment of the machine affects both. The output shows medians over all rounds and the ratio ours / peer; for
 times and memory, smaller is better. No result makes the program fail. With --tls, the last shape is
 measured again over TLS 1.3 (ECDSA P-256, AES-128). Finally, three members of each kind are started on
 loopback, and all clients talk to the leader.
+
+With --archive, only puts are measured: "ours" has a --backup-dir, and the peer is the same program without one.
 """
 import argparse
 import collections
@@ -107,6 +109,7 @@ def main():
     parser.add_argument("--events", help="the bench_events program; also measures the delay of events during large reads")
     parser.add_argument("--kubernetes", help="the bench_kubernetes program; also measures the load of an API server")
     parser.add_argument("--tls", action="store_true", help="also measure over TLS")
+    parser.add_argument("--archive", action="store_true", help="measure only what the archive costs")
     options = parser.parse_args()
     if not shutil.which("h2load"):
         sys.exit("bench: h2load is missing (Debian: nghttp2-client)")
@@ -115,6 +118,10 @@ def main():
     servers = []
     with Sandbox() as work:
         try:
+            if options.archive:
+                servers = [Server(name, options.ours, work) for name in ("archiving", "plain")]
+                archive_cost(servers, options, work)
+                return
             certificate = make_certificate(work) if options.tls else None
             servers = [Server(name, program, work, certificate)
                        for name, program in (("ours", options.ours), ("peer", options.peer)) if program]
@@ -156,6 +163,17 @@ def run(servers, options, work, steps):
     row("resident after load, MB", after[0], after[1] if len(after) > 1 else None, "%.1f", True)
     if options.keys and options.loader:
         steps.attempt("%d keys" % options.keys, load_and_restart, servers, options)
+
+
+def archive_cost(servers, options, work):
+    print("%-40s %12s %12s   ratio" % ("", "archive", "none"))
+    servers[0].flags.append(f"--backup-dir={work.path('backups')}")
+    for server in servers:
+        server.start()
+    for shape in SHAPES:
+        measure(servers, options, work, "put", *shape)
+    for server in servers:
+        server.stop()
 
 
 def three_members(options, work, steps):
