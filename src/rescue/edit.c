@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "base/wire.h"
 #include "node/replay.h"
+#include "raft/codec.h"
 #include "raft/memory_storage.h"
 #include "wal/snap.h"
 
@@ -15,12 +16,28 @@
 /* The fields of authpb.User. */
 enum { USER_NAME = 1, USER_PASSWORD = 2, USER_ROLES = 3, USER_OPTIONS = 4 };
 
-/* A member that is alone commits its whole log. Changes of members are left to the member, whose options decide
- * about them. */
+/* Whether the member's --max-learners decides about the entry. */
+static bool adds_further_learner(const struct cluster *cluster, const struct raft_entry *entry)
+{
+    struct raft_conf_change change = {0};
+    if (entry->type == RAFT_ENTRY_NORMAL || cluster_voter_count(cluster) == cluster_member_count(cluster))
+        return false;
+    error_free(raft_decode_conf_change(&change, blob_bytes(entry->data))); /* applying it reports that */
+    return change.type == RAFT_CONF_CHANGE_ADD_LEARNER_NODE;
+}
+
+/* The only voter commits its whole log. */
+static bool is_committed(const struct edit *edit, const struct cluster *cluster,
+                         const struct raft_entry *entry)
+{
+    const struct cluster_member *own = cluster_member(cluster, edit->member.id);
+    return entry->index <= edit->hard_state.commit ||
+           (own != NULL && !own->is_learner && cluster_voter_count(cluster) == 1);
+}
+
 static struct error *apply_entries(struct edit *edit, struct node *node)
 {
     const struct raft_entries *entries = &edit->member.recovery.log->entries;
-    bool is_alone = cluster_member_count(node_cluster(node)) == 1;
     for (size_t i = 0; i < entries->count; i++) {
         const struct raft_entry *entry = &entries->items[i];
         if (entry->index <= backend_consistent_index(edit->member.backend)) {
@@ -28,7 +45,8 @@ static struct error *apply_entries(struct edit *edit, struct node *node)
                 backend_set_consistent(edit->member.backend, entry->index, entry->term);
             continue;
         }
-        if (entry->type != RAFT_ENTRY_NORMAL || (entry->index > edit->hard_state.commit && !is_alone)) break;
+        if (!is_committed(edit, node_cluster(node), entry) || adds_further_learner(node_cluster(node), entry))
+            break;
         TRY(node_replay_entry(node, entry));
         if (entry->index > edit->hard_state.commit) edit->hard_state.commit = entry->index;
     }

@@ -183,9 +183,7 @@ def test_you_are_locked_out(member, follow):
 def test_the_cluster_has_moved(sandbox, cluster, follow):
     fill(cluster[0])
     for member in cluster:
-        assert count(member) == KEYS
-    cluster.stop()
-    for member in cluster:
+        member.kill()
         member.peer_port = sandbox.port()
     for member in cluster:
         follow(member, NEW_CLUSTER=cluster.initial_cluster())
