@@ -104,7 +104,7 @@ int etcdutl_require(struct shell *shell, const struct invocation *line, const ch
 
 struct node_config etcdutl_node_config(void)
 {
-    struct node_config config = rescue_node_config();
+    struct node_config config = member_offline_config();
     config.hash_password = password_hash_salted;
     return config;
 }

@@ -1,9 +1,7 @@
 /* doctor and rescue. Both build the same result (rescue/rescue.h); doctor throws it away. */
-#include "archive/series.h"
 #include "base/shell_word.h"
 #include "fs/replacement.h"
 #include "member/restore.h"
-#include "rescue/array.h"
 #include "shell/base/progress.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/rescue_report.h"
@@ -12,6 +10,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum {
     EXIT_DAMAGED = 2,
@@ -41,46 +40,14 @@ struct sources {
     struct rescue_source **items;
     struct snapshot_input *inputs;
     size_t count;
+    char *folder;        /* a temporary one; NULL: it could not be made, and most work needs none */
+    const char *scratch; /* a file in it */
 };
 
 static const char *wal_of(const struct sources *sources, size_t position)
 {
     const struct flag_value *flag = flag_find(&sources->line->flags, "wal-dir");
     return position < flag->list_size ? flag->list[position] : "";
-}
-
-/* A rescue reads only the full backups of a --backup-dir. Says what the archive in `path` offers; NULL if there
- * is none that reaches `revision`. */
-static const char *offer_archive(struct arena *arena, const char *path, int64_t revision)
-{
-    struct archive_series *all = NULL;
-    struct changes_mark end = {0};
-    size_t count = 0;
-    struct error *error = series_list(fs_real(), path, arena, &all, &count);
-    if (error == NULL && count > 0) error = series_list_files(fs_real(), arena, &all[count - 1]);
-    if (error == NULL && count > 0) error = series_find_end(fs_real(), &all[count - 1], &end);
-    error_free(error); /* `snapshot verify` names it */
-    if (end.position.revision == 0 || end.position.revision < revision) return NULL;
-    struct buf word = {0};
-    shell_word_append(&word, path);
-    const char *offer =
-        arena_printf(arena,
-                     "The archive in %s reaches revision %" PRId64 ", and a rescue does not read it. "
-                     "To get that state, run `etcdutl snapshot restore --from %s`",
-                     path, end.position.revision, buf_string(&word));
-    buf_deinit(&word);
-    return offer;
-}
-
-static void note_archives(const struct sources *sources, struct rescue_outcome *outcome)
-{
-    struct arena *arena = sources->shell->arena;
-    if (outcome->is_exact && outcome->is_latest) return;
-    for (size_t i = 0; i < sources->count; i++) {
-        const char *offer =
-            offer_archive(arena, sources->items[i]->path, outcome->revision + (outcome->is_exact ? 1 : 0));
-        if (offer != NULL) ARRAY_ADD(&outcome->notes, (const char *)arena_printf(arena, "%s.", offer));
-    }
 }
 
 static struct error *open_source(struct sources *sources, size_t position)
@@ -99,14 +66,8 @@ static struct error *open_source(struct sources *sources, size_t position)
         path = input->path;
     }
     patience.advice = " For a running member, use `etcdctl diagnose` instead.";
-    do error = rescue_source_open(fs_real(), path, wal_of(sources, position), source);
+    do error = rescue_source_open(fs_real(), path, wal_of(sources, position), sources->scratch, source);
     while (etcdutl_wait_for_lock(&patience, &error));
-    const char *offer =
-        error_is(error, ERROR_NOT_FOUND) ? offer_archive(sources->shell->arena, word, 1) : NULL;
-    if (offer != NULL) {
-        error_free(error);
-        return error_new(ERROR_NOT_FOUND, "there is no full backup. %s", offer);
-    }
     if (error == NULL && path != word) (*source)->path = (*source)->parts.items[0].path = word;
     return error;
 }
@@ -119,7 +80,12 @@ static struct error *open_sources(struct sources *sources, struct shell *shell, 
                                 .line = line,
                                 .items = arena_zalloc(shell->arena, count * sizeof(struct rescue_source *)),
                                 .inputs = arena_alloc(shell->arena, count * sizeof(struct snapshot_input))};
+    char *folder = arena_printf(shell->arena, "%s/etcdutl-XXXXXX", etcdutl_temporary_folder());
+    sources->folder = mkdtemp(folder);
+    sources->scratch = arena_printf(shell->arena, "%s/db", folder);
     for (size_t i = 0; i < count; i++) TRY(open_source(sources, i));
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; k < count; k++) rescue_source_note_removal(sources->items[i], sources->items[k]);
     return NULL;
 }
 
@@ -129,6 +95,7 @@ static void close_sources(struct sources *sources)
         rescue_source_free(sources->items[i]);
         snapshot_input_close(&sources->inputs[i]);
     }
+    if (sources->folder != NULL) error_free(fs_remove_tree(fs_real(), sources->folder));
 }
 
 /* The directory whose log is furthest; NULL if none has a log. */
@@ -186,7 +153,6 @@ struct examination {
     struct sources sources;
     struct finding *findings; /* one for each source, and one for all together */
     const struct finding *overall;
-    const char *folder; /* for the trials */
 };
 
 static struct error *try_rescue(const struct examination *examination, struct rescue_source *const *sources,
@@ -194,8 +160,8 @@ static struct error *try_rescue(const struct examination *examination, struct re
 {
     struct arena *arena = examination->sources.shell->arena;
     const struct rescue_options options = {.fs = fs_real(), .node = etcdutl_node_config(), .is_trial = true};
-    struct error *error = rescue_build(&options, sources, count,
-                                       arena_printf(arena, "%s/db", examination->folder), &finding->outcome);
+    struct error *error =
+        rescue_build(&options, sources, count, examination->sources.scratch, &finding->outcome);
     if (error != NULL && error->system != 0)
         return error_wrap(error, "the trial of the rescue has failed (TMPDIR chooses its folder)");
     if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
@@ -215,8 +181,28 @@ static struct error *examine(struct examination *examination)
     struct finding *overall = &findings[sources->count > 1 ? sources->count : 0];
     examination->overall = overall;
     if (sources->count > 1) TRY(try_rescue(examination, sources->items, sources->count, overall));
-    note_archives(sources, &overall->outcome);
     return NULL;
+}
+
+/* As after a copy with sudo. The member runs as the owner of its directory, unless that is root. */
+static void say_other_owner(struct buf *out, const struct rescue_source *source)
+{
+    struct stat root, file;
+    if (!source->is_directory || stat(source->root, &root) != 0 || root.st_uid == 0) return;
+    for (size_t i = 0; i < source->parts.count; i++) {
+        const char *path = source->parts.items[i].path;
+        if (stat(path, &file) != 0 || file.st_uid == root.st_uid || (file.st_mode & (S_IWGRP | S_IWOTH)) != 0)
+            continue;
+        rescue_report_paragraph(out, "  ",
+                                "The owner of the directory cannot write %s. Before a start, run:", path);
+        buf_printf(out, "    chown -R %u:%u ", (unsigned)root.st_uid, (unsigned)root.st_gid);
+        shell_word_append(out, source->parts.items[i].kind == RESCUE_LOG &&
+                                       strncmp(path, source->root, strlen(source->root)) != 0
+                                   ? path
+                                   : source->root);
+        buf_append_byte(out, '\n');
+        return;
+    }
 }
 
 static void say_verdict(struct buf *out, const struct rescue_source *source, const struct finding *finding)
@@ -232,13 +218,27 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
         rescue_report_paragraph(out, "  ", "%s", of_members[finding->verdict]);
     else if (finding->verdict == RESCUE_USABLE)
         rescue_report_paragraph(out, "  ", "It can be restored.");
+    if (finding->verdict != RESCUE_NEEDED) say_other_owner(out, source);
+    if (source->is_renamed && finding->verdict != RESCUE_NEEDED)
+        rescue_report_paragraph(out, "  ",
+                                "For a start, this folder must be \"member\" in the member's --data-dir.");
     if (source->fence != NULL) rescue_report_paragraph(out, "  ", "The reason: %s.", source->fence);
+}
+
+/* A name that is free: beside the directory if that can be written, else in the working directory. */
+static const char *suggest_output(const struct rescue_source *first, struct arena *arena)
+{
+    char *root = first->is_directory ? realpath(first->root, NULL) : NULL;
+    bool is_beside = root != NULL && access(arena_printf(arena, "%s/..", root), W_OK) == 0;
+    const char *stem = is_beside ? arena_printf(arena, "%s.rescued", root) : "rescued.etcd", *name = stem;
+    for (int number = 2; access(name, F_OK) == 0; number++) name = arena_printf(arena, "%s.%d", stem, number);
+    free(root);
+    return name;
 }
 
 static void say_rescue_command(struct buf *out, const struct sources *sources)
 {
     const struct flag_value *wals = flag_find(&sources->line->flags, "wal-dir");
-    struct buf output = {0};
     buf_append_string(out, "    etcdutl rescue");
     for (size_t i = 0; i < sources->count; i++) {
         buf_append_byte(out, ' ');
@@ -248,17 +248,9 @@ static void say_rescue_command(struct buf *out, const struct sources *sources)
         buf_append_string(out, " --wal-dir ");
         shell_word_append(out, wals->list[i][0] == 0 ? "\"\"" : wals->list[i]);
     }
-    char *first = sources->items[0]->is_directory ? realpath(sources->items[0]->path, NULL) : NULL;
-    const char *inner = first == NULL ? NULL : strrchr(first, '/');
-    int size =
-        first == NULL ? 0 : (int)(strcmp(inner, "/member") == 0 ? (size_t)(inner - first) : strlen(first));
-    buf_printf(&output, "%.*s%s", size, first == NULL ? "" : first,
-               first == NULL ? "rescued.etcd" : ".rescued");
     buf_append_string(out, " --output ");
-    shell_word_append(out, buf_string(&output));
+    shell_word_append(out, suggest_output(sources->items[0], sources->shell->arena));
     buf_append_byte(out, '\n');
-    buf_deinit(&output);
-    free(first);
 }
 
 static void say_replace_command(struct buf *out, const struct rescue_source *source)
@@ -309,35 +301,59 @@ static struct votes count_votes(const struct examination *examination)
     return votes;
 }
 
+static void advise_on_original(struct buf *out, const struct examination *examination, bool has_others)
+{
+    const struct sources *sources = &examination->sources;
+    rescue_report_paragraph(out, "",
+                            "The original etcd does not rebuild a database. If the member runs that, %s",
+                            has_others ? "replace it while its cluster has a quorum:"
+                                       : "make a new cluster from these files:");
+    for (size_t i = 0; has_others && i < sources->count; i++)
+        if (examination->findings[i].verdict == RESCUE_REPAIRABLE)
+            say_replace_command(out, sources->items[i]);
+    if (has_others)
+        rescue_report_paragraph(out, "", "Without a quorum, make a new cluster from these files:");
+    say_rescue_command(out, sources);
+}
+
+/* The name of a removed member may be that of its successor. */
+static bool needs_replacing(const struct examination *examination, size_t position)
+{
+    const struct rescue_source *source = examination->sources.items[position];
+    return source->is_directory && !source->is_removed && !can_start(&examination->findings[position]);
+}
+
 /* Returns whether the members that can start are a quorum, so that nothing else is needed. */
 static bool advise_on_members(struct buf *out, const struct examination *examination)
 {
     const struct sources *sources = &examination->sources;
     const struct votes votes = count_votes(examination);
-    size_t starting = 0, broken = 0, repairing = 0;
+    size_t directories = 0, starting = 0, broken = 0, repairing = 0;
     for (size_t i = 0; i < sources->count; i++) {
         if (!sources->items[i]->is_directory) continue;
+        directories++;
         starting += can_start(&examination->findings[i]);
-        broken += !can_start(&examination->findings[i]);
+        broken += needs_replacing(examination, i);
+        if (sources->items[i]->is_removed)
+            rescue_report_paragraph(out, "",
+                                    "Do not start the member of %s: it was removed. To join again, a member "
+                                    "needs an empty directory and `etcdctl member add`.",
+                                    sources->items[i]->path);
         repairing += examination->findings[i].verdict == RESCUE_REPAIRABLE;
     }
     bool has_quorum = votes.all == 0 ? starting > 0 : votes.starting > votes.all / 2;
     bool may_live = votes.all == 0 || votes.all > votes.broken + votes.all / 2;
     if (broken == 0 && starting > 0)
-        rescue_report_paragraph(out, "", "Start the %s.", starting > 1 ? "members" : "member");
-    if (repairing > 0)
-        rescue_report_paragraph(
-            out, "",
-            "The original etcd does not rebuild a database. If a member runs that, replace it "
-            "while its cluster has a quorum, and otherwise use `etcdutl rescue`.");
+        rescue_report_paragraph(out, "", "Start the %s%s.", starting < directories ? "other " : "",
+                                starting > 1 ? "members" : "member");
+    if (repairing > 0) advise_on_original(out, examination, votes.all != 1);
     if (broken == 0 || !may_live) return has_quorum;
     rescue_report_paragraph(out, "", "%s That loses nothing. Run this against one of them:",
                             has_quorum
                                 ? "Start the members that can, and replace the others."
                                 : "If the cluster's other members still have a quorum, replace this one.");
     for (size_t i = 0; i < sources->count; i++)
-        if (sources->items[i]->is_directory && !can_start(&examination->findings[i]))
-            say_replace_command(out, sources->items[i]);
+        if (needs_replacing(examination, i)) say_replace_command(out, sources->items[i]);
     return has_quorum;
 }
 
@@ -429,19 +445,14 @@ static int run_doctor(struct shell *shell, const struct invocation *line)
 {
     int status = check_line(shell, line);
     if (status != SHELL_OK) return status;
-    char *folder = arena_printf(shell->arena, "%s/etcdutl-XXXXXX", etcdutl_temporary_folder());
     struct examination examination = {
         .findings = arena_zalloc(shell->arena, (line->words.count + 1) * sizeof(struct finding)),
-        .folder = folder,
     };
     struct progress progress;
     progress_begin(&progress, shell, line, "examining", PROGRESS_BYTES);
     struct error *error = open_sources(&examination.sources, shell, line);
-    bool has_folder = mkdtemp(folder) != NULL;
-    if (!has_folder) examination.folder = "/dev/null"; /* most intact directories need none */
     if (error == NULL) error = examine(&examination);
     progress_end(&progress);
-    if (has_folder) error_free(fs_remove_tree(fs_real(), folder));
     if (error == NULL)
         error =
             (shell->style.format == OUTPUT_JSON ? show_findings_json : show_findings)(shell, &examination);
@@ -497,7 +508,6 @@ static struct error *make_database(void *context, const char *path)
     const struct flag_set *flags = &rescuing->sources.line->flags;
     const struct rescue_options options = {.fs = fs_real(), .node = etcdutl_node_config()};
     TRY(rescue_build(&options, rescuing->sources.items, rescuing->sources.count, path, &rescuing->outcome));
-    note_archives(&rescuing->sources, &rescuing->outcome);
     bool went_back = !rescuing->outcome.is_exact || !rescuing->outcome.is_latest;
     if (went_back || flag_changed(flags, "bump-revision"))
         rescuing->restore.bump_revision = flag_uint(flags, "bump-revision");
@@ -634,9 +644,9 @@ const struct command etcdutl_rescue = {
     .name = "rescue",
     .usage = "<directory or snapshot>... --output <directory> [options]",
     .summary = "Makes a new cluster from all that can be saved of damaged data (not in etcd)",
-    .description =
-        "It reads data directories, snapshots and folders of backups, and changes none of them. What "
-        "is lost or doubtful is listed, in full in " REPORT_NAME " of the new directory.",
+    .description = "It reads data directories, snapshots, folders of backups and archives, and changes none "
+                   "of them. What "
+                   "is lost or doubtful is listed, in full in " REPORT_NAME " of the new directory.",
     .flags = rescue_flags,
     .run = run_rescue,
 };

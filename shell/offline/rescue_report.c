@@ -9,7 +9,8 @@ enum { LINE_WIDTH = 100 };
 static const char *const part_names[] = {[RESCUE_DATABASE] = "database",
                                          [RESCUE_LOG] = "log",
                                          [RESCUE_SNAP_FILE] = ".snap file",
-                                         [RESCUE_SNAPSHOT] = "snapshot"};
+                                         [RESCUE_SNAPSHOT] = "snapshot",
+                                         [RESCUE_ARCHIVE] = "archive"};
 static const char *const condition_names[] = {
     [RESCUE_INTACT] = "intact", [RESCUE_DAMAGED] = "damaged", [RESCUE_MISSING] = "missing"};
 

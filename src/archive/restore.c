@@ -224,6 +224,7 @@ static struct error *open_best_base(struct restoring *restoring, struct restore_
         damage =
             arena_printf(restoring->arena, "%s is damaged (%s)", restoring->plan.base->path, error->text);
         add_note(restoring->restored, arena_printf(restoring->arena, "%s, so another base was used", damage));
+        restoring->restored->is_damaged = true;
         error_free(close_backend(restoring, error));
     }
 }
@@ -251,6 +252,9 @@ static void describe(const struct restore_stock *stock, struct archive_target ta
     restored->revision = plan->at.position.revision;
     restored->time = target.time != 0 && !plan->is_beyond_end ? target.time : plan->at.time;
     restored->base = plan->base->path;
+    if (plan->series != NULL && !plan->series->is_from_api) restored->index = plan->at.position.index;
+    if (plan->damage != NULL) add_note(restored, plan->damage);
+    restored->is_damaged = restored->is_damaged || plan->damage != NULL;
     if (target.revision == 0 && target.time == 0) note_later_data(stock, plan, restored);
     if (plan->is_beyond_end)
         add_note(restored, arena_printf(stock->arena, "the archive ends just before that time, at %s",

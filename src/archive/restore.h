@@ -10,10 +10,11 @@
 #include "base/error.h"
 #include "fs/fs.h"
 
-/* Set at most one. With neither, it is the last state in the archive. */
+/* Set at most one of revision and time. With neither, it is the last state in the archive. */
 struct archive_target {
-    int64_t revision; /* the moment at which it was made */
-    int64_t time;     /* nanoseconds since 1970 */
+    int64_t revision;     /* the moment at which it was made */
+    int64_t time;         /* nanoseconds since 1970 */
+    bool stops_at_damage; /* the last state that can be read will do */
 };
 
 /* Directories are read together, such as those of several members. */
@@ -45,6 +46,8 @@ enum { ARCHIVE_NOTES_MAX = 8 };
 struct archive_restored {
     int64_t revision;
     int64_t time;                         /* at which the cluster had this state */
+    uint64_t index;                       /* of the raft log; 0: unknown */
+    bool is_damaged;                      /* the archive; a note says how */
     const char *base;                     /* the snapshot file that it was made from; NULL: none was needed */
     uint64_t entries;                     /* replayed */
     const char *notes[ARCHIVE_NOTES_MAX]; /* sentences that the user must see */

@@ -1,9 +1,11 @@
 #include "archive/restore_plan.h"
 
+#include "archive/rows.h"
 #include "base/duration.h"
 #include "base/moment.h"
 #include "member/backup.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -47,7 +49,10 @@ static struct error *add_backups(struct restore_stock *stock, const char *direct
 {
     char **names;
     size_t count;
-    TRY(fs_list(stock->fs, directory, &names, &count));
+    struct error *error = fs_list(stock->fs, directory, &names, &count);
+    if (error != NULL && error->system == ENOTDIR)
+        return error_wrap(error, "an archive is a directory; name a snapshot file without --from");
+    if (error != NULL) return error;
     stock->backups = grown(stock->arena, stock->backups, stock->backup_count, count, sizeof(*stock->backups));
     for (size_t i = 0; i < count; i++) {
         int64_t seconds = backup_time(names[i]);
@@ -160,9 +165,13 @@ static struct error *try_base(const struct restore_stock *stock, size_t index, s
     const struct changes_mark *at = &trial.replay.at;
     bool is_reached = trial.replay.is_stopped || (target.time != 0 && at->time >= target.time) ||
                       (target.revision != 0 && at->position.revision >= target.revision);
-    if (error != NULL && !is_reached)
-        return error_wrap(error, "the changes can be read only up to revision %" PRId64 " at %s",
-                          at->position.revision, moment_text(at->time).text);
+    const char *damage = NULL;
+    if (error != NULL && !is_reached) {
+        error = error_wrap(error, "the changes can be read only up to revision %" PRId64 " at %s",
+                           at->position.revision, moment_text(at->time).text);
+        if (!target.stops_at_damage) return error;
+        damage = arena_printf(stock->arena, "%s", error->text);
+    }
     error_free(error);
     if (!is_reached &&
         (target.revision != 0 || (target.time != 0 && !is_within_lag(stock, at->time, target.time))))
@@ -175,10 +184,16 @@ static struct error *try_base(const struct restore_stock *stock, size_t index, s
         .at = *at,
         .bytes = trial.replay.bytes,
         .entries = trial.entries,
+        .damage = damage,
         .is_partial = changes_is_partial(at->position),
         .doubt_until = is_doubted ? trial.next.time : 0,
         .is_beyond_end = !is_reached && target.time != 0,
     };
+    struct changes_mark own = {0}; /* without a change of keys, only the base tells its history from others */
+    if (target.revision != 0 && base->path != NULL && base->position.revision == at->position.revision) {
+        error_free(rows_read_file_mark(stock->fs, base->path, &own)); /* the restore names damage */
+        plan->at.digest = own.digest;
+    }
     return NULL;
 }
 

@@ -27,7 +27,8 @@ struct restore_plan {
     uint64_t bytes, entries;
     int64_t
         doubt_until; /* the writer got the next change only then, and it may be from before the time; or 0 */
-    bool is_partial; /* leases, users and the compaction are those of an earlier moment */
+    const char *damage; /* that ends the replay, or NULL */
+    bool is_partial;    /* leases, users and the compaction are those of an earlier moment */
     bool is_beyond_end; /* the time lies just after the end of the series */
 };
 

@@ -9,16 +9,58 @@
 
 enum { DIRECTORY_MODE = 0700 };
 
-void datadir_init(struct datadir *datadir, const char *root, const char *wal)
+#define RESTORING "restoring"
+
+/* Takes over `root` and `member`. */
+static void set_paths(struct datadir *datadir, char *root, char *member, const char *wal)
 {
-    datadir->root = mem_strdup(root);
-    datadir->member = mem_printf("%s/member", root);
+    datadir->root = root;
+    datadir->member = member;
     datadir->wal = wal == NULL || wal[0] == '\0' ? mem_printf("%s/wal", datadir->member) : mem_strdup(wal);
     /* Remove trailing slashes: "DIRECTORY.tmp" must be next to the log, not inside it. */
     for (size_t size = strlen(datadir->wal); size > 1 && datadir->wal[size - 1] == '/'; size--)
         datadir->wal[size - 1] = '\0';
     datadir->snap = mem_printf("%s/snap", datadir->member);
     datadir->database = mem_printf("%s/db", datadir->snap);
+}
+
+void datadir_init(struct datadir *datadir, const char *root, const char *wal)
+{
+    set_paths(datadir, mem_strdup(root), mem_printf("%s/member", root), wal);
+}
+
+static bool has(struct fs *fs, const char *folder, const char *name)
+{
+    char *path = mem_printf("%s/%s", folder, name);
+    bool exists = false;
+    error_free(fs_exists(fs, path, &exists));
+    free(path);
+    return exists;
+}
+
+static bool is_named(const char *path, const char *name)
+{
+    const char *slash = strrchr(path, '/');
+    return strcmp(slash == NULL ? path : slash + 1, name) == 0;
+}
+
+bool datadir_find(struct datadir *datadir, struct fs *fs, const char *path, const char *wal)
+{
+    if (has(fs, path, "member")) {
+        datadir_init(datadir, path, wal);
+        return true;
+    }
+    char *folder = mem_strdup(path);
+    for (size_t size = strlen(folder); size > 1 && folder[size - 1] == '/'; size--) folder[size - 1] = '\0';
+    char *member =
+        is_named(folder, "snap") || is_named(folder, "wal") ? fs_parent(folder) : mem_strdup(folder);
+    free(folder);
+    bool is_found = has(fs, member, "snap/db") || has(fs, member, "wal") || is_named(member, "member");
+    if (is_found)
+        set_paths(datadir, is_named(member, "member") ? fs_parent(member) : mem_strdup(member), member, wal);
+    else
+        free(member);
+    return is_found;
 }
 
 void datadir_deinit(struct datadir *datadir)
@@ -125,6 +167,25 @@ struct error *datadir_create(const struct datadir *datadir, struct fs *fs, const
     }
     struct error *error = touch_log(datadir, fs, logger);
     return error == NULL ? NULL : error_wrap(error, "cannot access WAL directory");
+}
+
+struct error *datadir_mark_restoring(const struct datadir *datadir, struct fs *fs, bool is_restoring)
+{
+    char *path = mem_printf("%s/" RESTORING, datadir->member);
+    struct fs_file *file = NULL;
+    struct error *error = is_restoring ? fs_open(fs, path, FS_WRITE | FS_CREATE, &file) : fs_remove(fs, path);
+    if (error == NULL && is_restoring) error = fs_file_close(file);
+    free(path);
+    return error != NULL ? error : fs_sync_directory(fs, datadir->member);
+}
+
+struct error *datadir_check_not_restoring(const struct datadir *datadir, struct fs *fs)
+{
+    if (!has(fs, datadir->member, RESTORING)) return NULL;
+    return error_new(
+        ERROR_INVALID,
+        "a restore or rescue into %s has not finished: if it no longer runs, remove %s and run it again",
+        datadir->root, datadir->member);
 }
 
 static bool is_leftover(const char *name)

@@ -27,6 +27,9 @@ struct datadir {
 
 /* `wal` is another folder for the log (--wal-dir); NULL or "": the default. */
 void datadir_init(struct datadir *datadir, const char *root, const char *wal);
+/* For readers: `path` is a data directory, its folder "member" under any name, or a folder in that. Returns false,
+ * and leaves *datadir alone, if it is none of these. Without a folder "member", the root is the renamed one. */
+bool datadir_find(struct datadir *datadir, struct fs *fs, const char *path, const char *wal);
 void datadir_deinit(struct datadir *datadir);
 
 /* Creates missing folders durably, except that of the log, which wal_create creates. Also makes names durable
@@ -40,6 +43,13 @@ struct error *datadir_make_folder(struct fs *fs, const char *directory) __attrib
  * may be in use. */
 struct error *datadir_remove_leftovers(const struct datadir *datadir, struct fs *fs,
                                        const struct logger *logger) __attribute__((warn_unused_result));
+/* While a restore makes the database, the folder "member" has an empty file "restoring". A member must not take
+ * such a directory, which has no log yet, for a new one. */
+struct error *datadir_mark_restoring(const struct datadir *datadir, struct fs *fs, bool is_restoring)
+    __attribute__((warn_unused_result));
+/* For a directory without a log. Returns ERROR_INVALID, with advice, if it has that file. */
+struct error *datadir_check_not_restoring(const struct datadir *datadir, struct fs *fs)
+    __attribute__((warn_unused_result));
 /* Sets *empty if the folder does not exist or is empty. What a new volume has does not count:
  * "lost+found", and the ".snapshot" of a file server. */
 struct error *datadir_is_empty(struct fs *fs, const char *directory, bool *empty)

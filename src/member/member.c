@@ -177,6 +177,7 @@ static struct error *refuse_emptied(const struct member_options *options, struct
 static struct error *start_new(const struct member_options *options, struct member *member)
 {
     struct cluster_initial initial = {0};
+    TRY(datadir_check_not_restoring(&member->directory, options->fs));
     struct cluster *first = cluster_new(&(const struct cluster_options){.logger = options->logger});
     struct error *error = cluster_initial_parse(options->initial_cluster, &initial);
     if (error != NULL) error = error_wrap(error, "error setting up initial cluster");
@@ -406,7 +407,7 @@ static struct error *load_log(const struct member_options *options, struct membe
                               struct preload *preload, const struct raft_snapshot *snapshot,
                               struct wal_content *content)
 {
-    const struct membership_sources sources = {
+    struct membership_sources sources = {
         .snapshot = snapshot,
         .entries = &content->entries,
         .wal = &member->wal_options,
@@ -429,6 +430,8 @@ static struct error *load_log(const struct member_options *options, struct membe
         TRY(install_received(options, member, snapshot));
     }
     member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
+    sources.is_thinned = content->thinned > 0;
+    TRY(past_read_origin(member, &sources.origin));
     TRY(membership_check_pair(member->backend, member->id, &sources));
     TRY(membership_correct(member->backend, &sources));
     restore_commit(member, &content->hard_state);

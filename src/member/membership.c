@@ -3,10 +3,15 @@
 #include "backend/backend.h"
 #include "base/buf.h"
 #include "cluster/cluster.h"
+#include "member/image.h"
+#include "mvcc/revision.h"
+#include "mvcc/store.h"
 
 /* How far before the snapshot, in entries, to search the log for earlier snapshots. More would take too
  * long. */
 enum { LOOKED_BACK = 200000 };
+/* Damage may have changed some of the newest rows, but not so many. */
+enum { REVISIONS_COMPARED = 16 };
 
 /* ---- comparing ---- */
 
@@ -174,14 +179,92 @@ static bool may_begin_with_restore(const struct membership_sources *sources)
     return found;
 }
 
+static bool has_published(const struct cluster *cluster)
+{
+    for (size_t i = 0; i < cluster_member_count(cluster); i++)
+        if (cluster_member_at(cluster, i)->client_urls.count > 0) return true;
+    return false;
+}
+
+/* etcdctl 3.4 restores the members of the former cluster, and stores no term. The new members get their rows when
+ * they publish their client addresses. */
+static bool may_have_former_members(struct backend *backend, const struct membership_sources *sources,
+                                    const struct cluster *rows)
+{
+    struct cluster *told = cluster_new(&(const struct cluster_options){.logger = NULL});
+    if (begin(sources, told)) error_free(replay(sources, backend_consistent_index(backend), rows, told));
+    bool is_early = !has_published(told) && backend_consistent_term(backend) != CLUSTER_FIRST_TERM;
+    cluster_free(told);
+    return is_early && may_begin_with_restore(sources);
+}
+
+static bool contains(struct bytes data, struct bytes part)
+{
+    return part.size == 0 || (data.size > 0 && memmem(data.data, data.size, part.data, part.size) != NULL);
+}
+
+/* Errs on the side of yes. */
+static bool may_have_put(const struct raft_entries *entries, size_t count, const struct mvcc_key_value *row)
+{
+    const struct bytes ignore_value = BYTES_LITERAL("\x28\x01"); /* that field of a PutRequest */
+    for (size_t i = count; i > 0; i--) {
+        struct bytes data = blob_bytes(entries->items[i - 1].data);
+        if (contains(data, row->key) &&
+            (contains(data, row->value) || (row->version > 1 && contains(data, ignore_value))))
+            return true;
+    }
+    return false;
+}
+
+/* Damage is reported by those who use the rows. */
+static struct bytes row_or_empty(struct backend *backend, enum backend_bucket bucket, struct bytes key)
+{
+    struct bytes value = BYTES_EMPTY;
+    bool found = false;
+    error_free(backend_get(backend, bucket, key, &found, &value));
+    return found ? value : BYTES_EMPTY;
+}
+
+/* Ids follow from addresses, so a cluster that was founded or restored again has the same ones. But its database is
+ * never older than its origin, and while the log has every entry since, they have made the later rows. */
+static bool has_other_history(struct backend *backend, const struct membership_sources *sources)
+{
+    const struct raft_snapshot *snapshot = sources->snapshot;
+    const struct raft_entries *entries = sources->entries;
+    uint64_t index = backend_consistent_index(backend);
+    struct mvcc_revision compacted = {0};
+    int64_t newest = 0;
+    size_t strange = 0;
+    if (sources->origin == 0 || index < snapshot->index || index - snapshot->index > entries->count)
+        return false;
+    /* The origin is noted at the first start, so until then the file may be that of an earlier member. */
+    if (entries->count == 0 || (snapshot->index > 0 && sources->origin == 1)) return false;
+    struct error *error = member_newest_revision(backend, &newest);
+    error_free(error);
+    if (error != NULL) return false;
+    (void)mvcc_row_key_parse(row_or_empty(backend, BUCKET_META, MVCC_META_SCHEDULED), &compacted, NULL);
+    if (newest < sources->origin && compacted.main < sources->origin) return true;
+    if (snapshot->term > CLUSTER_FIRST_TERM || sources->is_thinned) return false;
+    for (int64_t main = newest; main > sources->origin && main > newest - REVISIONS_COMPARED; main--) {
+        const struct mvcc_row_key key = mvcc_row_key_of((struct mvcc_revision){.main = main}, false);
+        struct mvcc_key_value row;
+        if (!mvcc_key_value_parse(row_or_empty(backend, BUCKET_KEY, mvcc_row_key_bytes(&key)), &row) ||
+            row.key.size == 0)
+            continue;
+        if (may_have_put(entries, index - snapshot->index, &row)) return false;
+        strange++;
+    }
+    return strange > 0;
+}
+
 static bool is_pair(struct backend *backend, uint64_t id, const struct membership_sources *sources,
                     const struct cluster *rows, const struct cluster *told)
 {
+    if (are_strangers(rows, told) && !may_have_former_members(backend, sources, rows)) return false;
+    if (has_other_history(backend, sources)) return false;
+    if (!is_just_restored(backend, rows)) return true;
     /* The .snap files of two restores have the same name, so each log accepts both. */
-    if (sources->snapshot->term == CLUSTER_FIRST_TERM)
-        return knows(told, id) || !is_just_restored(backend, rows);
-    /* etcdctl 3.4 restores the members of the former cluster. */
-    return !(are_strangers(rows, told) || is_just_restored(backend, rows)) || may_begin_with_restore(sources);
+    return sources->snapshot->term == CLUSTER_FIRST_TERM ? knows(told, id) : may_begin_with_restore(sources);
 }
 
 struct error *membership_check_pair(struct backend *backend, uint64_t id,
@@ -194,7 +277,7 @@ struct error *membership_check_pair(struct backend *backend, uint64_t id,
     bool has_members = begin(&quiet, told);
     struct error *error = cluster_load(rows, backend);
     if (error == NULL && has_members) error = replay(&quiet, UINT64_MAX, rows, told);
-    bool fits = error != NULL || !has_members || is_pair(backend, id, sources, rows, told);
+    bool fits = error != NULL || !has_members || is_pair(backend, id, &quiet, rows, told);
     error_free(error); /* damage is reported by those who use the rows */
     cluster_free(rows);
     cluster_free(told);
@@ -203,8 +286,9 @@ struct error *membership_check_pair(struct backend *backend, uint64_t id,
         ERROR_INVALID,
         "the database %s and the log in %s do not belong together: one is from another cluster, or "
         "from a restore or rescue. Check --wal-dir: a restored or rescued directory has a log of its "
-        "own. Do not copy a database into a member's directory: `etcdutl rescue FILE --output NEW` "
-        "makes a cluster from it",
+        "own. If the database was copied there, move it away: `etcdutl doctor` then tells what the log can "
+        "bring back, and `etcdutl rescue FILE --output NEW` "
+        "makes a cluster from the database",
         backend_path(backend), sources->wal_directory);
 }
 

@@ -57,7 +57,9 @@ static struct error *refuse_directory(const char *format, const char *path)
 static struct error *check_directories(const struct restore *restore)
 {
     const struct restore_options *options = restore->options;
-    bool empty = false;
+    bool empty = false, has_log = false;
+    error_free(wal_exists(options->fs, restore->directory.wal, &has_log));
+    if (!has_log) TRY(datadir_check_not_restoring(&restore->directory, options->fs));
     struct error *error = datadir_is_empty(options->fs, options->data_directory, &empty);
     error_free(error);
     if (error != NULL || !empty)
@@ -202,9 +204,11 @@ static struct error *make_all(struct restore *restore)
     struct raft_snapshot snapshot = {.index = cluster_member_count(restore->cluster), .term = 1};
     struct error *error = datadir_create(&restore->directory, restore->options->fs, restore->options->logger);
     cluster_conf_state(restore->cluster, &snapshot.conf_state);
+    if (error == NULL) error = datadir_mark_restoring(&restore->directory, restore->options->fs, true);
     if (error == NULL) error = make_snap(restore, &snapshot);
     if (error == NULL) error = make_backend(restore);
     if (error == NULL) error = fs_sync_directory(restore->options->fs, restore->directory.snap);
+    if (error == NULL) error = datadir_mark_restoring(&restore->directory, restore->options->fs, false);
     if (error == NULL) error = make_log(restore, &snapshot);
     raft_snapshot_deinit(&snapshot);
     return error;

@@ -11,6 +11,7 @@ struct doubts {
     bool is_unverified;      /* every key that nothing else is known about */
     int64_t outdated_before; /* keys that were last written before this revision */
     bool follows_gap;        /* entries are lost, so it is unknown which of the later ones were refused */
+    bool has_lost_leases;    /* so a lease that is missing may have existed */
     struct doubts_key *keys; /* private */
 };
 void doubts_deinit(struct doubts *doubts);

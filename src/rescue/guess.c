@@ -132,6 +132,16 @@ static bool may_be_lost(const struct key *key, const struct stretch *stretch)
     return mvcc_revision_compare(newest_of(key).revision, stretch->before) < 0;
 }
 
+/* Whether the put was refused: its lease is not there at the end, and no later entry has revoked it. */
+static bool lacks_lease(const struct guessing *guessing, const struct write *write)
+{
+    uint8_t id[sizeof(write->lease)];
+    be64_put(id, (uint64_t)write->lease);
+    return write->kind == WRITE_PUT && write->lease != 0 && !guessing->mending->doubts->has_lost_leases &&
+           state_find(&guessing->state->buckets[BUCKET_LEASE], bytes_of(id, sizeof(id))) == NULL &&
+           writes_find_revocation(guessing->mending->writes, write->lease) < write->index;
+}
+
 static bool is_believed(const struct guessing *guessing, const struct write *write)
 {
     struct key *guarded = NULL;
@@ -163,8 +173,9 @@ static void take_put(struct guessing *guessing, const struct write *write, const
     const struct state_change newest = newest_of(key);
     if (!newest.is_deletion && bytes_equal(newest.key_value.value, write->value)) {
         key->guess = NULL;
-    } else if (is_altered(guessing, key, write) ||
-               (may_be_lost(key, stretch) && is_believed(guessing, write))) {
+    } else if (!lacks_lease(guessing, write) &&
+               (is_altered(guessing, key, write) ||
+                (may_be_lost(key, stretch) && is_believed(guessing, write)))) {
         key->guess = write;
         watch(guessing, key, write->index - 1);
     } else if (may_be_lost(key, stretch) && guessing->is_located) {

@@ -301,6 +301,7 @@ static void account_for(const struct mending *mending, bool is_located, struct s
     struct state_holes open = {0};
     size_t at = 0;
     mending->doubts->is_unverified = true;
+    if (is_incomplete[BUCKET_LEASE] || damaged->caveat != NULL) mending->doubts->has_lost_leases = true;
     for (size_t i = 0; i < damaged->holes.count; i++)
         find_open_parts(mending, mended, damaged->holes.items[i], &at, &open);
     if (!is_located) ARRAY_ADD(&open, ((struct state_hole){.before = STATE_END}));

@@ -9,7 +9,7 @@
 /* What only a running member has is left out. */
 static struct node_config replay_config(const struct node_config *member)
 {
-    struct node_config config = rescue_node_config();
+    struct node_config config = member_offline_config();
     config.tick = member->tick;
     config.election_ticks = member->election_ticks;
     config.max_learners = member->max_learners;
@@ -38,11 +38,13 @@ static struct error *rebuild(const struct member_options *member, const struct r
 {
     const struct rescue_part *database = &source->parts.items[0];
     char *target = fs_follow_links(member->fs, database->path), *built = mem_printf("%s.tmp.repair", target);
-    struct rescue_outcome outcome;
+    char *folder = fs_parent(database->path);
+    struct rescue_outcome outcome = {0};
     log_warn(member->logger, "the database cannot be used; trying to rebuild it from the log",
              LOG_STRING("path", database->path),
              LOG_STRING("reason", database->detail != NULL ? database->detail : "it is missing"));
-    struct error *error = rescue_build(options, &source, 1, built, &outcome);
+    struct error *error = source->database == NULL ? datadir_make_folder(member->fs, folder) : NULL;
+    if (error == NULL) error = rescue_build(options, &source, 1, built, &outcome);
     *is_repaired = error == NULL && outcome.is_exact;
     if (*is_repaired) error = replace(member->fs, built, target);
     if (*is_repaired && error == NULL)
@@ -51,6 +53,7 @@ static struct error *rebuild(const struct member_options *member, const struct r
                  LOG_INT("revision", outcome.revision), LOG_UINT("applied-entries", outcome.replayed));
     error_free(fs_remove_tree(member->fs, built));
     rescue_outcome_deinit(&outcome);
+    free(folder);
     free(built);
     free(target);
     return error;
@@ -88,7 +91,7 @@ struct error *rescue_repair(const struct member_options *options, const struct n
         error_free(error); /* the start has failed for this reason, or will */
         return member_close(&locked);
     }
-    error = rescue_source_open(options->fs, options->data_directory, options->wal_directory, &source);
+    error = rescue_source_open(options->fs, options->data_directory, options->wal_directory, NULL, &source);
     if (error == NULL && !source->has_usable_database && source->log_refusal == NULL &&
         source->fence == NULL && !source->lacks_volume && !source->has_old_database)
         error = rebuild(options, &rescue, source, is_repaired);

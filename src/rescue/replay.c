@@ -94,20 +94,26 @@ struct seen_lease {
     UT_hash_handle hh;
 };
 
-/* The leases that entries after `index` use without having granted or revoked them. */
-static void find_used_leases(const struct writes *writes, uint64_t index, struct lease_ids *ids)
+/* The leases that later entries use, and whose grant may be lost. One that appears while the leases are still known
+ * is missing for a reason. */
+static void find_used_leases(const struct replay *replay, struct lease_ids *ids)
 {
+    const struct writes *writes = replay->writes;
+    const uint64_t index = replay->index;
+    const bool are_known = replay->doubts != NULL && !replay->doubts->has_lost_leases;
+    const uint64_t known_until = are_known ? history_reach(replay->history, index) : index;
     struct arena *arena = arena_new();
     struct seen_lease *leases = NULL, *seen;
     for (size_t i = 0; i < writes->count; i++) {
         const struct write *write = &writes->items[i];
-        if (write->lease == 0 || (write->index <= index && write->kind != WRITE_REVOKE)) continue;
+        if (write->lease == 0 || (!are_known && write->index <= index && write->kind != WRITE_REVOKE))
+            continue;
         HASH_FIND(hh, leases, &write->lease, sizeof(write->lease), seen);
         if (seen != NULL) continue;
         seen = arena_zalloc(arena, sizeof(*seen));
         seen->id = write->lease;
         HASH_ADD(hh, leases, id, sizeof(seen->id), seen);
-        if (write->index > index && write->kind != WRITE_GRANT) ARRAY_ADD(ids, write->lease);
+        if (write->index > known_until && write->kind != WRITE_GRANT) ARRAY_ADD(ids, write->lease);
     }
     HASH_CLEAR(hh, leases);
     arena_free(arena);
@@ -237,7 +243,7 @@ static struct error *prepare(struct run *run)
 {
     struct lease_ids used = {0};
     TRY(drop_unreadable_users(run->backend, run->replay->doubts));
-    find_used_leases(run->replay->writes, run->replay->index, &used);
+    find_used_leases(run->replay, &used);
     struct error *error = grant_leases(run->backend, &used, &run->granted);
     free(used.items);
     return error;

@@ -1,7 +1,5 @@
 #include "rescue/rescue.h"
 
-#include "base/duration.h"
-#include "config.h"
 #include "rescue/array.h"
 #include "rescue/mend.h"
 #include "rescue/replay.h"
@@ -27,21 +25,6 @@ struct rebuild {
     /* Replays that lend their rows. Their files have no names any more. */
     struct state_file reference, rewound;
 };
-
-struct node_config rescue_node_config(void)
-{
-    return (struct node_config){
-        .tick = 100 * MILLISECOND,
-        .election_ticks = 10,
-        .snapshot_count = 1,
-        .limits = node_limits_default(),
-        .version = ETCD_VERSION,
-        .latest_version = ETCD_LATER_VERSION,
-        .max_learners = CLUSTER_MEMBERS_MAX,
-        .pass_over_v2_keys = true,
-        .logger = &log_discard,
-    };
-}
 
 static struct replay replay_of(struct rebuild *rebuild, uint64_t until)
 {
@@ -321,6 +304,7 @@ static struct error *add_later_rows(struct rebuild *rebuild, const struct state 
 
     damaged.holes = (struct state_holes){&end, 1};
     damaged.has_checksum = false;
+    rebuild->doubts.has_lost_leases = true;
     damaged.path = rebuild->outcome->base;
     for (size_t i = 0; i < later->count; i++) {
         const struct mvcc_key_value row = state_row_change(&later->items[i]).key_value;
@@ -382,7 +366,7 @@ static struct error *build_state(struct rebuild *rebuild, struct replay *replay)
         doubts_note(&rebuild->doubts,
                     "The cluster began with a restored snapshot, whose keys, leases and users "
                     "are missing. Give that snapshot, or a later one, as another source.");
-        rebuild->doubts.follows_gap = true;
+        rebuild->doubts.follows_gap = rebuild->doubts.has_lost_leases = true;
     }
     return write_state(rebuild, &empty_state);
 }
@@ -396,14 +380,14 @@ static struct error *sync_file(struct fs *fs, const char *path)
     return error;
 }
 
-static struct error *build(struct rebuild *rebuild)
+/* The best that databases and logs give. */
+static struct error *build_placed(struct rebuild *rebuild)
 {
     const struct rescue_options *options = rebuild->options;
     const struct selection *selection = &rebuild->selection;
     struct rescue_outcome *outcome = rebuild->outcome;
     uint64_t last = history_last_index(&selection->history);
     struct replay replay;
-    size_t alarms = 0;
     rebuild->newest = find_newest(selection);
     rebuild->until = options->is_repair ? selection->history.commit : UINT64_MAX;
     TRY(build_state(rebuild, &replay));
@@ -421,6 +405,37 @@ static struct error *build(struct rebuild *rebuild)
     if (selection->history.commit > outcome->index)
         doubts_add_loss(&rebuild->doubts, RESCUE_LOST_ENTRIES, outcome->index + 1, 0);
     outcome->is_latest = selection->has_last_entry && outcome->index >= last;
+    return NULL;
+}
+
+/* No entry can be applied to it, but its keys are exact. The notes about the other result no longer hold. */
+static struct error *take_unplaced(struct rebuild *rebuild, size_t notes)
+{
+    const struct state *state = rebuild->selection.unplaced;
+    struct rescue_outcome *outcome = rebuild->outcome;
+    struct replay replay = replay_of(rebuild, 0);
+    outcome->losses.count = outcome->keys.count = outcome->replayed = 0;
+    outcome->notes.count = notes;
+    outcome->base = state->path;
+    outcome->is_exact = true;
+    outcome->is_latest = false;
+    TRY(write_state(rebuild, state));
+    TRY(replay_run(&replay));
+    take_results(outcome, &replay);
+    return NULL;
+}
+
+static struct error *build(struct rebuild *rebuild)
+{
+    const struct rescue_options *options = rebuild->options;
+    const struct selection *selection = &rebuild->selection;
+    const struct rescue_outcome *outcome = rebuild->outcome;
+    size_t alarms = 0, notes = outcome->notes.count;
+    if (selection->unplaced == NULL || selection->states.count > 0 || selection->history.count > 0)
+        TRY(build_placed(rebuild));
+    if (!outcome->is_exact && options->is_repair) return NULL;
+    if (selection->unplaced != NULL && selection->unplaced->revision >= outcome->revision + outcome->is_exact)
+        TRY(take_unplaced(rebuild, notes));
     if (options->is_trial) return NULL;
     if (!options->is_repair) TRY(replay_drop_alarms(options, rebuild->path, &alarms));
     if (alarms > 0) doubts_note(&rebuild->doubts, "The alarms of the former members were dropped.");
@@ -459,7 +474,10 @@ void rescue_outcome_deinit(struct rescue_outcome *outcome)
 enum rescue_verdict rescue_judge(const struct rescue_source *source, const struct rescue_outcome *outcome)
 {
     if (outcome->disproved != NULL) return RESCUE_NEEDED;
-    if (!source->is_directory) return source->files.items[0]->fault == NULL ? RESCUE_USABLE : RESCUE_NEEDED;
+    if (!source->is_directory)
+        return source->parts.items[0].condition == RESCUE_INTACT && source->files.items[0]->fault == NULL
+                   ? RESCUE_USABLE
+                   : RESCUE_NEEDED;
     if (source->log_refusal != NULL) return RESCUE_NEEDED;
     if (source->has_usable_database) return source->fence != NULL ? RESCUE_FENCED : RESCUE_USABLE;
     bool would_try =

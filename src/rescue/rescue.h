@@ -15,7 +15,7 @@
 #ifndef RESCUE_RESCUE_H
 #define RESCUE_RESCUE_H
 
-#include "node/node.h"
+#include "member/offline.h"
 #include "rescue/source.h"
 
 /* From the most to the least alarming. */
@@ -73,15 +73,13 @@ void rescue_outcome_deinit(struct rescue_outcome *outcome);
 
 struct rescue_options {
     struct fs *fs;
-    struct node_config node; /* that of the member, or rescue_node_config() */
+    struct node_config node; /* that of the member, or member_offline_config() */
     uint64_t map_size;       /* address space for a database; 0: the backend's default */
     bool is_trial;           /* only the outcome is wanted */
     /* The member goes on with its log: only committed entries count, alarms stay, and a result that is not exact
      * is not finished. */
     bool is_repair;
 };
-/* Accepts the entries of every cluster. The caller adds hash_password. */
-struct node_config rescue_node_config(void);
 
 /* Writes the database to `path`, durably unless it is a trial; a trial may also write nothing. Sources that do
  * not belong to the furthest log are left out, with a note. Returns ERROR_INVALID for logs of different clusters.

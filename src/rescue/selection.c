@@ -11,7 +11,8 @@ enum { DIFFERENCES_OF_DAMAGE = 4 };
 
 const struct writes *selection_writes(struct selection *selection)
 {
-    if (selection->writes.arena == NULL) writes_init(&selection->writes, &selection->history);
+    if (selection->writes.arena == NULL)
+        writes_init(&selection->writes, &selection->history, selection->leading->origin);
     return &selection->writes;
 }
 
@@ -174,11 +175,19 @@ static const char *find_misfit(struct selection *selection, const struct state *
     return is_logged || shares_member(selection, state) ? NULL : "it is from another cluster";
 }
 
+static void add_unplaced(struct selection *selection, const struct state *state)
+{
+    ARRAY_ADD(&selection->loose, &state->buckets[BUCKET_KEY]);
+    if (selection->unplaced == NULL || state->revision > selection->unplaced->revision)
+        selection->unplaced = state;
+}
+
 static void add_file(struct selection *selection, const struct state_file *file, bool is_own,
                      struct doubts *doubts)
 {
     for (size_t i = 0; i < file->state_count; i++) {
         struct state state = file->states[i];
+        if (state.is_unplaced) state.index = UINT64_MAX; /* any entry may have made it */
         if (!is_own && i == 0 && is_origin(selection, &state) && !has_other_rows(selection, &state)) {
             state.index = selection->history.restored_index;
             state.term = CLUSTER_FIRST_TERM;
@@ -197,7 +206,9 @@ static void add_file(struct selection *selection, const struct state_file *file,
                         selection->leading->path, misfit);
             return;
         }
-        if (state.index > 0 || state.revision > 1 || !state_is_whole(&state))
+        if (state.is_unplaced)
+            add_unplaced(selection, &file->states[i]);
+        else if (state.index > 0 || state.revision > 1 || !state_is_whole(&state))
             ARRAY_ADD(&selection->states, state);
     }
     if (file->loose.count > 0) ARRAY_ADD(&selection->loose, &file->loose);

@@ -21,6 +21,8 @@ struct selection {
         const struct state_rows **items;
         size_t count;
     } loose;
+    const struct state
+        *unplaced;        /* the newest of those without an index; its rows are among the loose ones */
     bool begins_empty;    /* the history's first entry was applied to an empty database */
     bool has_last_entry;  /* the logs show that no later entry was acknowledged */
     struct writes writes; /* private */

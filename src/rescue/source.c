@@ -1,5 +1,9 @@
 #include "rescue/source.h"
 
+#include "archive/restore.h"
+#include "archive/series.h"
+#include "base/duration.h"
+#include "member/backup.h"
 #include "member/member.h"
 #include "member/membership.h"
 #include "member/past.h"
@@ -17,6 +21,7 @@ enum { BACKUPS_WANTED = 2 };
 struct examination {
     struct rescue_source *source;
     struct fs *fs;
+    const char *scratch;
     struct member member;    /* only its directory, ids and file system */
     uint64_t received_index; /* of an intact database that the leader has sent; 0: none */
     struct error *mismatch;  /* database and log do not belong together, so nothing may be built from both */
@@ -72,15 +77,69 @@ static struct error *read_snapshot(struct examination *examination, const char *
     return NULL;
 }
 
+static struct error *read_restored(struct examination *examination, const struct archive_restored *restored,
+                                   struct rescue_part *part)
+{
+    struct state_file *file;
+    struct buf notes = {0};
+    TRY(read_file(examination, examination->scratch, &file));
+    file->path = file->states[0].path = part->path;
+    file->states[0].is_current = false;
+    if (file->fault == NULL) file->states[0].proof = STATE_PROVEN; /* by the checksums of the archive */
+    part->index = file->states[0].index = restored->index;
+    file->states[0].term = 0;
+    file->states[0].is_unplaced = restored->index == 0;
+    part->revision = restored->revision;
+    for (size_t i = 0; i < restored->note_count; i++)
+        buf_printf(&notes, "%s%s", i > 0 ? "; " : "", restored->notes[i]);
+    if (notes.size > 0) part->detail = arena_string(examination->source->arena, buf_bytes(&notes));
+    part->condition = restored->is_damaged ? RESCUE_DAMAGED : RESCUE_INTACT;
+    buf_deinit(&notes);
+    return NULL;
+}
+
+/* Sets *time to that of its last state, if there is one. */
+static struct error *read_archive(struct examination *examination, int64_t *time)
+{
+    struct rescue_source *source = examination->source;
+    const struct archive_restore restore = {.place = {examination->fs, &source->path, 1},
+                                            .target.stops_at_damage = true,
+                                            .output = examination->scratch};
+    struct rescue_part part = {.kind = RESCUE_ARCHIVE, .condition = RESCUE_DAMAGED, .path = source->path};
+    struct archive_restored restored;
+    struct archive_series *series;
+    size_t count = 0;
+    if (examination->scratch != NULL)
+        TRY(series_list(examination->fs, source->path, source->arena, &series, &count));
+    if (count == 0) return NULL;
+    struct error *error = archive_restore(&restore, source->arena, &restored);
+    if (error != NULL && error->system != 0)
+        return error_wrap(error, "the archive in %s cannot be replayed (TMPDIR chooses the folder for that)",
+                          source->path);
+    part.detail = keep_text(source, error);
+    error = part.detail == NULL ? read_restored(examination, &restored, &part) : NULL;
+    error_free(fs_remove_tree(examination->fs, examination->scratch));
+    ARRAY_ADD(&source->parts, part);
+    *time = restored.time;
+    return error;
+}
+
+/* The newest file comes first. */
 static struct error *read_backups(struct examination *examination, char *const *names, size_t count)
 {
     struct rescue_source *source = examination->source;
+    int64_t archived = 0;
+    TRY(read_archive(examination, &archived));
     for (size_t i = count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
         struct state_file *file;
         if (!names_have_suffix(names[i - 1], ".db")) continue;
         TRY(read_snapshot(examination, arena_printf(source->arena, "%s/%s", source->path, names[i - 1]),
                           &file));
         intact += file->fault == NULL;
+        if (archived == 0 || source->files.count != 2 || backup_time(names[i - 1]) <= archived / SECOND)
+            continue;
+        source->files.items[1] = source->files.items[0];
+        source->files.items[0] = file;
     }
     return NULL;
 }
@@ -176,8 +235,8 @@ static void take_members(struct rescue_source *source, const struct cluster *clu
     const struct cluster_member *own = cluster_member(cluster, source->log.member_id);
     struct buf urls = {0};
     if (source->log.member_id == 0 && cluster_member_count(cluster) == 1) own = cluster_member_at(cluster, 0);
-    if (source->fence == NULL && cluster_is_removed(cluster, source->log.member_id))
-        source->fence = "it was removed from its cluster";
+    for (size_t i = 0; i < cluster_removed_count(cluster); i++)
+        ARRAY_ADD(&source->removed, cluster_removed_at(cluster, i));
     if (source->voters == 0) take_voters(source, cluster);
     if (own == NULL || source->peer_urls != NULL) return;
     cluster_urls_join(&urls, &own->peer_urls);
@@ -254,7 +313,9 @@ static struct error *check_log(struct examination *examination, struct raft_snap
 {
     const struct member *member = &examination->member;
     struct rescue_source *source = examination->source;
-    struct wal_content content = {.thinning = {.up_to = UINT64_MAX, .is_needed = cluster_replays_entry}};
+    struct wal_content content = {.thinning = {.up_to = UINT64_MAX,
+                                               .bytes = node_limits_default().log_memory_bytes,
+                                               .is_needed = cluster_replays_entry}};
     bool found = false;
     if (!source->log.has_segments) return error_new(ERROR_NOT_FOUND, "there is no log");
     TRY(member_find_snapshot(member, snapshot, &found));
@@ -263,7 +324,9 @@ static struct error *check_log(struct examination *examination, struct raft_snap
     const struct membership_sources log = {.snapshot = snapshot,
                                            .entries = &content.entries,
                                            .wal = &member->wal_options,
-                                           .wal_directory = member->directory.wal};
+                                           .wal_directory = member->directory.wal,
+                                           .origin = source->origin,
+                                           .is_thinned = content.thinned > 0};
     source->has_v2_keys = keep_text(source, membership_check_v2_keys(&log, commit, false)) != NULL;
     examination->mismatch = check_pair(examination, &log);
     wal_content_deinit(&content);
@@ -331,6 +394,7 @@ static void judge_start(struct examination *examination)
     struct member *member = &examination->member;
     struct raft_snapshot snapshot = {0};
     bool found = false;
+    error_free(past_read_origin(member, &source->origin));
     source->log_refusal = keep_text(source, check_log(examination, &snapshot));
     source->has_usable_database = is_database_usable(examination, &snapshot);
     source->hides_damage = hides_damage(examination);
@@ -352,36 +416,27 @@ static void judge_start(struct examination *examination)
     source->fence = keep_text(source, past_check_fence(member));
     find_members_in_log(source, &snapshot);
     raft_snapshot_deinit(&snapshot);
-    error_free(past_read_origin(member, &source->origin));
     add_log_part(examination);
 }
 
 /* ---- opening ---- */
 
-static struct error *read_directory(struct examination *examination, const char *root, const char *wal)
+static struct error *read_directory(struct examination *examination)
 {
     struct rescue_source *source = examination->source;
     struct datadir *directory = &examination->member.directory;
     source->is_directory = true;
     examination->member.wal_options = (struct wal_options){.fs = examination->fs, .logger = &log_discard};
-    datadir_init(directory, root, wal);
+    source->root = arena_printf(source->arena, "%s", directory->root);
+    source->is_renamed =
+        strcmp(directory->root, directory->member) == 0 && strcmp(directory->member, ".") != 0;
     TRY(read_database(examination));
     TRY(history_log_read(examination->fs, directory->wal, source->arena, &source->log));
+    if (!source->log.has_segments) TRY(datadir_check_not_restoring(directory, examination->fs));
     if (exists(examination->fs, directory->snap))
         TRY(read_folder(examination, directory->snap, read_snap_names));
     judge_start(examination);
     return examination->mismatch;
-}
-
-/* The data directory that `path` is, or is the folder "member" of; NULL if it is neither. */
-static const char *find_root(struct rescue_source *source, struct fs *fs)
-{
-    if (exists(fs, arena_printf(source->arena, "%s/member", source->path))) return source->path;
-    size_t size = strlen(source->path);
-    while (size > 1 && source->path[size - 1] == '/') size--;
-    const char *trimmed = arena_string(source->arena, bytes_of(source->path, size));
-    bool is_member = strcmp(trimmed, "member") == 0 || names_have_suffix(trimmed, "/member");
-    return is_member ? arena_printf(source->arena, "%s/..", trimmed) : NULL;
 }
 
 static struct error *read_source(struct examination *examination, const char *wal)
@@ -391,8 +446,8 @@ static struct error *read_source(struct examination *examination, const char *wa
     bool found = false;
     TRY(fs_exists(examination->fs, source->path, &found));
     if (!found) return error_new(ERROR_NOT_FOUND, "%s does not exist", source->path);
-    const char *root = find_root(source, examination->fs);
-    if (root != NULL) return read_directory(examination, root, wal);
+    if (datadir_find(&examination->member.directory, examination->fs, source->path, wal))
+        return read_directory(examination);
     struct error *error = read_folder(examination, source->path, read_backups);
     if (error == NULL || error->system != ENOTDIR) return error;
     error_free(error);
@@ -407,15 +462,19 @@ static bool holds_anything(const struct rescue_source *source)
 }
 
 struct error *rescue_source_open(struct fs *fs, const char *path, const char *wal_directory,
-                                 struct rescue_source **result)
+                                 const char *scratch, struct rescue_source **result)
 {
     struct rescue_source *source = mem_zalloc(1, sizeof(*source));
-    struct examination examination = {.source = source, .fs = fs};
+    struct examination examination = {.source = source, .fs = fs, .scratch = scratch};
     source->arena = arena_new();
     source->path = arena_string(source->arena, bytes_from_string(path));
     struct error *error = read_source(&examination, wal_directory);
     datadir_deinit(&examination.member.directory);
-    if (error == NULL && !holds_anything(source))
+    if (error == NULL && !holds_anything(source) && source->parts.count > 0 &&
+        source->parts.items[0].kind == RESCUE_ARCHIVE)
+        error = error_new(ERROR_NOT_FOUND, "the archive in %s cannot be used: %s", path,
+                          source->parts.items[0].detail);
+    else if (error == NULL && !holds_anything(source))
         error =
             error_new(ERROR_NOT_FOUND,
                       "%s holds nothing of etcd: it is no snapshot, has no backups (*.db), and no database "
@@ -424,6 +483,7 @@ struct error *rescue_source_open(struct fs *fs, const char *path, const char *wa
     for (size_t i = 0; error == NULL && i < source->files.count; i++)
         for (size_t k = 0; k < source->files.items[i]->state_count; k++)
             find_members_in_rows(source, &source->files.items[i]->states[k]);
+    if (error == NULL) rescue_source_note_removal(source, source);
     if (error != NULL) rescue_source_free(source);
     *result = error == NULL ? source : NULL;
     return error;
@@ -435,9 +495,17 @@ void rescue_source_free(struct rescue_source *source)
     for (size_t i = 0; i < source->files.count; i++) state_file_deinit(source->files.items[i]);
     free(source->files.items);
     free(source->parts.items);
+    free(source->removed.items);
     history_log_deinit(&source->log);
     arena_free(source->arena);
     free(source);
+}
+
+void rescue_source_note_removal(struct rescue_source *source, const struct rescue_source *witness)
+{
+    for (size_t i = 0; i < witness->removed.count && witness->log.cluster_id == source->log.cluster_id; i++)
+        source->is_removed = source->is_removed || witness->removed.items[i] == source->log.member_id;
+    if (source->is_removed && source->fence == NULL) source->fence = "it was removed from its cluster";
 }
 
 bool rescue_source_is_further(const struct rescue_source *a, const struct rescue_source *b)

@@ -1,5 +1,5 @@
 /* source: something that data can be rescued from, as it was found: a member's data directory, a snapshot or
- * database file, or a folder of backups. It may be ours or etcd's, and is never changed.
+ * database file, or a folder of backups with its archive. It may be ours or etcd's, and is never changed.
  *
  * While a source is open, its database is locked for reading, so no member can start on it.
  */
@@ -9,7 +9,7 @@
 #include "rescue/history.h"
 #include "rescue/state.h"
 
-enum rescue_part_kind { RESCUE_DATABASE, RESCUE_LOG, RESCUE_SNAP_FILE, RESCUE_SNAPSHOT };
+enum rescue_part_kind { RESCUE_DATABASE, RESCUE_LOG, RESCUE_SNAP_FILE, RESCUE_SNAPSHOT, RESCUE_ARCHIVE };
 enum rescue_condition { RESCUE_INTACT, RESCUE_DAMAGED, RESCUE_MISSING };
 
 struct rescue_part {
@@ -25,6 +25,8 @@ struct rescue_part {
 struct rescue_source {
     const char *path;
     bool is_directory; /* of a member */
+    const char *root;  /* of that; see datadir_find */
+    bool is_renamed;   /* its folder "member" has another name */
     struct {
         struct rescue_part *items;
         size_t count;
@@ -33,6 +35,7 @@ struct rescue_source {
     size_t voters;                /* of its cluster; 0: unknown */
     uint64_t *voter_ids;
     const char *fence; /* why it must take no part in its cluster, or NULL */
+    bool is_removed;   /* from its cluster, which is such a reason */
     bool has_v2_keys;  /* a member refuses them, and a rescue leaves them out */
     /* Why a member would refuse its log or lose committed entries of it, or NULL. */
     const char *log_refusal;
@@ -49,17 +52,26 @@ struct rescue_source {
         size_t count;
     } files;
     const struct state_file *database; /* the member's own, or NULL */
-    int64_t origin;                    /* member/past.h; 0: unknown */
-    uint64_t snap_index;               /* in the name of its newest .snap file */
+    struct {
+        uint64_t *items;
+        size_t count;
+    } removed;           /* members, as far as it knows */
+    int64_t origin;      /* member/past.h; 0: unknown */
+    uint64_t snap_index; /* in the name of its newest .snap file */
 };
 
-/* `wal_directory` is that of a member with --wal-dir, or "". Damage is no error. Returns ERROR_LOCKED while a
+/* `wal_directory` is that of a member with --wal-dir, or "". The last state of an archive is built at the path
+ * `scratch`, which is removed again; NULL: archives are not read. Damage is no error. Returns ERROR_LOCKED while a
  * member runs on it, ERROR_NOT_FOUND if it holds nothing of etcd, and ERROR_INVALID if its database and its log
  * do not belong together. */
 struct error *rescue_source_open(struct fs *fs, const char *path, const char *wal_directory,
-                                 struct rescue_source **source) __attribute__((warn_unused_result));
+                                 const char *scratch, struct rescue_source **source)
+    __attribute__((warn_unused_result));
 /* Accepts NULL. */
 void rescue_source_free(struct rescue_source *source);
+
+/* A member that was down may not know that it was removed, but the directory of another one does. */
+void rescue_source_note_removal(struct rescue_source *source, const struct rescue_source *witness);
 
 /* Whether a is further than b by the rule of raft's elections: by the last term, then by the last index. */
 bool rescue_source_is_further(const struct rescue_source *a, const struct rescue_source *b);

@@ -45,6 +45,7 @@ struct state {
     bool has_checksum;
     uint32_t checksum; /* what the rows should add up to */
     bool is_current;   /* the one that a member would open */
+    bool is_unplaced;  /* from an archive that does not know the log's indexes */
     const char *path;
     const char *fault;  /* the first that was found, or NULL */
     const char *caveat; /* for the user, if the result is built on it; may be NULL */

@@ -20,6 +20,37 @@ struct writes_key {
     UT_hash_handle hh;
 };
 
+struct writes_lease {
+    int64_t id;
+    uint64_t revoked_at;
+    UT_hash_handle hh;
+};
+
+static struct writes_lease *find_lease(const struct writes *writes, int64_t id)
+{
+    struct writes_lease *lease;
+    HASH_FIND(hh, writes->leases, &id, sizeof(id), lease);
+    return lease;
+}
+
+uint64_t writes_find_revocation(const struct writes *writes, int64_t lease)
+{
+    const struct writes_lease *found = find_lease(writes, lease);
+    return found == NULL ? 0 : found->revoked_at;
+}
+
+static void add_lease_write(struct writes *writes, struct write write)
+{
+    struct writes_lease *lease = find_lease(writes, write.lease);
+    if (lease == NULL) {
+        lease = arena_zalloc(writes->arena, sizeof(*lease));
+        lease->id = write.lease;
+        HASH_ADD(hh, writes->leases, id, sizeof(lease->id), lease);
+    }
+    lease->revoked_at = write.kind == WRITE_REVOKE ? write.index : 0;
+    ARRAY_ADD(writes, write);
+}
+
 static struct writes_key *key_of(struct writes *writes, struct bytes name)
 {
     struct writes_key *key;
@@ -56,11 +87,6 @@ static void add_put(struct writes *writes, struct write write, const Etcdserverp
     write.lease = request->lease;
     if (request->ignore_value || request->ignore_lease) write.condition = WRITE_IN_PART;
     ARRAY_ADD(writes, write);
-    if (write.key.size > 0 && write.condition == WRITE_ALWAYS && write.lease == 0)
-        key_of(writes, write.key)->written_after = writes->highest_guard;
-    if (write.guard != 0 && write.condition == WRITE_ON_SUCCESS && write.lease == 0 &&
-        bytes_equal(write.key, write.guard_key) && write.guard > key_of(writes, write.key)->written_after)
-        key_of(writes, write.key)->written_after = write.guard;
     if (request->ignore_value) return;
     uint64_t hash = hash_of(write.key, write.value);
     struct writes_put *put = find_put(writes, hash);
@@ -112,7 +138,7 @@ static void add_txn(struct writes *writes, struct write write, const Etcdserverp
         write.guard = request->compare[0]->mod_revision;
         write.guard_key = message_bytes(request->compare[0]->key);
         has_failed = write.guard <= key_of(writes, write.guard_key)->written_after;
-        if (write.guard > writes->highest_guard) writes->highest_guard = write.guard;
+        if (write.guard > writes->revision) writes->revision = write.guard;
     }
     if (request->n_compare > 0 && write.condition == WRITE_ALWAYS) write.condition = WRITE_ON_SUCCESS;
     size_t first = writes->count;
@@ -122,6 +148,26 @@ static void add_txn(struct writes *writes, struct write write, const Etcdserverp
     if (request->n_compare > 0) add_branch(writes, write, request->failure, request->n_failure);
 }
 
+/* Draws the conclusions from the entry whose writes begin at `first`. One put with a revoked lease fails them all. */
+static void conclude(struct writes *writes, size_t first)
+{
+    bool is_refused = false, makes_revision = false;
+    for (const struct write *write = writes->items + first; write < writes->items + writes->count; write++)
+        is_refused |= write->kind == WRITE_PUT && write->condition != WRITE_UNLIKELY && write->lease != 0 &&
+                      writes_find_revocation(writes, write->lease) != 0;
+    for (struct write *write = writes->items + first; write < writes->items + writes->count; write++) {
+        if (is_refused) write->condition = WRITE_UNLIKELY;
+        if (write->kind != WRITE_PUT || write->key.size == 0 || write->lease != 0) continue;
+        struct writes_key *key = key_of(writes, write->key);
+        if (write->condition == WRITE_ALWAYS) key->written_after = writes->revision;
+        if (write->condition == WRITE_ON_SUCCESS && bytes_equal(write->key, write->guard_key) &&
+            write->guard > key->written_after)
+            key->written_after = write->guard;
+        makes_revision |= write->condition == WRITE_ALWAYS;
+    }
+    writes->revision += makes_revision && writes->revision < INT64_MAX;
+}
+
 static void add_entry(struct writes *writes, const struct history_entry *entry)
 {
     const Etcdserverpb__InternalRaftRequest *request =
@@ -129,18 +175,20 @@ static void add_entry(struct writes *writes, const struct history_entry *entry)
                                      writes->arena, NULL);
     struct write write = {.index = entry->index};
     if (request == NULL) return;
+    size_t first = writes->count;
     if (request->put != NULL) add_put(writes, write, request->put);
     if (request->delete_range != NULL) add_delete(writes, write, request->delete_range);
     if (request->txn != NULL) add_txn(writes, write, request->txn);
+    if (writes->count > first) conclude(writes, first);
     if (request->lease_grant == NULL && request->lease_revoke == NULL) return;
     write.kind = request->lease_grant != NULL ? WRITE_GRANT : WRITE_REVOKE;
     write.lease = request->lease_grant != NULL ? request->lease_grant->id : request->lease_revoke->id;
-    ARRAY_ADD(writes, write);
+    add_lease_write(writes, write);
 }
 
-void writes_init(struct writes *writes, const struct history *history)
+void writes_init(struct writes *writes, const struct history *history, int64_t origin)
 {
-    *writes = (struct writes){.arena = arena_new()};
+    *writes = (struct writes){.arena = arena_new(), .revision = origin};
     for (size_t i = 0; i < history->count; i++)
         if (history->items[i].type == RAFT_ENTRY_NORMAL) add_entry(writes, &history->items[i]);
 }
@@ -149,6 +197,7 @@ void writes_deinit(struct writes *writes)
 {
     HASH_CLEAR(hh, writes->puts);
     HASH_CLEAR(hh, writes->keys);
+    HASH_CLEAR(hh, writes->leases);
     free(writes->items);
     arena_free(writes->arena);
     *writes = (struct writes){0};

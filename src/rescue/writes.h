@@ -9,7 +9,8 @@
 #include "rescue/history.h"
 
 enum write_kind { WRITE_PUT, WRITE_DELETE, WRITE_GRANT, WRITE_REVOKE };
-/* WRITE_UNLIKELY: in the branch for failure, or its guard seems out of date. WRITE_IN_PART: a put that keeps the value or the lease. */
+/* WRITE_UNLIKELY: in the branch for failure, its guard seems out of date, or its lease was revoked.
+ * WRITE_IN_PART: a put that keeps the value or the lease. */
 enum write_condition { WRITE_ALWAYS, WRITE_ON_SUCCESS, WRITE_UNLIKELY, WRITE_IN_PART };
 
 struct write {
@@ -36,14 +37,18 @@ struct writes {
     /* These are private. */
     struct writes_put *puts;
     struct writes_key *keys;
-    int64_t highest_guard; /* the cluster had reached this revision */
+    struct writes_lease *leases;
+    int64_t revision; /* the cluster had reached at least this one */
     struct arena *arena;
 };
 
-void writes_init(struct writes *writes, const struct history *history);
+/* `origin` is the revision with which the cluster began; 0: unknown. */
+void writes_init(struct writes *writes, const struct history *history, int64_t origin);
 /* Accepts a zero-initialised one. */
 void writes_deinit(struct writes *writes);
 /* Both are 0 if there is no such entry. */
 struct write_span writes_find_put(const struct writes *writes, struct bytes key, struct bytes value);
+/* The last entry that revokes the lease; 0 if there is none, or if it is granted again later. */
+uint64_t writes_find_revocation(const struct writes *writes, int64_t lease);
 
 #endif

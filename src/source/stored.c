@@ -1,5 +1,3 @@
-#include "config.h"
-
 #include "source/stored.h"
 
 #include "api/message.h"
@@ -7,14 +5,17 @@
 #include "base/memory.h"
 #include "member/datadir.h"
 #include "member/membership.h"
+#include "member/offline.h"
 #include "member/preload.h"
 #include "member/snapshot_file.h"
 #include "raft/memory_storage.h"
+#include "wal/names.h"
 #include "wal/snap.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -34,36 +35,15 @@ struct found {
 
 /* ---- the files ---- */
 
-static bool has_database(const char *root)
-{
-    struct datadir directory;
-    struct stat status;
-    datadir_init(&directory, root, NULL);
-    bool exists = lstat(directory.database, &status) == 0;
-    datadir_deinit(&directory);
-    return exists;
-}
-
-/* Whether the real path `inner` is `root`, or one of the parts of its data directory that people point to. */
-static bool is_part_of(const char *inner, const char *root)
-{
-    static const char *const parts[] = {"", "/member", "/member/snap", "/member/wal", "/member/snap/db"};
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-        if (strcmp(inner + strlen(root), parts[i]) == 0) return has_database(root);
-    return false;
-}
-
+/* A member's database stands for its directory. */
 static void find_directory(const char *path, struct datadir *directory)
 {
-    char real[PATH_MAX], root[PATH_MAX];
+    char real[PATH_MAX];
+    struct stat status;
     if (realpath(path, real) == NULL) return;
-    memcpy(root, real, sizeof(root));
-    while (!is_part_of(real, root)) {
-        char *slash = strrchr(root, '/');
-        if (slash == NULL) return;
-        *slash = 0;
-    }
-    datadir_init(directory, root, NULL);
+    if (names_have_suffix(real, "/snap/db")) *strrchr(real, '/') = 0;
+    if (datadir_find(directory, fs_real(), real, NULL) && lstat(directory->database, &status) != 0)
+        datadir_deinit(directory);
 }
 
 bool stored_is_directory(const char *path)
@@ -73,6 +53,14 @@ bool stored_is_directory(const char *path)
     bool is_one = directory.root != NULL;
     datadir_deinit(&directory);
     return is_one;
+}
+
+static bool is_packed(const char *path)
+{
+    FILE *file = fopen(path, "re");
+    bool has_magic = file != NULL && getc(file) == 0x1f && getc(file) == 0x8b;
+    if (file != NULL) fclose(file);
+    return has_magic;
 }
 
 static struct error *find_files(const char *path, struct found *found)
@@ -87,6 +75,8 @@ static struct error *find_files(const char *path, struct found *found)
             path);
     if (found->directory.root == NULL && !S_ISREG(status.st_mode))
         return error_new(ERROR_INVALID, "%s is no regular file: save the snapshot to one first", path);
+    if (found->directory.root == NULL && is_packed(path))
+        return error_new(ERROR_INVALID, "%s is packed with gzip: unpack it first, as with `gunzip -k`", path);
     found->database = mem_strdup(found->directory.root != NULL ? found->directory.database : path);
     return NULL;
 }
@@ -241,20 +231,10 @@ static struct raft_memory_storage *log_after_database(const struct found *found,
 
 static struct node_config offline_config(const struct found *found)
 {
-    struct node_config config = {
-        .is_offline = true,
-        .member_id = found->member_id != 0 ? found->member_id : UNKNOWN_MEMBER,
-        .cluster_id = found->cluster_id,
-        .tick = 100 * MILLISECOND,
-        .election_ticks = 10,
-        .snapshot_count = 1,
-        .limits = node_limits_default(),
-        .version = ETCD_VERSION,
-        .latest_version = ETCD_LATER_VERSION,
-        .max_learners = CLUSTER_MEMBERS_MAX,
-        .pass_over_v2_keys = true,
-        .logger = &log_discard,
-    };
+    struct node_config config = member_offline_config();
+    config.is_offline = true;
+    config.member_id = found->member_id != 0 ? found->member_id : UNKNOWN_MEMBER;
+    config.cluster_id = found->cluster_id;
     config.limits.quota_bytes = 0;
     config.limits.max_txn_operations = UINT32_MAX;
     config.limits.backend_memory_bytes = UINT64_MAX;

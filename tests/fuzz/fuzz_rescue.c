@@ -43,7 +43,7 @@ static void make_valid_files(void)
     const struct wal_options options = {.fs = fs_sim_fs(sim),
                                         .logger = &log_discard,
                                         .segment_size = 2 * PAGE};
-    const struct node_config config = rescue_node_config();
+    const struct node_config config = member_offline_config();
     struct backend *backend;
     struct node *node;
     struct wal *wal;
@@ -80,7 +80,7 @@ static void put_file(struct fs *fs, size_t which, struct bytes content, bool has
 
 static void check_opens(struct fs *fs)
 {
-    const struct node_config config = rescue_node_config();
+    const struct node_config config = member_offline_config();
     struct backend *backend;
     struct node *node;
     fuzz_must(backend_open(fs, "/rescued", &opening, &backend));
@@ -95,14 +95,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (valid[0].size == 0) make_valid_files();
     struct fs_sim *sim = new_disk();
     const struct rescue_options options = {.fs = fs_sim_fs(sim),
-                                           .node = rescue_node_config(),
+                                           .node = member_offline_config(),
                                            .map_size = MAP_SIZE};
     struct rescue_source *source;
     struct rescue_outcome outcome = {0};
     size_t which = data[0] % FILES;
     put_file(options.fs, which, bytes_of(data + 1, size - 1), false);
     put_file(options.fs, 1 - which, buf_bytes(&valid[1 - which]), true);
-    struct error *error = rescue_source_open(options.fs, "/d", "", &source);
+    struct error *error = rescue_source_open(options.fs, "/d", "", NULL, &source);
     if (error == NULL) error = rescue_build(&options, &source, 1, "/rescued", &outcome);
     if (error == NULL) check_opens(options.fs);
     FUZZ_CHECK(error != NULL || !outcome.is_exact || outcome.keys.count == 0);

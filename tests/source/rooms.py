@@ -24,7 +24,7 @@ src/cluster      base api raft backend
 src/node         base api raft bolt backend mvcc watch lease auth cluster
 src/member       base api raft fs wal bolt backend mvcc cluster node
 src/archive      base api fs bolt backend mvcc lease member
-src/rescue       base api raft fs wal bolt backend mvcc lease auth cluster node member
+src/rescue       base api raft fs wal bolt backend mvcc lease auth cluster node member archive
 src/password     base
 src/sim          base api raft fs wal bolt backend mvcc watch cluster node member
 src/net          base

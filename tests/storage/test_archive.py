@@ -246,6 +246,17 @@ def test_a_killed_member_fills_in_what_it_had_not_written_and_a_restored_one_beg
     assert restored_state(spare, folder, "--rev=110").keys[-1].key.startswith(b"unseen/")
 
 
+def test_a_revision_that_is_the_base_of_a_second_history_is_not_chosen_silently(sandbox):
+    directory, member = sandbox.path("backups"), sandbox.member(*ALONE)
+    for value in b"one history", b"another":
+        shutil.rmtree(member.data, ignore_errors=True)
+        member.start().client.put(b"key", value)
+        member.stop()
+        wait_until_archived(member.start(f"--backup-dir={directory}"))
+        member.stop()
+    assert "two histories" in restore(member, directory, "--rev=2", status=1).stderr
+
+
 def test_a_full_or_hanging_directory_stops_no_member_and_loses_nothing(sandbox):
     directory = sandbox.path("backups")
     sandbox.small_disk(directory, 4)
@@ -339,16 +350,56 @@ def test_backup_follow_archives_any_etcd_and_names_its_gaps(sandbox, release):
     assert verify(directory)["spans"][1]["gapAfterRevision"] < last.revision
 
 
-def test_doctor_and_rescue_point_to_an_archive_that_has_more(sandbox):
-    backups = sandbox.path("backups")
+def rescued(spare, *sources):
+    """The account, and the keys."""
+    shutil.rmtree(spare.data, ignore_errors=True)
+    account = json.loads(run(OURS.etcdutl, "rescue", *sources, "--output", spare.data, "-w", "json", f"--name={spare}",
+                             f"--initial-advertise-peer-urls={spare.peer_url}").stdout)["rescue"]
+    keys = list(spare.start().client.everything().kvs)
+    spare.kill()
+    return account, keys
+
+
+def test_a_rescue_goes_on_from_the_archive_with_the_log(sandbox):
+    backups, rng, spare = sandbox.path("backups"), random.Random(1), sandbox.member(*ALONE)
     member = sandbox.member(*ALONE, f"--backup-dir={backups}").start()
     wait_for("there is a full backup", lambda: list(backups.glob("*.db")), pause=0.1)
-    revision = member.client.put(b"later", b"than the backup").header.revision
-    wait_until_archived(member)
-    member.kill()
-    offer = f"reaches revision {revision}, and a rescue does not read it"
-    for command in ["doctor"], ["rescue", "--output", sandbox.path("new")]:
-        assert offer in " ".join(run(OURS.etcdutl, *command, backups).stdout.split())
-    assert "archive" not in run(OURS.etcdutl, "doctor", member.data, backups, "-w", "json").stdout.partition('"notes"')[2]
-    assert offer in run(OURS.etcdutl, "doctor", backups / "archive", status=1).stderr
-    assert restored_state(sandbox.member(*ALONE), backups).revision == revision
+    for part in b"first", b"second":
+        for _ in range(20):
+            change_a_little(member.client, rng)
+        member.client.put(part, b"a mark in the " + part)
+        wait_until_archived(member)
+    archived = state_of(member)
+    member.stop()
+    member.flags.pop()
+    member.start().client.put(b"after", b"the archive")
+    last = state_of(member)
+    member.stop()
+    member.db.unlink()
+    segment = next((member.data / "member/wal").glob("*.wal"))
+    segment.write_bytes(segment.read_bytes()[:1 << 20].replace(b"a mark in the first", b"A MARK IN THE FIRST"))
+    for sources, state in ([member.data, backups], last), ([backups], archived), ([backups / "archive"], archived):
+        account, keys = rescued(spare, *sources)
+        assert (account["exact"], account["notes"], keys) == (True, [], state.keys)
+    assert "TMPDIR" in run(OURS.etcdutl, "doctor", backups, env={"TMPDIR": str(sandbox.path("none"))}, status=1).stderr
+    changes = max(backups.rglob("*.changes"), key=lambda path: path.stat().st_size)
+    changes.write_bytes(changes.read_bytes().replace(b"a mark in the second", b"A MARK IN THE SECOND"))
+    assert "can be read only up to" in " ".join(run(OURS.etcdutl, "doctor", backups, status=2).stdout.split())
+    assert {b"first", b"second"} & {kv.key for kv in rescued(spare, backups)[1]} == {b"first"}
+
+
+def test_a_rescue_takes_what_a_client_has_archived(sandbox):
+    backups, spare, member = sandbox.path("backups"), sandbox.member(*ALONE), sandbox.member(*ALONE).start()
+    member.client.put(b"before", b"the base")
+    follower = sandbox.spawn(*member.ctl_command("backup", "follow", backups))
+    follower.wait_for_log("made a base")
+    wait_until_followed(backups, member.client.put(b"after", b"the base").header.revision)
+    follower.kill()
+    last = state_of(member)
+    member.stop()
+    member.db.unlink()
+    segment = next((member.data / "member/wal").glob("*.wal"))
+    segment.write_bytes(segment.read_bytes()[:segment.read_bytes().index(b"before")])
+    for sources in [backups], [member.data, backups]:
+        account, keys = rescued(spare, *sources)
+        assert (account["exact"], keys) == (True, last.keys)

@@ -95,6 +95,7 @@ DAMAGE = {
     "a zeroed page": lambda member: zero_pages_with(member.db, b"amount=1000"),
     "a changed value": lambda member: change_in(member.db, b"amount=1000", b"amount=9000"),
     "no database": lambda member: member.db.unlink(),
+    "no folder snap": lambda member: shutil.rmtree(member.db.parent),
     "no log": lambda member: shutil.rmtree(member.data / "member/wal"),
     "a changed entry": lambda member: change_in(segments(member)[-1], b"amount=1000", b"amount=9000"),
 }
@@ -105,14 +106,15 @@ def test_the_advice_that_is_printed_brings_everything_back(original, copy, kind)
     DAMAGE[kind](copy)
     said = utl("doctor", copy.data, status=2).stdout
     before, damaged = stamps(copy.data), copy.data
-    if command := re.search(r"^    etcdutl (rescue .*)$", said, re.M):
+    command = re.search(r"^    etcdutl (rescue .*)$", said, re.M)
+    copy.release = original[0].release if kind == "no database" else OURS
+    if "rebuilds its database" not in said or not copy.release.ours:
         if "entry" in kind or "log" in kind:
             assert f"`etcdutl doctor {copy.data}`" in copy.start_refused()
             before = stamps(copy.data)
         copy.data = Path(re.search(r"--data-dir (\S+)", utl(*shlex.split(command[1])).stdout)[1])
         assert stamps(damaged) == before
     else:
-        assert "rebuilds its database" in said
         assert "The original etcd does not" in said
     after = contents(copy.start().client) if kind != "no log" else {"keys": list(copy.start().client.everything().kvs)}
     assert {**original[1], **after} == original[1]
@@ -120,11 +122,41 @@ def test_the_advice_that_is_printed_brings_everything_back(original, copy, kind)
     assert (copy.client.revision() > 10**9) == (kind == "no log")
 
 
-def test_etcd_takes_a_rescued_directory_back(original, copy):
-    copy.db.unlink()
-    copy.release = original[0].release
-    rescue(copy, copy.data)
-    assert list(copy.start().client.everything().kvs) == original[1]["keys"]
+def test_a_renamed_folder_and_the_folders_in_it_stand_for_the_directory(sandbox, member):
+    member.client.put(b"key", b"value")
+    member.kill()
+    kept = (member.data / "member").rename(sandbox.path("member.bak"))
+    for path in kept, kept / "snap", f"{kept}/wal/":
+        assert 'must be "member"' in utl("doctor", path).stdout
+        assert run(OURS.etcdctl, "--from", path, "get", "key").stdout == "key\nvalue\n"
+    (kept / "snap/db").unlink()
+    for _ in range(2):  # the second time, the usual name is taken
+        utl(*shlex.split(re.search(r"^    etcdutl (rescue .*)$", utl("doctor", kept, status=2).stdout, re.M)[1]))
+    member.data = sandbox.path("member.bak.rescued.2")
+    assert values(member.start()) == {b"key": b"value"}
+
+
+def test_an_interrupted_restore_is_not_taken_for_a_new_member(sandbox, member):
+    member.client.put(b"key", b"value")
+    member.ctl("snapshot", "save", backup := sandbox.path("backup.db"))
+    new = sandbox.member()
+    os.mkfifo(pipe := sandbox.path("pipe"))
+    restoring = sandbox.spawn(OURS.etcdutl, "snapshot", "restore", pipe, "--data-dir", new.data)
+    wait_for("it has begun", lambda: list(new.data.glob("member/snap/*.snap")))
+    restoring.kill()
+    advice = f"remove {new.data}/member and run it again"
+    assert advice in new.start_refused()
+    assert advice in utl("doctor", new.data, status=1).stderr
+    assert advice in utl("snapshot", "restore", backup, "--data-dir", new.data, status=1).stderr
+    shutil.rmtree(new.data / "member")
+    assert values(restore(backup, new).start()) == {b"key": b"value"}
+
+
+def test_a_file_in_the_wrong_form_is_named(sandbox, member):
+    member.ctl("snapshot", "save", backup := sandbox.path("backup.db"))
+    assert "without --from" in utl("snapshot", "restore", "--from", backup, "--data-dir", sandbox.path("new"), status=1).stderr
+    run("gzip", backup)
+    assert "unpack it first" in member.ctl("revert", "key", f"--from={backup}.gz", status=1).stderr
 
 
 def test_the_log_is_printed_without_secrets(copy):
@@ -261,6 +293,48 @@ def test_a_database_that_was_copied_in_is_neither_served_nor_replaced(sandbox, m
     assert b"other" in values(victim.start())
 
 
+@pytest.mark.parametrize("origin", ["another cluster", "another restore", "the same addresses"])
+def test_a_log_that_begins_with_a_restore_accepts_no_foreign_database(sandbox, restored, origin):
+    other = sandbox.member(name=restored.name if origin == "the same addresses" else "other")
+    other.data = sandbox.path("elsewhere")
+    if origin == "the same addresses":
+        other.peer_port = restored.peer_port
+    if origin != "another cluster":
+        restore(sandbox.path("origin.db"), other)
+    if origin != "another restore":
+        other.start().client.put(b"new/000", b"foreign")
+        other.stop()
+    shutil.copy(other.db, restored.db)
+    assert "move it away" in restored.start_refused()
+    assert "do not belong together" in utl("doctor", restored.data, status=1).stderr
+    restored.db.unlink()
+    assert rescue(restored, restored.data, sandbox.path("origin.db"))["rescue"]["exact"]
+    assert values(restored.start()) == restored.before
+
+
+def test_a_member_that_missed_its_removal_is_neither_started_nor_replaced(cluster):
+    gone, gone_id = cluster[2], cluster[2].id()
+    gone.stop()
+    cluster.remove(gone, member_id=gone_id)
+    cluster.catch_up()
+    cluster.stop()
+    said = utl("doctor", cluster[0].data, cluster[1].data, gone.data, status=2).stdout
+    assert f"Do not start the member of {gone.data}" in " ".join(said.split())
+    assert "Start the other members." in said
+    assert "member replace" not in said
+
+
+def test_members_move_although_their_databases_know_none_of_them(sandbox):
+    cluster = sandbox.cluster(3, "--backend-batch-interval=1h").start()
+    cluster[0].client.put(b"key", b"value")
+    for member in cluster:
+        member.kill()
+        member.peer_port = sandbox.port()
+    for member in cluster:
+        utl("member", "update", "--data-dir", member.data, cluster.initial_cluster())
+    assert values(cluster.start()[1]) == {b"key": b"value"}
+
+
 def test_only_voters_count_for_a_quorum(sandbox):
     cluster = sandbox.cluster(2).start()
     first, second = cluster
@@ -311,7 +385,8 @@ def test_offline_commands_leave_the_files_to_their_owner(member):
     need_root("give files away")
     member.ctl("user", "add", "root:old")
     member.stop()
-    run("chown", "-R", "1234:5678", member.data)
+    os.chown(member.data, 1234, 5678)
+    run(*shlex.split(re.search(r"^    (chown .*)$", utl("doctor", member.data).stdout, re.M)[1]))
     utl("auth", "reset-password", "--data-dir", member.data, input="\ufeffnew\r\n")
     utl("member", "update", "--data-dir", member.data, f"{member.name}=http://127.0.0.1:1")
     utl("defrag", "--data-dir", member.data)

@@ -9,7 +9,8 @@
  *     and serve a state that the cluster had;
  *   - the rescued member must serve; each key must be right or listed, and an exact result right in every field;
  *   - a key's last value must be there if a page of the database or a record of the log with it is untouched.
- *     The exception is a key whose last request had a condition that can no longer be decided; these are counted.
+ *     The exception is a key whose last request had a condition that can no longer be decided, because
+ *     entries or revisions are lost; these are listed and counted.
  *
  * test_rescue COUNT makes so many draws, and test_rescue COUNT FIRST begins with another one.
  */
@@ -36,7 +37,7 @@
 enum {
     KEYS = 48,
     DRAWS_PER_HISTORY = 10,
-    DEFAULT_DRAWS = 100,
+    DEFAULT_DRAWS = 120,
     PAGE = 4096,
     MARK_SIZE = 12,
     MAP_SIZE = 1 << 24
@@ -673,7 +674,7 @@ static void expect_right_or_listed(const struct draw *draw, const struct rescue_
     counts.listed += outcome->keys.count;
 }
 
-static void expect_nothing_lost(const struct draw *draw, const struct moment *found)
+static void expect_nothing_lost(const struct draw *draw, const struct moment *found, bool has_losses)
 {
     const struct moment *last = last_moment(draw->past);
     for (size_t key = 0; key < KEYS; key++) {
@@ -681,7 +682,7 @@ static void expect_nothing_lost(const struct draw *draw, const struct moment *fo
         counts.held++;
         if (have_same_value(&found->values[key], &last->values[key])) continue;
         counts.undecided++;
-        if (!draw->past->is_conditional[key])
+        if (!draw->past->is_conditional[key] || !has_losses)
             fail("key %zu is \"%s\", although \"%s\" of revision %" PRId64 " was still there", key,
                  found->values[key].mark, last->values[key].mark, last->values[key].modified);
     }
@@ -695,7 +696,7 @@ static void sha1(struct bytes data, uint8_t digest[20])
 static struct rescue_options options_for(struct draw *draw, bool is_trial)
 {
     return (struct rescue_options){.fs = fs_sim_fs(draw->client.disk),
-                                   .node = rescue_node_config(),
+                                   .node = member_offline_config(),
                                    .map_size = MAP_SIZE,
                                    .is_trial = is_trial};
 }
@@ -742,7 +743,7 @@ static void check_rescued(struct draw *draw, const struct rescue_outcome *outcom
     else
         expect_right_or_listed(draw, outcome, found);
     if (found->revision < last->revision && !draw->may_hide_end) fail("the revision has gone back");
-    expect_nothing_lost(draw, found);
+    expect_nothing_lost(draw, found, outcome->losses.count > 0);
     counts.exact += outcome->is_exact;
 }
 
@@ -764,8 +765,8 @@ static void check_rescue(struct draw *draw, const struct rescue_outcome *promise
                                             .fs = fs,
                                             .logger = &log_discard,
                                             .sha1 = sha1}};
-    must(rescue_source_open(fs, DIRECTORY, "", &rescuing.sources[0]));
-    must(rescue_source_open(fs, "/backup.db", "", &rescuing.sources[1]));
+    must(rescue_source_open(fs, DIRECTORY, "", NULL, &rescuing.sources[0]));
+    must(rescue_source_open(fs, "/backup.db", "", NULL, &rescuing.sources[1]));
     must(member_restore(&rescuing.restore));
     rescue_source_free(rescuing.sources[0]);
     rescue_source_free(rescuing.sources[1]);
@@ -794,7 +795,7 @@ static bool start_or_repair(struct draw *draw, bool may_lose_power)
                                           .wal_directory = "",
                                           .fs = fs_sim_fs(draw->client.disk),
                                           .logger = &log_discard};
-    const struct node_config node = rescue_node_config();
+    const struct node_config node = member_offline_config();
     bool is_repaired = false;
     struct error *error = sim_member_start(draw->client.member, 0);
     if (error == NULL) return true;
@@ -858,13 +859,13 @@ static void check_draw(struct draw *draw)
     install(draw);
     const struct rescue_options options = options_for(draw, true);
     fs_sim_set_hook(draw->client.disk, forbid_changes, NULL);
-    struct error *error = rescue_source_open(options.fs, DIRECTORY, "", &source);
+    struct error *error = rescue_source_open(options.fs, DIRECTORY, "", NULL, &source);
     promised = (struct rescue_outcome){0};
     if (error == NULL) error = rescue_build(&options, &source, 1, "/trial", &promised);
     if (error_is(error, ERROR_NOT_FOUND)) {
         counts.hopeless++;
         error_free(error);
-        expect_nothing_lost(draw, &(const struct moment){0});
+        expect_nothing_lost(draw, &(const struct moment){0}, true);
     } else {
         must(error);
         enum rescue_verdict verdict = rescue_judge(source, &promised);
@@ -909,7 +910,7 @@ static void check_unreadable_blocks(const struct past *past)
     const struct rescue_options options = options_for(&draw, true);
     fs_sim_add_fault(draw.client.disk,
                      &(const struct fs_sim_fault){FS_SIM_READ, DATABASE, .times = 3, .system = EIO});
-    must(rescue_source_open(options.fs, DIRECTORY, "", &source));
+    must(rescue_source_open(options.fs, DIRECTORY, "", NULL, &source));
     must(rescue_build(&options, &source, 1, "/trial", &outcome));
     if (strstr(source->parts.items[0].detail, "cannot read 8192 bytes") == NULL)
         fail("%s", source->parts.items[0].detail);

@@ -1,0 +1,19 @@
+#include "member/offline.h"
+
+#include "base/duration.h"
+#include "config.h"
+
+struct node_config member_offline_config(void)
+{
+    return (struct node_config){
+        .tick = 100 * MILLISECOND,
+        .election_ticks = 10,
+        .snapshot_count = 1,
+        .limits = node_limits_default(),
+        .version = ETCD_VERSION,
+        .latest_version = ETCD_LATER_VERSION,
+        .max_learners = CLUSTER_MEMBERS_MAX,
+        .pass_over_v2_keys = true,
+        .logger = &log_discard,
+    };
+}
