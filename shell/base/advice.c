@@ -1,73 +1,111 @@
 #include "shell/base/advice.h"
 
+#include <strings.h>
+
+static bool has_two_letters_swapped(const char *known, struct bytes typed)
+{
+    size_t at = 0;
+    if (strlen(known) != typed.size) return false;
+    while (at < typed.size && (uint8_t)known[at] == typed.data[at]) at++;
+    return at + 1 < typed.size && (uint8_t)known[at] == typed.data[at + 1] &&
+           (uint8_t)known[at + 1] == typed.data[at] &&
+           memcmp(known + at + 2, typed.data + at + 2, typed.size - at - 2) == 0;
+}
+
 /* The distance between a known name and the typed one: 1 if one begins with the other, SIZE_MAX if they have
  * too little in common. */
 static size_t distance_to(const char *known, struct bytes typed)
 {
     enum { NEAR = 2 };
     if (typed.size > 1 && bytes_starts_with(bytes_from_string(known), typed)) return 1;
-    size_t distance = command_distance(known, typed);
+    size_t distance = has_two_letters_swapped(known, typed) ? 1 : command_distance(known, typed);
     return distance <= NEAR && 2 * distance < typed.size ? distance : SIZE_MAX;
 }
 
-/* Names that other databases and file systems use. */
+bool advice_is_near(const char *known, struct bytes typed)
+{
+    return distance_to(known, typed) != SIZE_MAX;
+}
+
+bool advice_is_listed(const char *list, struct bytes word, bool in_any_case)
+{
+    for (size_t size = 0; *list != 0; list += size + (list[size] == ' ')) {
+        size = strcspn(list, " ");
+        if (size == word.size &&
+            (in_any_case ? strncasecmp : strncmp)(list, (const char *)word.data, size) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Names that users of psql, redis-cli, sh and etcd's version 2 know. */
 static const struct {
     const char *typed;
     const char *instead;
 } habits[] = {
-    {"keys", "get --prefix --keys-only lists keys"},
-    {"list", "get --prefix --keys-only lists keys"},
-    {"scan", "get --prefix --keys-only lists keys"},
-    {"dump", "export PREFIX writes keys and values as JSON lines"},
-    {"show", "get shows a key"},
-    {"cat", "get shows a key"},
-    {"read", "get shows a key"},
-    {"select", "get shows a key, get --prefix all below it"},
-    {"set", "put does that"},
-    {"write", "put does that"},
-    {"insert", "put does that"},
-    {"update", "put does that"},
-    {"mk", "put does that"},
-    {"delete", "del does that"},
-    {"rm", "del does that"},
+    {"keys list scan find tree", "get --prefix --keys-only lists keys"},
+    {"dir ll \\d \\dt \\dn \\l", "ls lists keys"},
+    {"cd pwd", "there is no current folder: ls /app lists one, and after dir=/app, $dir/name is a key in it"},
+    {"mkdir create", "put creates a key; folders are only the beginnings of keys"},
+    {"dump \\copy", "export PREFIX writes keys and values as JSON lines, import FILE reads them"},
+    {"load", "import FILE does that"},
+    {"show cat read type exists hget", "get shows a key"},
+    {"select mget hgetall", "get shows a key, get --prefix all below it"},
+    {"set", "put sets a key, NAME=TEXT a variable; a script stops at the first failure by itself"},
+    {"write insert update mk add touch hset", "put does that"},
+    {"mset setnx getset incr decr cas",
+     "txn if version(KEY) = 0 then put KEY VALUE end compares and writes in one step"},
+    {"delete rm unset unlink hdel", "del does that"},
+    {"\\unset", "a variable stays until the shell ends"},
     {"remove", "del removes a key, member remove a member"},
-    {"unset", "del does that"},
-    {"count", "get --prefix --count-only -w fields counts keys"},
-    {"status", "endpoint status does that"},
-    {"health", "endpoint health does that"},
-    {"ping", "endpoint health does that"},
-    {"info", "endpoint status does that"},
-    {"members", "member list does that"},
+    {"rmdir drop truncate flushall flushdb", "del --prefix PREFIX deletes all keys that begin so"},
+    {"count dbsize", "get --prefix --count-only counts keys"},
+    {"status info \\conninfo", "endpoint status does that"},
+    {"health ping cluster-health", "endpoint health does that"},
+    {"members cluster", "member list does that"},
     {"leader", "endpoint status --cluster says who leads"},
-    {"users", "user list does that"},
+    {"users \\du", "user list does that"},
     {"roles", "role list does that"},
+    {"grant", "lease grant makes a lease, role grant-permission and user grant-role give rights"},
+    {"passwd password", "user passwd NAME does that"},
     {"leases", "lease list does that"},
     {"ttl", "lease timetolive does that"},
     {"expire", "put --ttl=1h --ignore-value KEY does that"},
+    {"persist", "put --ignore-value KEY takes its lease away"},
     {"setex", "put --ttl=1h KEY VALUE does that"},
     {"copy", "cp does that"},
     {"rename", "mv does that"},
     {"undo", "\\undo does that"},
-    {"rollback", "\\undo takes back the last change"},
-    {"multi", "txn does that"},
-    {"begin", "txn does that"},
-    {"transaction", "txn does that"},
-    {"subscribe", "watch does that"},
-    {"backup", "snapshot save FILE does that"},
+    {"rollback discard abort", "\\undo takes back the last change"},
+    {"dry-run dryrun plan explain", "\\dry-run on shows what commands would change"},
+    {"multi begin start transaction", "txn does that"},
+    {"commit exec", "each command takes effect at once; txn then ... end makes several one step"},
+    {"subscribe psubscribe monitor listen tail", "watch does that"},
+    {"save bgsave", "snapshot save FILE does that"},
+    {"vacuum", "compaction REVISION and defrag do that"},
     {"restore", "etcdutl snapshot restore does that, without a server"},
-    {"compact", "compaction REVISION does that"},
-    {"login", "\\login USER does that"},
-    {"connect", "\\endpoints LIST does that"},
-    {"use", "\\endpoints LIST goes to other members"},
-    {"history", "\\history KEY shows a key's earlier values"},
-    {"edit", "\\e KEY does that"},
-    {"source", "\\i FILE does that"},
-    {"clear", "Ctrl-L does that"},
-    {"bye", "exit does that"},
-    {"logout", "exit does that"},
-    {":q", "exit does that"},
-    {":wq", "exit does that"},
+    {"login su whoami", "\\login USER logs in, \\login says who you are"},
+    {"connect open use \\c", "\\endpoints HOST:PORT goes to other members"},
+    {"history", "\\history KEY shows a key's earlier values, the up arrow earlier lines"},
+    {"edit vi vim nano", "\\e KEY does that"},
+    {"source . include \\ir", "\\i FILE does that"},
+    {"echo print printf env", "\\set lists the variables, and a remark begins with #"},
+    {"\\o \\out \\g", "> FILE after a command writes its output there"},
+    {"grep less more head wc jq sort", "a program goes after |, as in get --prefix / | less"},
+    {"sh bash sudo ssh kubectl docker curl sleep for while do done fi \\! !",
+     "this is no system shell: run such lines with sh"},
+    {"-- // /* rem", "a remark begins with #"},
+    {"man describe", "help COMMAND does that"},
+    {"clear cls", "Ctrl-L does that"},
+    {"bye logout q :q :q! :wq \\quit \\exit", "exit does that"},
 };
+
+const char *advice_on_habit(struct bytes name)
+{
+    for (size_t i = 0; i < sizeof(habits) / sizeof(habits[0]); i++)
+        if (advice_is_listed(habits[i].typed, name, true)) return habits[i].instead;
+    return NULL;
+}
 
 /* The child with the most similar name, or one that begins with it; NULL if none is similar. */
 static const struct command *nearest_child(const struct command *parent, struct bytes name)
@@ -88,13 +126,11 @@ void advice_on_command(struct buf *out, const struct command *root, struct bytes
     buf_append_string(out, "unknown command \"");
     buf_append_bytes(out, name);
     buf_append_byte(out, '"');
-    for (size_t i = 0; i < sizeof(habits) / sizeof(habits[0]); i++) {
-        if (!bytes_equal(bytes_from_string(habits[i].typed), name)) continue;
-        buf_printf(out, "; %s", habits[i].instead);
-        return;
-    }
+    const char *instead = advice_on_habit(name);
     const struct command *near = nearest_child(root, name);
-    if (near != NULL)
+    if (instead != NULL)
+        buf_printf(out, "; %s", instead);
+    else if (near != NULL)
         buf_printf(out, "; did you mean %s?", near->name);
     else
         buf_append_string(out, "; help lists the commands");
@@ -158,6 +194,7 @@ void advice_on_flag(struct buf *out, const struct command_path *path, const stru
     if (near != NULL)
         buf_printf(out, "; did you mean --%s?", near->name);
     else
-        buf_printf(out, "; help %s lists the options%s", command_path_text(path, arena),
+        buf_printf(out, "; help %s lists the options%s",
+                   path->depth > 1 ? command_path_text(path, arena) : "COMMAND",
                    command_of(path)->takes[0] == WORD_KEY ? ", -- ends them" : "");
 }

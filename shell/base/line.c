@@ -19,6 +19,7 @@ struct reader {
     struct buf *reason;
     struct line_mark mark; /* of the last word */
     bool in_parentheses;   /* a closing one ends the word */
+    bool in_quotes;        /* they stand round the parentheses, as in NAME="$(COMMAND)" */
 };
 
 static bool is_blank(int byte)
@@ -467,6 +468,10 @@ static bool read_separator(struct reader *reader, enum line_outcome *outcome)
         buf_append_string(reader->reason, doubled ? (byte == '&' ? "&&" : "||") : "&");
         return true;
     }
+    if (byte == ';' && reader->line->count == 0 && next >= 0 && next != '\n') {
+        *outcome = mistake(reader, "a command is missing before ; and a remark begins with #");
+        return true;
+    }
     if (reader->in_parentheses) {
         *outcome = mistake(reader, "$( ) takes one command");
         return true;
@@ -516,6 +521,9 @@ static enum line_outcome read_redirection(struct reader *reader, struct buf *wor
     bool writes = peek(reader, 0) == '>';
     bool appends = writes && peek(reader, 1) == '>';
     reader->at += appends ? 2 : 1;
+    if (!writes && peek(reader, 0) == '<')
+        return mistake(reader,
+                       "there is no <<: a value in '...' may have several lines, and so may txn if ... end");
     skip_blanks(reader);
     if (ends_word(peek(reader, 0)) || strchr("|<>;&", peek(reader, 0)) != NULL)
         return mistake(reader, writes ? "a file is missing after >" : "a file is missing after <");
@@ -548,6 +556,8 @@ static bool read_assignment(struct reader *reader)
         bytes_starts_with(name, BYTES_LITERAL("ETCDCTL_")))
         return false;
     reader->at += name.size + 1;
+    reader->in_quotes = peek(reader, 0) == '"' && peek(reader, 1) == '$' && peek(reader, 2) == '(';
+    reader->at += reader->in_quotes;
     reader->in_parentheses = peek(reader, 0) == '$' && peek(reader, 1) == '(';
     if (reader->in_parentheses) {
         statement->variable = arena_string(reader->arena, name);
@@ -562,7 +572,7 @@ static bool read_assignment(struct reader *reader)
 
 static enum line_outcome close_parentheses(struct reader *reader)
 {
-    reader->at++;
+    reader->at += 1 + (size_t)(reader->in_quotes && peek(reader, 1) == '"');
     reader->in_parentheses = false;
     skip_blanks(reader);
     int byte = peek(reader, 0);

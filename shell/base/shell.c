@@ -114,14 +114,16 @@ static int run_found(struct shell *shell, const struct command_path *path, const
 }
 
 /* A member answers Status without a quorum. */
-static void explain_timeout(struct shell *shell)
+void shell_explain_timeout(struct shell *shell, struct blocking_client *client)
 {
+    if (!shell->has_timed_out || client == NULL) return;
+    bool is_hurried = shell->command_timeout > 0 && shell->command_timeout < SECOND;
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     Etcdserverpb__StatusResponse *status = NULL;
     const struct client_call_options options = {
-        .deadline = client_deadline_after(shell->command_timeout < SECOND ? shell->command_timeout : SECOND)};
+        .deadline = client_deadline_after(is_hurried ? shell->command_timeout : SECOND)};
     struct client_error *error =
-        blocking_call_into(shell->client, CLIENT_STATUS, &request.base, &options, shell->arena, &status);
+        blocking_call_into(client, CLIENT_STATUS, &request.base, &options, shell->arena, &status);
     if (error == NULL && status->leader == 0)
         shell_hint(
             shell,
@@ -154,7 +156,7 @@ int shell_run_from(struct shell *shell, const struct command *root, const struct
     shell->interrupted = 0;
     shell->input_ended = false;
     buf_clear(&shell->input);
-    shell->is_prepared = shell->has_timed_out = shell->comparisons_failed = false;
+    shell->is_prepared = shell->has_timed_out = shell->comparisons_failed = shell->has_reported = false;
     shell->style = shell->streams.style;
     struct command_path path;
     struct words rest;
@@ -170,7 +172,7 @@ int shell_run_from(struct shell *shell, const struct command *root, const struct
             advice_on_command(&reason, root, unknown);
         shell_fail(shell, SHELL_FAILED, "%s", buf_string(&reason));
     }
-    if (status != SHELL_OK && shell->has_timed_out && shell->client != NULL) explain_timeout(shell);
+    if (status != SHELL_OK) shell_explain_timeout(shell, shell->client);
     close_client(shell);
     buf_deinit(&reason);
     return status;
@@ -280,6 +282,16 @@ static void write_in_words(struct buf *out, struct bytes text)
     buf_append(out, stop, (size_t)(end - stop));
 }
 
+/* It goes by the text, because commands wrap the server's errors in many ways. */
+void shell_explain_refusal(struct shell *shell, const char *text)
+{
+    if (shell->streams.manner == SHELL_ONE_SHOT) return;
+    if (strstr(text, api_error_text(API_ERROR_USER_EMPTY)) != NULL)
+        shell_hint(shell, "authentication is enabled: log in with \\login USER, or start with --user");
+    else if (strstr(text, api_error_text(API_ERROR_ROOT_USER_NOT_EXIST)) != NULL)
+        shell_hint(shell, "`user add root` creates it");
+}
+
 int shell_fail(struct shell *shell, int code, const char *format, ...)
 {
     struct buf text = {0}, line = {0};
@@ -294,6 +306,7 @@ int shell_fail(struct shell *shell, int code, const char *format, ...)
         write_in_words(&line, buf_bytes(&text));
     buf_append_byte(&line, '\n');
     write_sink(&shell->streams.err, buf_bytes(&line));
+    shell_explain_refusal(shell, buf_string(&text));
     buf_deinit(&text);
     buf_deinit(&line);
     return code;
@@ -338,21 +351,12 @@ int shell_fail_error(struct shell *shell, int code, struct error *error)
     return code;
 }
 
-static void explain_refusal(struct shell *shell, const struct client_error *error)
-{
-    if (client_error_is(error, API_ERROR_USER_EMPTY))
-        shell_hint(shell, "authentication is enabled: log in with \\login USER, or start with --user");
-    else if (client_error_is(error, API_ERROR_ROOT_USER_NOT_EXIST))
-        shell_hint(shell, "`user add root` creates it");
-}
-
 int shell_fail_call(struct shell *shell, int code, struct client_error *error)
 {
     note_timeout(shell, error);
     struct buf text = {0};
     client_error_format(&text, error);
     shell_fail(shell, code, "%s", buf_string(&text));
-    if (shell->streams.manner != SHELL_ONE_SHOT) explain_refusal(shell, error);
     buf_deinit(&text);
     client_error_free(error);
     return code;
@@ -377,6 +381,7 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
     struct print_target target = {.out = &text, .style = shell->style};
     print(&target, response, detail);
     shell->showed_nothing = text.size == 0;
+    shell->has_reported = true;
     write_output(shell, buf_bytes(&text));
     buf_deinit(&text);
     return SHELL_OK;
@@ -496,6 +501,7 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
     write_sink(converses ? &shell->streams.err : &shell->streams.out, bytes_from_string(prompt));
     struct buf line = {0};
     shell_read_line(shell, &line);
+    shell->has_read_secret = true;
     if (hidden) tcsetattr(descriptor, TCSANOW, &before);
     write_sink(converses ? &shell->streams.err : &shell->streams.out, BYTES_LITERAL("\n"));
     const char *text = buf_string(&line);

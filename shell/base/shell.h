@@ -113,6 +113,7 @@ struct shell {
     struct arena *arena; /* for the current command */
     struct buf input;    /* read from streams.in, but not yet used */
     bool input_ended;
+    bool has_read_secret; /* the owner of the shell resets it */
     bool has_lost_output; /* and has said so */
 
     bool is_prepared;              /* options and style are set for the current command */
@@ -122,6 +123,7 @@ struct shell {
     struct source *source;          /* the stored data that it reads; NULL: a cluster */
     bool client_is_own;             /* it is not the session's client */
     struct output_style style;
+    bool has_reported;   /* its result is printed whole, so that a failure is a finding, as that of diff */
     bool showed_nothing; /* the last shell_show printed nothing */
     int64_t command_timeout;
     const struct flag_value *own_endpoints; /* if the command's line has --endpoints; else NULL */
@@ -202,6 +204,10 @@ void shell_note(struct shell *shell, const char *format, ...) __attribute__((for
 /* Like shell_fail, followed by the error's text. Frees the error. */
 int shell_fail_call(struct shell *shell, int code, struct client_error *error);
 int shell_fail_error(struct shell *shell, int code, struct error *error);
+/* Says what to do about the server's error in the text, if that is known. shell_fail does it by itself. */
+void shell_explain_refusal(struct shell *shell, const char *text);
+/* After has_timed_out: says so if the member has no leader. */
+void shell_explain_timeout(struct shell *shell, struct blocking_client *client);
 /* Adds an explanation to an error. Where a program may read etcd's texts, it is a line of the log. */
 void shell_hint(struct shell *shell, const char *hint);
 /* Prints a response in the format of this command. If the response does not support the format, prints an

@@ -1,7 +1,7 @@
 #include "shell/base/slip.h"
 
 #include "base/text.h"
-#include "shell/base/command.h"
+#include "shell/base/advice.h"
 
 #include <ctype.h>
 
@@ -92,6 +92,19 @@ const char *slip_in_value(struct bytes word, const struct flag_set *flags, struc
     return arena_printf(arena, "this dash is a typographic one; did you mean %s?", option);
 }
 
+const char *slip_in_blanks(struct bytes word, struct arena *arena)
+{
+    struct character character = character_at(word, 0);
+    for (size_t at = 0; character.size > 0; at += character.size, character = character_at(word, at))
+        if (character.sign == SIGN_BLANK)
+            return arena_printf(
+                arena,
+                "this word has a character that cannot be seen (U+%04X): type it anew, or put "
+                "quotes round it if that is meant",
+                (unsigned)character.code_point);
+    return NULL;
+}
+
 const char *slip_in_word(struct bytes word, const struct flag_set *flags, struct arena *arena)
 {
     const char *slip = slip_in_value(word, flags, arena);
@@ -101,14 +114,7 @@ const char *slip_in_word(struct bytes word, const struct flag_set *flags, struct
         return "this dash is a typographic one: write - or --, or put quotes round the word if it is meant";
     if (character.sign == SIGN_QUOTE)
         return "this quote is a typographic one: write \" or ', or put these round the word if it is meant";
-    for (size_t at = 0; character.size > 0; at += character.size, character = character_at(word, at))
-        if (character.sign == SIGN_BLANK)
-            return arena_printf(
-                arena,
-                "this word has a character that cannot be seen (U+%04X): type it anew, or put "
-                "quotes round it if that is meant",
-                (unsigned)character.code_point);
-    return NULL;
+    return slip_in_blanks(word, arena);
 }
 
 const char *slip_in_range_end(struct bytes key, struct bytes word, const struct flag_set *flags,
@@ -129,22 +135,44 @@ const char *slip_in_range_end(struct bytes key, struct bytes word, const struct 
     bool begins_alike = first.code_point == character_at(key, 0).code_point;
     if (likely == NULL && !begins_alike && (first.sign == SIGN_PUNCTUATION || (is_sign && word.size <= 2)))
         likely = "it does not look like a key.";
-    if (likely == NULL) return NULL;
-    return arena_printf(arena,
-                        "this word would be the end of a range; %s If a range is meant, quote the word",
-                        likely);
+    return likely;
+}
+
+/* z, zzz, ~ and the bytes behind them stand for the end of all keys. */
+static bool is_end_of_all(struct bytes word)
+{
+    struct character first = character_at(word, 0);
+    if (first.code_point == 'z' || first.code_point == 'Z')
+        return word.size == 1 || word.data[1] == word.data[0];
+    return first.code_point == 0 || (first.code_point > 'z' && first.size == 1 && word.size <= 3);
 }
 
 const char *slip_in_deletion_end(struct bytes key, struct bytes word)
 {
-    struct character start = character_at(key, 0), first = character_at(word, 0);
-    struct character second = character_at(word, first.size);
-    /* z, zzz and the like stand for the end of all keys. */
-    if (start.size == 0 || second.size == 0 || second.code_point == first.code_point) return NULL;
-    bool is_other_kind = first.code_point >= 0x80 ? first.size > 1 && start.code_point < 0x80
-                                                  : isalpha(word.data[0]) && start.code_point == '/';
-    if (!is_other_kind) return NULL;
-    return "this word would be the end of a range far beyond the key. A remark begins with # and a blank, "
-           "and a "
-           "key with a blank needs quotes. If a range is meant, quote the word";
+    if (key.size == 0 || is_end_of_all(word)) return NULL;
+    if (bytes_compare(word, key) <= 0)
+        return "it comes before the key, so nothing would be deleted. Two keys need a del each.";
+    uint8_t start = key.data[0], end = word.data[0];
+    struct character first = character_at(word, 0);
+    /* / and 0, a and b */
+    if (start == end || (word.size == 1 && key.size == 1 && end == start + 1)) return NULL;
+    bool is_other_kind = start < 0x80 && (ispunct(start) || (first.size > 1 && word.size > first.size));
+    return is_other_kind
+               ? "it lies far beyond the key. A remark begins with # and a blank, and a key with a blank "
+                 "needs quotes."
+               : NULL;
+}
+
+bool slip_is_command(struct bytes line)
+{
+    size_t size = 0;
+    while (size < line.size && line.data[size] != ' ' && line.data[size] != '\t') size++;
+    struct bytes name = bytes_of(line.data, size);
+    /* Other names of commands are ordinary words, too. */
+    if (advice_is_listed("txn defrag ls exit quit \\q \\undo", name, false)) return true;
+    if (size == line.size) return false;
+    for (size_t i = 0; command_root.children[i] != NULL; i++)
+        if (advice_is_listed(command_root.children[i]->name, name, true)) return true;
+    return advice_is_listed("etcdctl $ #", name, false) || line.data[0] == '\\' ||
+           memmem(name.data, name.size, "=$(", 3) != NULL;
 }

@@ -10,14 +10,19 @@
 
 bool slip_begins_with_quote(struct bytes word);
 
+/* Finds only blanks that cannot be seen. */
+const char *slip_in_blanks(struct bytes word, struct arena *arena);
 /* For any word that is not a value. `flags` are those of its command, or NULL. */
 const char *slip_in_word(struct bytes word, const struct flag_set *flags, struct arena *arena);
 /* A value may be any text, so this finds only an option with a typographic dash. */
 const char *slip_in_value(struct bytes word, const struct flag_set *flags, struct arena *arena);
-/* For the word that would end the range that begins at `key`, besides slip_in_word. */
+/* For the word that would end the range that begins at `key`, besides slip_in_word. Returns what is likely. */
 const char *slip_in_range_end(struct bytes key, struct bytes word, const struct flag_set *flags,
                               struct arena *arena);
-/* For the end of a range that is deleted, besides that: a word of a remark, or the rest of a key with a blank. */
+/* For the end of a range that is deleted, besides that: a word of a remark, a value, a second key, or the rest of a
+ * key with a blank. */
 const char *slip_in_deletion_end(struct bytes key, struct bytes word);
+/* Whether a line that stands in place of a password is rather a command or a remark. */
+bool slip_is_command(struct bytes line);
 
 #endif

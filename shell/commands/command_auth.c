@@ -2,6 +2,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "shell/base/shell.h"
+#include "shell/base/slip.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_auth.h"
 
@@ -176,7 +177,11 @@ static int ask_password(struct shell *shell, const char *name, struct buf *passw
     int status = SHELL_OK;
     shell_read_secret(shell, arena_printf(shell->arena, "Password of %s: ", name), password);
     if (password->size == 0) {
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password");
+        status = shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                            shell->interrupted ? "context canceled" : "empty password");
+    } else if (shell->streams.manner == SHELL_CONVERSING && slip_is_command(buf_bytes(password))) {
+        status =
+            shell_fail(shell, SHELL_BAD_ARGUMENTS, "a password was asked for, but this looks like a command");
     } else {
         shell_read_secret(shell,
                           arena_printf(shell->arena, "Type password of %s again for confirmation: ", name),

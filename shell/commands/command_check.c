@@ -185,6 +185,7 @@ static int run_perf(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     status = clean_up(shell, line, prefix);
     bool good = tell_performance(shell, model, &result);
+    shell->has_reported = true;
     load_result_deinit(&result);
     return status == SHELL_OK && !good ? SHELL_FAILED : status;
 }

@@ -83,6 +83,7 @@ static int run_diagnose(struct shell *shell, const struct invocation *line)
         report_text(model, &program, &out);
     shell_print_bytes(shell, buf_bytes(&out));
     buf_deinit(&out);
+    shell->has_reported = true;
     status = report_status(model) == 0 ? SHELL_OK : SHELL_FAILED;
     examine_close(examination);
     return status;

@@ -196,8 +196,8 @@ static struct error *compare_origins(struct comparison *comparison, struct keys_
 static int finish(struct comparison *comparison, struct error *error)
 {
     struct shell *shell = comparison->shell;
+    if (error != NULL && error->system != EPIPE) return shell_fail_error(shell, TROUBLE, error);
     if (error != NULL) {
-        if (error->system != EPIPE) shell_fail(shell, TROUBLE, "%s", error->text);
         error_free(error);
         return TROUBLE;
     }
@@ -210,6 +210,7 @@ static int finish(struct comparison *comparison, struct error *error)
                all == 0 ? "no difference" : "%llu only in the first, %llu only in the second, %llu changed",
                (unsigned long long)comparison->removed, (unsigned long long)comparison->added,
                (unsigned long long)comparison->changed);
+    shell->has_reported = true;
     return all == 0 ? SHELL_OK : DIFFERENCES;
 }
 

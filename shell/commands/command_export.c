@@ -148,13 +148,13 @@ static int run_export(struct shell *shell, const struct invocation *line)
         .leases = true,
     };
     struct error *error = export_to_output(&target, line);
+    buf_deinit(&target.text);
+    if (error != NULL && error->system != EPIPE) return shell_fail_error(shell, SHELL_FAILED, error);
     if (error == NULL)
         shell_print_error(shell, "%llu key%s of revision %lld\n", (unsigned long long)target.count,
                           target.count == 1 ? "" : "s", (long long)target.origin.revision);
-    else
-        status = error->system == EPIPE ? SHELL_FAILED : shell_fail(shell, SHELL_FAILED, "%s", error->text);
+    status = error == NULL ? SHELL_OK : SHELL_FAILED;
     error_free(error);
-    buf_deinit(&target.text);
     return status;
 }
 

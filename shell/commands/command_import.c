@@ -110,6 +110,16 @@ static struct error *make_plan(struct import *import)
     plan->count = count;
     plan->conflicts = import->keeps ? PLAN_SKIP : PLAN_OVERWRITE;
     plan->grants_leases = !import->file.is_from_get;
+    for (size_t i = 0; i < count && plan->grants_leases; i++) {
+        const struct record *record = plan->changes[i].after;
+        if (record == NULL || record->lease == 0 || record->ttl > 0) continue;
+        shell_print_error(
+            plan->shell,
+            "Warning: the file has no ttl for lease %llx. Unless that exists here, its keys end "
+            "soon after the import; --without-leases keeps them\n",
+            (unsigned long long)record->lease);
+        break;
+    }
     return plan->grants_leases ? NULL : require_leases(plan);
 }
 
@@ -128,6 +138,20 @@ static void show_counts(const struct import *import, enum plan_state state)
     shell_print(shell, "\n");
 }
 
+/* The server does not tell its limit. If a value is beyond it, the import should fail before it has changed keys. */
+static void put_largest_first(struct plan *plan)
+{
+    enum { LARGE = 16 * 1024 };
+    for (size_t i = 1; i < plan->count && plan->changes[i].after != NULL; i++) {
+        struct plan_change change = plan->changes[i];
+        if (change.after->value.size < LARGE ||
+            change.after->value.size <= plan->changes[0].after->value.size)
+            continue;
+        plan->changes[i] = plan->changes[0];
+        plan->changes[0] = change;
+    }
+}
+
 static int apply(struct import *import, const struct invocation *line)
 {
     struct plan *plan = &import->plan;
@@ -139,6 +163,7 @@ static int apply(struct import *import, const struct invocation *line)
                            deletions == 1 ? "" : "s"))
             return SHELL_FAILED;
     }
+    put_largest_first(plan);
     struct progress progress;
     progress_begin(&progress, shell, line, "importing", PROGRESS_KEYS);
     plan->progress = &progress;

@@ -269,26 +269,34 @@ const struct command command_get = {
 
 /* ---- del ---- */
 
-/* Before a range is deleted, shows its size and asks. Fails if the user declines. */
-static int ask_for_range(struct shell *shell, const struct invocation *line,
-                         const Etcdserverpb__DeleteRangeRequest *request)
+bool command_confirm_deletion(struct shell *shell, const Etcdserverpb__DeleteRangeRequest *request,
+                              const char *when)
 {
-    if (shell->streams.confirm == NULL || request->range_end.len == 0) return SHELL_OK;
-    int status = shell_open(shell, line);
-    if (status != SHELL_OK) return status;
+    if (shell->streams.confirm == NULL || request->range_end.len == 0) return true;
     int64_t count = count_keys(shell, request->key, request->range_end);
-    if (count == 0) return SHELL_OK;
+    if (count == 0) return true;
     const char *all = count < 0
                           ? "all keys"
                           : arena_printf(shell->arena, "%lld key%s", (long long)count, count == 1 ? "" : "s");
-    bool agrees;
-    bool to_the_end = request->range_end.len == 1 && request->range_end.data[0] == 0;
-    if (flag_bool(&line->flags, "prefix") && line->words.items[0].size > 0)
-        agrees = shell_confirm(shell, "Delete %s beginning with %s?", all, shown_key(shell, request->key));
-    else
-        agrees = shell_confirm(shell, "Delete %s from %s to %s?", all, shown_key(shell, request->key),
-                               to_the_end ? "the end" : shown_key(shell, request->range_end));
-    return agrees ? SHELL_OK : SHELL_FAILED;
+    struct bytes end = message_bytes(request->range_end);
+    bool to_the_end = bytes_equal(end, KEY_OPEN_END);
+    if (!to_the_end && bytes_equal(end, key_prefix_end(message_bytes(request->key), shell->arena)))
+        return shell_confirm(shell, "Delete %s beginning with %s%s?", all, shown_key(shell, request->key),
+                             when);
+    return shell_confirm(shell, "Delete %s from %s to %s%s?", all, shown_key(shell, request->key),
+                         to_the_end ? "the end" : shown_key(shell, request->range_end), when);
+}
+
+/* Mentions what was probably meant. */
+static void note_nothing_deleted(struct shell *shell, const Etcdserverpb__DeleteRangeRequest *request)
+{
+    struct bytes key = message_bytes(request->key);
+    if (memchr(key.data, '*', key.size) != NULL)
+        shell_note(shell, "there are no patterns; del --prefix deletes all keys that begin alike");
+    else if (request->range_end.len == 0 &&
+             count_keys(shell, request->key, message_binary(key_prefix_end(key, shell->arena))) > 0)
+        shell_note(shell, "no key %s; del --prefix deletes those that begin with it",
+                   shown_key(shell, request->key));
 }
 
 static int run_del(struct shell *shell, const struct invocation *line)
@@ -301,8 +309,8 @@ static int run_del(struct shell *shell, const struct invocation *line)
     int status = kv_del_request(line, shell->arena, &request, &warns, &reason);
     if (status != SHELL_OK) return refuse(shell, status, &reason);
     bool asks = shell->streams.confirm != NULL;
-    status = ask_for_range(shell, line, &request);
-    if (status != SHELL_OK) return status;
+    if (asks && (status = shell_open(shell, line)) != SHELL_OK) return status;
+    if (!command_confirm_deletion(shell, &request, "")) return SHELL_FAILED;
     if (warns && !asks && shell->dry_run == NULL) {
         shell_print_error(
             shell,
@@ -321,9 +329,8 @@ static int run_del(struct shell *shell, const struct invocation *line)
     progress_end(&progress);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     status = shell_show(shell, &present_del, response, NULL);
-    if (((const Etcdserverpb__DeleteRangeResponse *)response)->deleted == 0 &&
-        strchr(word_string(&line->words, 0), '*') != NULL)
-        shell_note(shell, "there are no patterns; del --prefix deletes all keys that begin alike");
+    if (asks && ((const Etcdserverpb__DeleteRangeResponse *)response)->deleted == 0)
+        note_nothing_deleted(shell, &request);
     return status;
 }
 

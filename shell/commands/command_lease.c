@@ -39,7 +39,7 @@ static bool read_ttl(const struct shell *shell, const char *text, int64_t *ttl, 
         buf_printf(reason, "bad TTL (%s)", buf_string(&why));
     } else {
         good = kv_parse_ttl(text, ttl);
-        buf_printf(reason, "%s is no time to live: give seconds, or a time like 90s, 10m, 1h", text);
+        buf_printf(reason, KV_NO_TTL, text);
     }
     buf_deinit(&why);
     return good;

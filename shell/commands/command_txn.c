@@ -117,6 +117,17 @@ static int read_transaction(struct transaction *transaction, bool prompts)
     return SHELL_OK;
 }
 
+static bool confirm_deletions(struct shell *shell, const struct pointers *block, const char *when)
+{
+    for (size_t i = 0; i < block->count; i++) {
+        const Etcdserverpb__RequestOp *operation = block->items[i];
+        if (operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE &&
+            !command_confirm_deletion(shell, operation->request_delete_range, when))
+            return false;
+    }
+    return true;
+}
+
 static int run_txn(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count > 0)
@@ -137,6 +148,11 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     }
     status = read_transaction(&transaction, flag_bool(&line->flags, "interactive") && !edits);
     if (status != SHELL_OK) return status;
+    /* The editor has asked already. */
+    if (!edits && !(confirm_deletions(shell, &transaction.success,
+                                      transaction.compares.count > 0 ? " if the comparisons hold" : "") &&
+                    confirm_deletions(shell, &transaction.failure, " if the comparisons fail")))
+        return SHELL_FAILED;
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
     request.n_compare = transaction.compares.count;
     request.compare = (Etcdserverpb__Compare **)transaction.compares.items;

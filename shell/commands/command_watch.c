@@ -129,6 +129,7 @@ static int show_end(struct shell *shell, struct watch_request *request, const st
     struct buf text = {0};
     if (error != NULL) client_error_format(&text, error);
     shell_print_error(shell, "watch was canceled (%s)\n", buf_string(&text));
+    shell_explain_refusal(shell, buf_string(&text));
     buf_deinit(&text);
     struct arena *arena = arena_new();
     Etcdserverpb__WatchResponse empty = ETCDSERVERPB__WATCH_RESPONSE__INIT;

@@ -2,10 +2,13 @@
 #ifndef SHELL_COMMANDS_COMMANDS_H
 #define SHELL_COMMANDS_COMMANDS_H
 
-#include "shell/base/command.h"
+#include "shell/base/shell.h"
 
 /* command_kv.c */
 extern const struct command command_put, command_get, command_del, command_compaction;
+/* Before a range is deleted, shows its size and asks. `when` ends the question. */
+bool command_confirm_deletion(struct shell *shell, const Etcdserverpb__DeleteRangeRequest *request,
+                              const char *when);
 /* command_txn.c, command_watch.c, command_lease.c */
 extern const struct command command_txn, command_watch, command_lease;
 /* command_endpoint.c, command_member.c, command_maintenance.c, command_snapshot.c */

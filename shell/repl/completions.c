@@ -19,7 +19,7 @@ void completions_init(struct completions *completions, struct repl *repl, struct
 {
     completions->repl = repl;
     completions->arena = arena;
-    completions->typed = typed;
+    completions->typed = completions->from = typed;
     completions->count = 0;
     completions->patience = PATIENCE;
     completions->failure = NULL;
@@ -101,11 +101,11 @@ static void share_with_rest(struct completions *completions, struct bytes end)
 static void add_keys(struct completions *completions)
 {
     enum { PAGE = 64 };
-    struct bytes from = completions->typed, end = key_prefix_end(completions->typed, completions->arena);
+    struct bytes end = key_prefix_end(completions->typed, completions->arena);
     int64_t deadline = client_now() + completions->patience;
     struct bytes last = BYTES_EMPTY;
     for (bool more = true; more && completions->count < COMPLETIONS_MAX;) {
-        const Etcdserverpb__RangeResponse *page = keys_from(completions, from, end, PAGE);
+        const Etcdserverpb__RangeResponse *page = keys_from(completions, completions->from, end, PAGE);
         if (page == NULL || (completions->count > 0 && client_now() > deadline)) {
             completions->is_cut = completions->count > 0;
             break;
@@ -117,7 +117,7 @@ static void add_keys(struct completions *completions)
             last = segment;
         }
         more = page->more && page->n_kvs > 0;
-        if (more) from = behind(completions, last);
+        if (last.size > 0) completions->from = behind(completions, last);
         if (completions->count == COMPLETIONS_MAX) completions->is_cut = true;
     }
     if (completions->is_cut) share_with_rest(completions, end);

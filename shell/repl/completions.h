@@ -13,6 +13,7 @@ struct completions {
     struct repl *repl;
     struct arena *arena;
     struct bytes typed; /* the beginning of each candidate */
+    struct bytes from;  /* the key at which the search begins; after a cut, that for the next portion */
     struct bytes words[COMPLETIONS_MAX];
     size_t count;
     int64_t patience;    /* time limit for reading keys */

@@ -45,7 +45,6 @@ static bool has_colon(const struct words *words)
 /* A mistyped command counts if it has a word like NAME:PASSWORD. */
 static bool takes_password(const struct words *words, struct arena *arena)
 {
-    if (strcmp(word_string(words, 0), "ls") == 0) return false;
     const char *meta = repl_meta_full_name(word_string(words, 0));
     if (meta[0] != 0) return strcmp(meta, "\\login") == 0;
     struct command_path path;
@@ -115,11 +114,13 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
     keep_text(repl, text, &script, outcome == LINE_COMPLETE);
     if (script.is_unfinished_transaction && pass_to_editor(repl, arena, &script)) outcome = LINE_COMPLETE;
     if (outcome != LINE_COMPLETE) buf_clear(&repl->last_line);
-    int status = outcome == LINE_COMPLETE ? repl_run_typed(repl, &script) : repl_refuse(repl, &script, NULL);
+    int status = outcome == LINE_COMPLETE ? repl_run_typed(repl, &script, has_paste)
+                                          : repl_refuse(repl, &script, NULL);
     /* The terminal has printed ^C and is still on that line. */
     if (repl_was_interrupted()) repl_write_err(repl, BYTES_LITERAL("\n"));
-    /* More of the paste may have come meanwhile. */
-    if (status != SHELL_OK && has_paste) repl_drop_input(repl);
+    /* More of the paste may have come meanwhile, or one may have gone to the question for a password. */
+    if (status != SHELL_OK && (has_paste || repl->shell->has_read_secret)) repl_drop_input(repl);
+    repl->shell->has_read_secret = false;
     return true;
 }
 
@@ -170,7 +171,7 @@ static int run(struct repl *repl, const struct words *words, const struct repl_f
     repl_watch_stop_all(repl, NULL);
     repl_terminal_close(repl);
     repl->shell->streams = before;
-    return status;
+    return repl->exit_code != SHELL_OK ? repl->exit_code : status;
 }
 
 static int run_and_tidy_up(struct repl *repl, const struct words *words, const struct repl_file *file)

@@ -23,32 +23,53 @@
 
 /* ---- \ls: what Tab would offer ---- */
 
-static void find_keys(struct completions *completions, struct repl *repl, struct arena *arena,
-                      struct bytes prefix)
+/* Prints the segments below the prefix, a portion at a time, and counts them. */
+static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
 {
-    completions_init(completions, repl, arena, prefix);
-    completions->patience = flag_int(&repl->shell->session_flags, "command-timeout");
-    completions_add_kind(completions, WORD_KEY);
+    struct arena *arena = arena_new();
+    struct buf from = {0};
+    struct completions completions = {.is_cut = true};
+    buf_append_bytes(&from, prefix);
+    while (completions.is_cut && completions.failure == NULL && repl->output.failure == 0) {
+        arena_reset(arena);
+        completions_init(&completions, repl, arena, prefix);
+        completions.patience = flag_int(&repl->shell->session_flags, "command-timeout");
+        completions.from = arena_copy(arena, buf_bytes(&from));
+        completions_add_kind(&completions, WORD_KEY);
+        for (size_t i = 0; i < completions.count; i++) {
+            repl_write_out(repl, completions.words[i]);
+            repl_write_out(repl, BYTES_LITERAL("\n"));
+        }
+        *count += completions.count;
+        buf_clear(&from);
+        buf_append_bytes(&from, completions.from);
+        if (repl_was_interrupted()) completions.failure = "context canceled";
+    }
+    int status = completions.failure == NULL
+                     ? SHELL_OK
+                     : shell_fail(repl->shell, SHELL_FAILED, "%s", completions.failure);
+    buf_deinit(&from);
+    arena_free(arena);
+    return status;
 }
 
 int repl_list(struct repl *repl, const struct words *words)
 {
-    if (words->count > 2) return repl_fail(repl, "ls takes one prefix, or none for all keys");
-    struct arena *arena = arena_new();
-    struct completions *completions = arena_alloc(arena, sizeof(*completions));
-    struct bytes typed = words->count > 1 ? words->items[1] : BYTES_EMPTY;
+    struct bytes typed = words->count > 1 ? words->items[1] : BYTES_LITERAL("");
+    struct buf folder = {0};
+    size_t count = 0;
+    int status = SHELL_OK;
     /* As in a file system, `ls /app` means /app/ if there is anything in it. */
-    bool may_be_folder = typed.size > 0 && typed.data[typed.size - 1] != '/';
-    if (may_be_folder)
-        find_keys(completions, repl, arena, bytes_from_string(arena_printf(arena, "%s/", typed.data)));
-    if (!may_be_folder || (completions->count == 0 && completions->failure == NULL))
-        find_keys(completions, repl, arena, typed);
-    for (size_t i = 0; i < completions->count; i++)
-        repl_print(repl, "%.*s\n", (int)completions->words[i].size, (const char *)completions->words[i].data);
-    if (completions->is_cut) repl_say(repl, "(and more: get --prefix --keys-only lists all)\n");
-    int status = completions->failure == NULL ? SHELL_OK : repl_fail(repl, "%s", completions->failure);
-    if (completions->count == 0 && status == SHELL_OK) repl_say(repl, "(no keys)\n");
-    arena_free(arena);
+    buf_append_bytes(&folder, typed);
+    buf_append_byte(&folder, '/');
+    if (typed.size > 0 && typed.data[typed.size - 1] != '/')
+        status = list_below(repl, buf_bytes(&folder), &count);
+    if (status == SHELL_OK && count == 0) status = list_below(repl, typed, &count);
+    if (status == SHELL_OK && count == 0)
+        repl_say(repl, "(no keys%s)\n",
+                 memchr(typed.data, '*', typed.size) != NULL ? "; there are no patterns: leave out the *"
+                                                             : "");
+    buf_deinit(&folder);
     return status;
 }
 
@@ -245,7 +266,6 @@ static const int64_t *ask_for_times(struct repl *repl, const struct history *his
 
 int repl_show_history(struct repl *repl, const struct words *words)
 {
-    if (words->count != 2) return repl_fail(repl, "\\history needs a key");
     struct history history = {.arena = arena_new()};
     struct client_error *error = collect(repl, words->items[1], &history);
     const struct survey authors = ask_for_authors(repl, &history);
@@ -357,7 +377,6 @@ static int put_back(struct repl *repl, struct bytes key, const Mvccpb__KeyValue 
 
 int repl_edit_key(struct repl *repl, const struct words *words)
 {
-    if (words->count != 2) return repl_fail(repl, "\\e needs a key");
     struct arena *arena = arena_new();
     struct bytes key = words->items[1];
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;

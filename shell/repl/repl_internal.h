@@ -2,6 +2,7 @@
 #ifndef SHELL_REPL_REPL_INTERNAL_H
 #define SHELL_REPL_REPL_INTERNAL_H
 
+#include "fs/replacement.h"
 #include "shell/commands/watch.h"
 #include "shell/repl/repl.h"
 #include "shell/script/script.h"
@@ -19,12 +20,12 @@ struct repl_output {
     FILE *file;        /* for > or |; NULL: the terminal */
     const char *path;  /* for >; borrowed from the statement */
     bool is_own;       /* opened by this statement, which closes it */
-    bool is_stale;     /* the file still has its earlier content */
     bool is_program;   /* the file is the input of a program */
     volatile int pipe; /* descriptor of the pipe to that program, for the signal handler; else 0 */
     bool holds;        /* output is kept until the end, for the pager */
     struct buf held;
-    int failure; /* errno of the write that failed; EPIPE if the reader has ended */
+    struct replacement replacement; /* has `file` if that takes the place of another at the end */
+    int failure;                    /* errno of the write that failed; EPIPE if the reader has ended */
 };
 
 struct repl_names; /* names of the members; see repl_prompt.c */
@@ -45,6 +46,7 @@ struct repl {
     bool pager;
     enum { REPL_EXPANDED_AUTO, REPL_EXPANDED_ON, REPL_EXPANDED_OFF } expanded;
     bool quits;
+    int exit_code;        /* given with `exit` */
     struct buf last_line; /* the last line that ran commands, for \watch */
     bool repeats;         /* \watch is running */
     struct repl_output output;
@@ -89,6 +91,8 @@ bool repl_was_interrupted(void);
 void repl_forget_interrupt(void);
 /* Returns false after Ctrl-C. */
 bool repl_pause(int64_t nanoseconds);
+/* Writes the prompt of a question, which names the members that it is about. */
+void repl_write_question(const struct repl *repl, const char *question, struct buf *prompt);
 /* See shell_streams.confirm. */
 bool repl_confirm(void *context, const char *question);
 /* 0 if there is no terminal. */
@@ -106,7 +110,7 @@ enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed
                              struct script *script);
 /* Prints the script's mistake. `name` is that of its file; NULL: it comes from the terminal. */
 int repl_refuse(struct repl *repl, const struct script *script, const char *name);
-int repl_run_typed(struct repl *repl, const struct script *script);
+int repl_run_typed(struct repl *repl, const struct script *script, bool is_pasted);
 /* Parses and runs a line as if it had been typed. */
 int repl_obey(struct repl *repl, struct bytes text);
 int repl_source(struct repl *repl, const struct repl_file *file);
@@ -115,14 +119,20 @@ long repl_read_input(void *context, void *at, size_t size);
 
 /* ---- repl_output.c ---- */
 
+enum repl_pace {
+    REPL_ENDS,
+    REPL_RUNS_OTHERS, /* \i: each of its statements has an output of its own */
+    REPL_ENDLESS,
+};
+
 /* Opens the output of the statement and sets the matching style. A statement that was started by another one
  * (\\i, \\watch) without its own redirection uses that one's output, which is saved in *outer. Returns false
  * after the error was printed. */
-bool repl_output_open(struct repl *repl, const struct line_statement *statement, bool endless,
+bool repl_output_open(struct repl *repl, const struct line_statement *statement, enum repl_pace pace,
                       struct repl_output *outer);
 /* Takes the exit code of the command and returns that of the statement, which also fails if its output could
- * not be written or its program failed. */
-int repl_output_close(struct repl *repl, const struct repl_output *outer, int status);
+ * not be written or its program failed. The file after > is replaced only if the output `is_whole`. */
+int repl_output_close(struct repl *repl, const struct repl_output *outer, int status, bool is_whole);
 /* See shell_streams.write_checked. */
 int repl_write_checked(void *context, struct bytes bytes);
 void repl_write_out(void *context, struct bytes bytes);
@@ -166,7 +176,7 @@ bool repl_watch_show(struct repl *repl, void (*prepare)(void));
 /* Edits a transaction; see shell_streams.edit_transaction. */
 bool repl_edit_transaction(void *context, struct buf *text);
 
-/* Runs a line that begins with a backslash. */
+/* Runs one of the shell's own commands (script_is_own). */
 int repl_meta(struct repl *repl, const struct words *words);
 /* See script_context.check_own. */
 const char *repl_meta_check(const struct words *words, struct arena *arena);

@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "shell/base/advice.h"
 #include "shell/base/values.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/journal.h"
@@ -50,8 +51,6 @@ static int set_secrets(struct repl *repl, const struct words *words)
 static int set_dry_run(struct repl *repl, const struct words *words)
 {
     repl->prompt_time = 0;
-    if (repl->depth > 0 || repl->shell->dry_run != NULL)
-        return repl_fail(repl, "\\dry-run is typed on a line of its own; for a file there is --dry-run");
     return toggle(repl, "dry run", &repl->is_dry, words);
 }
 
@@ -75,16 +74,11 @@ static int set_expanded(struct repl *repl, const struct words *words)
 
 static int set_format(struct repl *repl, const struct words *words)
 {
-    enum output_format format;
     struct buf reason = {0};
-    int status = SHELL_OK;
-    if (words->count > 1 && !output_format_parse(word_string(words, 1), &format))
-        status = repl_fail(repl, "there are the formats simple fields json protobuf table");
-    else if (words->count > 1)
-        shell_set_option(repl->shell, "write-out", word_string(words, 1), &reason);
+    if (words->count > 1) shell_set_option(repl->shell, "write-out", word_string(words, 1), &reason);
     repl_print(repl, "format %s\n", flag_string(&repl->shell->session_flags, "write-out"));
     buf_deinit(&reason);
-    return status;
+    return SHELL_OK;
 }
 
 /* ---- Where commands go, and as whom ---- */
@@ -219,15 +213,22 @@ static int list_watches(struct repl *repl, const struct words *words)
 static int stop_watch(struct repl *repl, const struct words *words)
 {
     uint64_t number = 0;
-    if (words->count != 2 || !text_parse_uint64(word_string(words, 1), 10, &number, NULL) ||
-        number > UINT32_MAX)
+    if (!text_parse_uint64(word_string(words, 1), 10, &number, NULL) || number > UINT32_MAX)
         return repl_fail(repl, "\\unwatch needs the number of a watch; \\watches lists them");
     return repl_watch_stop(repl, (unsigned)number);
 }
 
+static bool read_exit_code(const struct words *words, int *code)
+{
+    uint64_t number = 0;
+    bool good = text_parse_uint64(word_string(words, 1), 10, &number, NULL) && number <= UINT8_MAX;
+    if (good) *code = (int)number;
+    return good;
+}
+
 static int quit(struct repl *repl, const struct words *words)
 {
-    (void)words;
+    if (words->count > 1) read_exit_code(words, &repl->exit_code);
     repl->quits = true;
     return SHELL_OK;
 }
@@ -267,7 +268,7 @@ static const struct meta {
     {"\\timing", "[on|off]", "show how long each command took", set_timing, WORD_TEXT, "on off"},
     {"\\endpoints", "[LIST]", "show or change where commands go", set_endpoints, WORD_TEXT, NULL},
     {"\\login", "[USER]", "become another user; asks for the password", login, WORD_USER, NULL},
-    {"\\q", "", "leave (also exit, Ctrl-D)", quit, WORD_TEXT, NULL},
+    {"\\q", "[STATUS]", "leave (also exit, Ctrl-D)", quit, WORD_TEXT, NULL},
 };
 
 enum { METAS = sizeof(metas) / sizeof(metas[0]) };
@@ -289,8 +290,13 @@ static int help(struct repl *repl, const struct words *words)
  * it. */
 static const struct meta *find(const char *name, size_t *matches)
 {
+    static const char *const aliases[][2] = {{"?", "\\?"}, {"ls", "\\ls"}, {"exit", "\\q"}, {"quit", "\\q"}};
+    for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++)
+        if (strcmp(aliases[i][0], name) == 0) name = aliases[i][1];
     const struct meta *found = NULL;
     *matches = 0;
+    /* psql's \d must not end a dry run. */
+    if (name[0] != '\\' || advice_on_habit(bytes_from_string(name)) != NULL) return NULL;
     for (size_t i = 0; i < METAS; i++) {
         if (strcmp(metas[i].name, name) == 0) {
             *matches = 1;
@@ -311,7 +317,7 @@ const char *repl_meta_name(size_t index)
 const char *repl_meta_full_name(const char *name)
 {
     size_t matches;
-    const struct meta *meta = name[0] == '\\' ? find(name, &matches) : NULL;
+    const struct meta *meta = find(name, &matches);
     return meta != NULL ? meta->name : "";
 }
 
@@ -340,30 +346,56 @@ static const char *check_set(const struct words *words)
     return is_option ? "this would not change the connection; \\endpoints and \\login do" : NULL;
 }
 
+/* No own command has more than one argument, besides \set and --dry-run. */
 static const char *check_arguments(const struct meta *meta, const struct words *words, struct arena *arena)
 {
     size_t count = words->count - 1;
+    const char *name = word_string(words, 0), *word = count > 0 ? word_string(words, 1) : "";
+    bool is_known = count > 0 && strchr(word, '$') == NULL;
+    int code = 0;
     if (meta->run == set_variable) return check_set(words);
     for (size_t i = 1; i < words->count && (meta->run == run_file || meta->run == undo); i++)
         if (strcmp(word_string(words, i), "--dry-run") == 0) count--;
-    if (meta->run == run_file && (count != 1 || words->count > 3))
-        return "\\i needs a file, and may have --dry-run";
-    if (meta->run == undo && count > 0)
-        return "\\undo takes back one command at a time, and may have --dry-run";
-    if (meta->run != set_dry_run || count == 0 || strcmp(word_string(words, 1), "on") == 0 ||
-        strcmp(word_string(words, 1), "off") == 0)
-        return NULL;
-    return arena_printf(arena, "%s takes on or off", meta->name);
+    if (meta->run == run_file)
+        return count != 1 || words->count > 3 ? "\\i needs a file, and may have --dry-run" : NULL;
+    if (meta->run == undo)
+        return count > 0 ? "\\undo takes back one command at a time, and may have --dry-run" : NULL;
+    if (meta->run == repl_list && (count > 1 || word[0] == '-'))
+        return "ls takes one prefix and no options; get --prefix --keys-only lists all keys below it";
+    if (meta->run == set_endpoints && count > 1) return "endpoints are separated by commas, without blanks";
+    if (meta->run == login && count > 1) return "\\login takes a user, and then asks for the password";
+    if (meta->run == quit && is_known && !read_exit_code(words, &code))
+        return arena_printf(arena, "%s takes a status from 0 to 255", name);
+    if (meta->choices != NULL && is_known && !advice_is_listed(meta->choices, bytes_from_string(word), false))
+        return arena_printf(arena, "%s takes one of: %s", meta->name, meta->choices);
+    bool takes_one = meta->arguments[0] != 0, needs_one = takes_one && meta->arguments[0] != '[';
+    if (meta->run == help || (count <= takes_one && count >= needs_one)) return NULL;
+    return arena_printf(arena, "%s takes %s; \\? lists the shell's commands", meta->name,
+                        takes_one ? meta->arguments : "no words");
+}
+
+static const char *explain_unknown(const char *name, struct arena *arena)
+{
+    struct bytes plain = bytes_from_string(name + 1);
+    const char *instead = advice_on_habit(bytes_from_string(name));
+    if (instead == NULL) instead = advice_on_habit(plain);
+    for (size_t i = 0; instead == NULL && command_root.children[i] != NULL; i++)
+        if (strcmp(command_root.children[i]->name, name + 1) == 0)
+            instead = arena_printf(arena, "%s has no backslash", name + 1);
+    for (size_t i = 0; instead == NULL && i < METAS; i++)
+        if (plain.size > 2 && advice_is_near(metas[i].name + 1, plain))
+            instead = arena_printf(arena, "did you mean %s?", metas[i].name);
+    return arena_printf(arena, "there is no %s; %s", name,
+                        instead != NULL ? instead : "\\? lists what there is");
 }
 
 const char *repl_meta_check(const struct words *words, struct arena *arena)
 {
     size_t matches;
     const char *name = word_string(words, 0);
-    if (name[0] != '\\') return NULL;
     const struct meta *meta = find(name, &matches);
     if (meta != NULL) return check_arguments(meta, words, arena);
-    if (matches == 0) return arena_printf(arena, "there is no %s; \\? lists what there is", name);
+    if (matches == 0) return explain_unknown(name, arena);
     const char *text = arena_printf(arena, "%s could be", name);
     for (size_t i = 0; i < METAS; i++)
         if (strncmp(metas[i].name, name, strlen(name)) == 0)

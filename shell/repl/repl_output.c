@@ -5,8 +5,6 @@
 
 #include "shell/base/program.h"
 
-#include "fs/replacement.h"
-
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -17,14 +15,6 @@
 static bool to_terminal(const struct repl *repl)
 {
     return repl->output.file == NULL && isatty(STDOUT_FILENO);
-}
-
-static void drop_stale_content(struct repl_output *output)
-{
-    /* EINVAL: a device or a pipe. */
-    if (output->is_stale && ftruncate(fileno(output->file), 0) != 0 && errno != EINVAL)
-        output->failure = errno;
-    output->is_stale = false;
 }
 
 void repl_write_out(void *context, struct bytes bytes)
@@ -41,7 +31,6 @@ void repl_write_out(void *context, struct bytes bytes)
         print_visible(&visible, bytes);
         bytes = buf_bytes(&visible);
     }
-    if (bytes.size > 0) drop_stale_content(output);
     bool is_broken = output->file != NULL && output->failure != 0;
     if (!is_broken && (fwrite(bytes.data, 1, bytes.size, file) != bytes.size || fflush(file) != 0)) {
         output->failure = errno;
@@ -129,11 +118,9 @@ int repl_fail(struct repl *repl, const char *format, ...)
 
 int repl_fail_call(struct repl *repl, struct client_error *error)
 {
-    struct buf text = {0};
-    client_error_format(&text, error);
-    repl_fail(repl, "%s", buf_string(&text));
-    buf_deinit(&text);
-    client_error_free(error);
+    repl->shell->has_timed_out = false;
+    shell_fail_call(repl->shell, SHELL_FAILED, error);
+    shell_explain_timeout(repl->shell, repl->shell->session);
     return SHELL_FAILED;
 }
 
@@ -146,8 +133,7 @@ static const char *pager_program(void)
     return program_exists("less") ? "less" : NULL;
 }
 
-/* A file is emptied only when there is something to write or the command has succeeded, so that a command that
- * is refused or finds no cluster does not cost the last export. An endless command may long stay silent. */
+/* The output of an endless command is never whole, so its file grows under its name, like one after >>. */
 static bool open_target(struct repl *repl, const struct line_statement *statement, bool endless)
 {
     struct repl_output *output = &repl->output;
@@ -157,9 +143,18 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
         repl_fail(repl, "> and | are both there: > inside the program's part writes what it prints");
         return false;
     }
-    output->is_stale = path != NULL && !statement->appends && !endless;
-    const char *mode = statement->appends || output->is_stale ? "ae" : "we";
-    output->file = path == NULL ? popen(statement->program, "we") : fopen(path, mode);
+    output->replacement = (struct replacement){0};
+    if (path != NULL && !statement->appends && !endless) {
+        struct error *error = replacement_open(&output->replacement, path, 0);
+        if (error != NULL) {
+            shell_fail_error(repl->shell, SHELL_FAILED, error);
+            return false;
+        }
+        output->file = output->replacement.stream;
+    } else {
+        output->file =
+            path == NULL ? popen(statement->program, "we") : fopen(path, statement->appends ? "ae" : "we");
+    }
     output->path = path;
     output->is_program = path == NULL;
     output->is_own = output->file != NULL;
@@ -167,21 +162,22 @@ static bool open_target(struct repl *repl, const struct line_statement *statemen
     return output->file != NULL;
 }
 
-bool repl_output_open(struct repl *repl, const struct line_statement *statement, bool endless,
+bool repl_output_open(struct repl *repl, const struct line_statement *statement, enum repl_pace pace,
                       struct repl_output *outer)
 {
+    bool may_be_endless = pace != REPL_ENDS;
     struct repl_output *output = &repl->output;
     *outer = *output;
     output->is_own = false;
     output->failure = 0;
-    if (!open_target(repl, statement, endless)) {
+    if (!open_target(repl, statement, pace == REPL_ENDLESS)) {
         *output = *outer;
         return false;
     }
     /* A command that ends by itself must not be canceled because its program was quicker. */
-    output->pipe = endless && output->is_program ? fileno(output->file) : 0;
+    output->pipe = may_be_endless && output->is_program ? fileno(output->file) : 0;
     bool shown = repl->has_terminal && to_terminal(repl);
-    output->holds = shown && repl->pager && !endless && repl->depth == 0 && pager_program() != NULL;
+    output->holds = shown && repl->pager && !may_be_endless && repl->depth == 0 && pager_program() != NULL;
     repl->shell->streams.style = (struct output_style){
         .readable = repl->has_terminal,
         .for_people = repl->has_terminal,
@@ -225,22 +221,33 @@ static void show_held(struct repl_output *output)
     buf_deinit(&visible);
 }
 
-/* Returns the exit code of the program as /bin/sh would, or SHELL_OK for a file. */
-static int close_target(struct repl_output *output)
+static void close_file(struct repl *repl, bool is_whole)
+{
+    struct repl_output *output = &repl->output;
+    struct error *error = NULL;
+    if (output->replacement.stream == NULL) {
+        error = replacement_sync_and_close(output->file, output->path);
+    } else if (is_whole && output->failure == 0) {
+        error = replacement_close(&output->replacement, NULL);
+    } else {
+        if (output->replacement.part != NULL && ftello(output->file) > 0)
+            repl_say(repl, "(the output is not whole, so %s is left as it was)\n", output->path);
+        error_free(replacement_close(&output->replacement, error_new(ERROR_CANCELED, "not whole")));
+    }
+    if (error != NULL && output->failure == 0) output->failure = error->system != 0 ? error->system : EIO;
+    error_free(error);
+}
+
+/* Returns the exit code of the program as /bin/sh would. */
+static int close_program(struct repl_output *output)
 {
     enum { BY_SIGNAL = 128 };
-    if (!output->is_program) {
-        struct error *error = replacement_sync_and_close(output->file, output->path);
-        if (error != NULL && output->failure == 0) output->failure = error->system != 0 ? error->system : EIO;
-        error_free(error);
-        return SHELL_OK;
-    }
     int end = pclose(output->file);
     if (end < 0) return SHELL_FAILED;
     return WIFEXITED(end) ? WEXITSTATUS(end) : BY_SIGNAL + WTERMSIG(end);
 }
 
-int repl_output_close(struct repl *repl, const struct repl_output *outer, int status)
+int repl_output_close(struct repl *repl, const struct repl_output *outer, int status, bool is_whole)
 {
     struct repl_output *output = &repl->output;
     if (output->holds) {
@@ -249,9 +256,9 @@ int repl_output_close(struct repl *repl, const struct repl_output *outer, int st
         buf_clear(&output->held);
     }
     output->pipe = 0;
-    if (status == SHELL_OK) drop_stale_content(output);
-    int target_status = output->is_own ? close_target(output) : SHELL_OK;
-    if (target_status != SHELL_OK) status = target_status;
+    if (output->is_own && !output->is_program) close_file(repl, is_whole);
+    int program_status = output->is_own && output->is_program ? close_program(output) : SHELL_OK;
+    if (program_status != SHELL_OK) status = program_status;
     /* A reader such as head may leave before the end. */
     if (status == SHELL_OK && output->failure != 0 && output->failure != EPIPE && !repl_was_interrupted())
         status = repl_fail(repl, "the output was not written whole: %s", strerror(output->failure));

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -32,11 +33,27 @@ static const char *const paste_name = "the paste";
 
 /* ---- Reading ---- */
 
+static bool is_named(const struct line_statement *statement, const char *name)
+{
+    return strcmp(repl_meta_full_name(word_string(&statement->words, 0)), name) == 0;
+}
+
 enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed, struct arena *arena,
                              struct script *script)
 {
     const struct script_context context = {is_typed, &repl->variables, repl->shell->logins, repl_meta_check};
-    return script_parse(text, &context, arena, script);
+    enum line_outcome outcome = script_parse(text, &context, arena, script);
+    /* Whether a script is a dry run is settled before it begins. */
+    for (size_t i = 0; outcome == LINE_COMPLETE && (!is_typed || script->count > 1) && i < script->count;
+         i++) {
+        if (!is_named(&script->statements[i].line, "\\dry-run")) continue;
+        script->mistake = (struct script_remark){
+            script->statements[i].line.at,
+            "\\dry-run is typed by itself, before the lines that it is for; a file takes --dry-run"};
+        script->status = SHELL_FAILED;
+        outcome = LINE_MISTAKE;
+    }
+    return outcome;
 }
 
 static void say_remark(struct repl *repl, const struct script *script, const char *name,
@@ -73,9 +90,56 @@ static int read_file(struct repl *repl, const char *path, struct bytes start, st
     return status;
 }
 
-static bool is_named(const struct line_statement *statement, const char *name)
+/* NULL for the shell's own commands. */
+static const struct command *command_in(const struct words *words, struct arena *arena)
 {
-    return strcmp(repl_meta_full_name(word_string(&statement->words, 0)), name) == 0;
+    struct command_path path;
+    struct words rest;
+    struct bytes unknown;
+    if (script_is_own(words) || !command_find(&command_root, words, arena, &path, &rest, &unknown))
+        return NULL;
+    return command_of(&path);
+}
+
+static const char *with_home(const char *path, struct arena *arena)
+{
+    const char *home = getenv("HOME");
+    if (path == NULL || home == NULL || strncmp(path, "~/", 2) != 0) return path;
+    return arena_printf(arena, "%s%s", home, path + 1);
+}
+
+/* Finds a file that the script is sure to miss. It must not delete keys and then fail to import their new values. */
+static int check_needed(const struct run *run)
+{
+    const struct script *script = run->script;
+    struct arena *arena = arena_new();
+    int status = SHELL_OK;
+    for (size_t i = 0; i < script->count && status == SHELL_OK; i++) {
+        const struct line_statement *statement = &script->statements[i].line;
+        const struct command *command = command_in(&statement->words, arena);
+        bool includes = is_named(statement, "\\i");
+        const char *path =
+            with_home(includes && statement->words.count == 2 ? word_string(&statement->words, 1)
+                                                              : script->statements[i].needs,
+                      arena);
+        bool is_conditional = statement->link != LINE_ALWAYS ||
+                              (i + 1 < script->count && script->statements[i + 1].line.link != LINE_ALWAYS);
+        if (i > 0 && path != NULL && !is_conditional && strchr(path, '$') == NULL &&
+            access(path, R_OK) != 0) {
+            struct script refused = *script;
+            refused.mistake =
+                (struct script_remark){statement->at, arena_printf(arena, "%s: %s", path, strerror(errno))};
+            refused.status = SHELL_FAILED;
+            status = repl_refuse(run->repl, &refused, run->name);
+        }
+        /* Any of these may write the file. */
+        if (statement->output_file != NULL || statement->program != NULL || includes ||
+            (command != NULL && (command->properties & COMMAND_RUNS_DRY) == 0))
+            break;
+        arena_reset(arena);
+    }
+    arena_free(arena);
+    return status;
 }
 
 /* Checks the files that the script runs with \i, as far as they can be known before it starts. */
@@ -145,26 +209,9 @@ static void collect(void *context, struct bytes bytes)
 
 /* ---- One statement ---- */
 
-/* NULL for the shell's own commands. */
-static const struct command *command_in(const struct words *words, struct arena *arena)
-{
-    struct command_path path;
-    struct words rest;
-    struct bytes unknown;
-    if (script_is_own(words) || !command_find(&command_root, words, arena, &path, &rest, &unknown))
-        return NULL;
-    return command_of(&path);
-}
-
 static int run_words(struct repl *repl, const struct words *words)
 {
-    const char *name = word_string(words, 0);
-    if (!script_is_own(words)) return shell_run(repl->shell, words);
-    if (name[0] == '\\') return repl_meta(repl, words);
-    if (strcmp(name, "?") == 0) return repl_meta(repl, &(struct words){&BYTES_LITERAL("\\?"), 1});
-    if (strcmp(name, "ls") == 0) return repl_list(repl, words);
-    repl->quits = true;
-    return SHELL_OK;
+    return script_is_own(words) ? repl_meta(repl, words) : shell_run(repl->shell, words);
 }
 
 /* Runs the command with its output in `result`. */
@@ -204,11 +251,13 @@ static void show_time(struct repl *repl, int64_t took)
 static int run_with_output(struct repl *repl, const struct line_statement *statement,
                            const struct command *command)
 {
-    /* \i and \watch run other lines, each of which has its own output. */
-    bool is_endless = command != NULL ? (command->properties & COMMAND_ENDLESS) != 0
-                                      : is_named(statement, "\\i") || is_named(statement, "\\watch");
+    bool is_endless =
+        command != NULL ? (command->properties & COMMAND_ENDLESS) != 0 : is_named(statement, "\\watch");
+    enum repl_pace pace = is_endless                   ? REPL_ENDLESS
+                          : is_named(statement, "\\i") ? REPL_RUNS_OTHERS
+                                                       : REPL_ENDS;
     struct repl_output outer;
-    if (!repl_output_open(repl, statement, is_endless, &outer)) return SHELL_FAILED;
+    if (!repl_output_open(repl, statement, pace, &outer)) return SHELL_FAILED;
     struct buf unwanted = {0};
     bool is_quiet =
         repl->shell->dry_run != NULL && command != NULL && (command != &command_get || repl->depth > 0);
@@ -220,7 +269,8 @@ static int run_with_output(struct repl *repl, const struct line_statement *state
     buf_deinit(&unwanted);
     if (repl->draft_is_sent && status == SHELL_OK) buf_clear(&repl->draft);
     repl->draft_is_sent = false;
-    status = repl_output_close(repl, &outer, status);
+    bool is_whole = status == SHELL_OK || (command != NULL && repl->shell->has_reported);
+    status = repl_output_close(repl, &outer, status, is_whole);
     if (repl->timing && word_string(&statement->words, 0)[0] != '\\') show_time(repl, took);
     return status;
 }
@@ -228,9 +278,10 @@ static int run_with_output(struct repl *repl, const struct line_statement *state
 /* A dry run writes no files and starts no programs. Returns whether the rest of the statement may run. */
 static bool trim_for_dry_run(struct run *run, struct line_statement *statement, const struct command *command)
 {
-    bool runs = command != NULL ? (command->properties & COMMAND_RUNS_DRY) != 0 && !statement->in_background
-                                : !is_named(statement, "\\undo") && !is_named(statement, "\\e") &&
-                                      !is_named(statement, "\\watch");
+    bool runs = command != NULL
+                    ? (command->properties & COMMAND_RUNS_DRY) != 0 && !statement->in_background
+                    : !is_named(statement, "\\undo") && (run->name == NULL || !is_named(statement, "\\ls")) &&
+                          !is_named(statement, "\\e") && !is_named(statement, "\\watch");
     const char *shown =
         repl_may_have_password(statement) ? "(a command that may have a password)" : statement->text;
     if (!runs) repl_print(run->repl, "line %zu would run: %s\n", run->number, shown);
@@ -243,11 +294,29 @@ static bool trim_for_dry_run(struct run *run, struct line_statement *statement, 
     return runs;
 }
 
+/* Replaces the ~ of ~/ in the names of files. In keys and values it is text. */
+static void find_files(struct line_statement *statement, const struct command *command, struct arena *arena)
+{
+    bool takes_file = command != NULL ? command->takes[0] == WORD_FILE : is_named(statement, "\\i");
+    struct words words = {0};
+    for (size_t i = 0; i < statement->words.count; i++) {
+        const char *word = word_string(&statement->words, i);
+        const char *option = command == &command_export && i > 0 ? word_string(&statement->words, i - 1) : "";
+        bool is_file = takes_file || strcmp(option, "-o") == 0 || strcmp(option, "--output") == 0;
+        words_add(&words, arena,
+                  is_file ? bytes_from_string(with_home(word, arena)) : statement->words.items[i]);
+    }
+    statement->words = words;
+    statement->input_file = with_home(statement->input_file, arena);
+    statement->output_file = with_home(statement->output_file, arena);
+}
+
 static int run_expanded(struct run *run, struct line_statement *statement, struct bytes answers,
                         struct buf *input, struct arena *arena)
 {
     struct repl *repl = run->repl;
     const struct command *command = command_in(&statement->words, arena);
+    find_files(statement, command, arena);
     if (repl->shell->dry_run != NULL && !trim_for_dry_run(run, statement, command)) return SHELL_OK;
     if (statement->in_background) return repl_watch_start(repl, &statement->words, statement->text);
     int status = SHELL_OK;
@@ -342,6 +411,8 @@ static int run_statements(struct run *run)
         if (run->name == NULL && !script->is_one_line)
             repl_say(repl, "%s%.*s\n", repl_prompt(repl), (int)strcspn(statement->line.text, "\n"),
                      statement->line.text);
+        /* As in sh, `|| exit` passes on the failure. */
+        if (link == LINE_AFTER_FAILURE && is_named(&statement->line, "\\q")) repl->exit_code = run->status;
         run->status = run_statement(run, statement);
     }
     end_chain(run, true);
@@ -359,7 +430,8 @@ static int run_script(struct run *run, bool is_dry)
 {
     struct repl *repl = run->repl;
     const struct script *script = run->script;
-    int status = check_included(repl, script);
+    int status = run->keeps_going ? SHELL_OK : check_needed(run);
+    if (status == SHELL_OK) status = check_included(repl, script);
     if (status != SHELL_OK) return status;
     for (size_t i = 0; i < script->warning_count; i++)
         say_remark(repl, script, run->name, &script->warnings[i]);
@@ -378,9 +450,9 @@ static int run_script(struct run *run, bool is_dry)
     return status;
 }
 
-int repl_run_typed(struct repl *repl, const struct script *script)
+int repl_run_typed(struct repl *repl, const struct script *script, bool is_pasted)
 {
-    struct run run = {.repl = repl, .script = script, .keeps_going = script->is_one_line};
+    struct run run = {.repl = repl, .script = script, .keeps_going = script->is_one_line && !is_pasted};
     bool is_setting = script->count == 1 && script_is_own(&script->statements[0].line.words) &&
                       !has_statement(script, "\\i") && !has_statement(script, "\\undo") &&
                       !has_statement(script, "\\e");
@@ -392,7 +464,7 @@ int repl_obey(struct repl *repl, struct bytes text)
     struct arena *arena = arena_new();
     struct script script;
     int status = repl_parse(repl, text, true, arena, &script) == LINE_COMPLETE
-                     ? repl_run_typed(repl, &script)
+                     ? repl_run_typed(repl, &script, false)
                      : repl_refuse(repl, &script, NULL);
     arena_free(arena);
     return status;
@@ -409,6 +481,12 @@ static int run_file(struct run *run, bool is_dry)
     repl->depth++;
     int status = run_script(run, is_dry);
     repl->depth--;
+    /* As in psql, a file does not end the shell of the user who runs it. */
+    if (repl->quits && repl->has_terminal && repl->depth == 0) {
+        if (status == SHELL_OK) status = repl->exit_code;
+        repl->quits = false;
+        repl->exit_code = SHELL_OK;
+    }
     repl->shell->streams = outer;
     repl->input = outer_input;
     return repl_was_interrupted() ? ENDED_BY_INTERRUPT : status;

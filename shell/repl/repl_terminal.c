@@ -241,18 +241,25 @@ bool repl_is_yes(const char *answer)
     return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
 }
 
+void repl_write_question(const struct repl *repl, const char *question, struct buf *prompt)
+{
+    struct buf text = {0};
+    repl_write_target(repl, &text);
+    buf_printf(&text, ": %s ", question);
+    print_visible(prompt, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
 bool repl_confirm(void *context, const char *question)
 {
     struct repl *repl = context;
     if (repl->shell->dry_run != NULL) return true;
-    struct buf line = {0}, text = {0}, prompt = {0};
-    repl_write_target(repl, &text);
-    buf_printf(&text, ": %s [y/N] ", question);
-    print_visible(&prompt, buf_bytes(&text));
+    struct buf line = {0}, prompt = {0};
+    repl_write_question(repl, question, &prompt);
+    buf_append_string(&prompt, "[y/N] ");
     bool yes = repl_is_yes(repl_ask(repl, buf_string(&prompt), &line));
     if (!yes) repl_write_err(repl, BYTES_LITERAL("not done\n"));
     buf_deinit(&prompt);
-    buf_deinit(&text);
     buf_deinit(&line);
     return yes;
 }

@@ -10,6 +10,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum { LINES_MAX = 1000 };
@@ -135,6 +136,15 @@ static bool is_wrong(struct draft *draft, size_t index, const struct block *bloc
 {
     Etcdserverpb__Compare compare;
     Etcdserverpb__RequestOp request;
+    if (bytes_starts_with(line, BYTES_LITERAL("if ")) || bytes_starts_with(line, BYTES_LITERAL("then")) ||
+        bytes_starts_with(line, BYTES_LITERAL("else")) || bytes_equal(line, BYTES_LITERAL("end"))) {
+        buf_append_string(
+            reason,
+            "here an empty line ends each part; for the other form, press Ctrl-C and type txn if ...");
+        return true;
+    }
+    if (index == 0 && memchr(line.data, '(', line.size) == NULL && has_slip(draft, index, line, reason))
+        return true;
     if (index == 0)
         return compare_is_wrong(draft, line, &compare, reason) || has_slip(draft, index, line, reason);
     return operation_is_wrong(draft, line, &request, reason) || has_slip(draft, index, line, reason) ||
@@ -345,23 +355,25 @@ static void edit_line(struct draft *draft, size_t number)
     buf_deinit(&reason);
 }
 
-/* Returns 'y', 'n', 'e' to edit all lines again, or '#' with the number of a line. This is the last step of the
- * editor and no warning, so Enter sends. */
+/* Returns 'y', 'n', 'e' to edit all lines again, or '#' with the number of a line. Enter ends each block, so one too
+ * many is no answer. */
 static char ask_to_send(struct draft *draft, size_t *number)
 {
-    struct buf line = {0};
+    struct buf line = {0}, prompt = {0};
+    repl_write_question(draft->repl, "send? [y/n/e, or a line's number to edit it]", &prompt);
     char answer = 0;
     while (answer == 0) {
-        const char *word = repl_ask(draft->repl, "send? [Y/n/e, or a line's number to edit it] ", &line);
+        const char *word = repl_ask(draft->repl, buf_string(&prompt), &line);
         int64_t typed = 0;
-        char first = word[0];
-        if (first == 0 || repl_is_yes(word)) answer = 'y';
-        if (first == 'n' || first == 'N') answer = 'n';
-        if (first == 'e' || first == 'E') answer = 'e';
+        if (repl_is_yes(word)) answer = 'y';
+        if (strcasecmp(word, "n") == 0 || strcasecmp(word, "no") == 0) answer = 'n';
+        if (strcasecmp(word, "e") == 0 || strcasecmp(word, "edit") == 0) answer = 'e';
         if (text_parse_int64(word, 10, &typed, NULL) && typed > 0) answer = '#';
+        if (answer == 0) repl_say(draft->repl, "(y sends it, n drops it, e lets you change and add lines)\n");
         *number = (size_t)typed;
     }
     buf_deinit(&line);
+    buf_deinit(&prompt);
     return answer;
 }
 

@@ -1,6 +1,7 @@
 #include "shell/script/script_internal.h"
 
 #include "shell/base/array.h"
+#include "shell/base/slip.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 
@@ -46,7 +47,10 @@ static void drop_program_name(struct line_statement *statement)
     while (at < words->count && (strcmp(word_string(words, at), "$") == 0 ||
                                  strncmp(word_string(words, at), "ETCDCTL_API=", 12) == 0))
         at++;
-    if (at == words->count) return;
+    if (at == words->count) {
+        words->count = 0;
+        return;
+    }
     const char *path = word_string(words, at), *slash = strrchr(path, '/');
     if (strcmp(slash != NULL ? slash + 1 : path, "etcdctl") != 0) return;
     *words = (struct words){words->items + at + 1, words->count - at - 1};
@@ -142,17 +146,6 @@ static size_t count_logins(struct script_parser *parser, const struct words *wor
     return count;
 }
 
-/* Whether it is the name of a command and more words. */
-static bool is_command_line(struct bytes line)
-{
-    const uint8_t *blank = line.size > 0 ? memchr(line.data, ' ', line.size) : NULL;
-    if (blank == NULL) return false;
-    struct bytes name = bytes_of(line.data, (size_t)(blank - line.data));
-    for (size_t i = 0; command_root.children[i] != NULL; i++)
-        if (bytes_equal(name, bytes_from_string(command_root.children[i]->name))) return true;
-    return bytes_equal(name, BYTES_LITERAL("etcdctl"));
-}
-
 static struct bytes take_line(struct script_parser *parser)
 {
     struct bytes line;
@@ -166,16 +159,21 @@ static bool take_passwords(struct script_parser *parser, struct script_statement
                            const struct invocation *line)
 {
     size_t start = parser->at;
-    for (size_t count = count_logins(parser, &statement->line.words, line); count > 0; count--)
-        take_line(parser);
-    size_t count = statement->line.input_file == NULL ? count_new_passwords(line) : 0;
-    struct bytes password = count > 0 ? take_line(parser) : BYTES_EMPTY;
-    if (count == 2 && !bytes_equal(password, take_line(parser)))
-        return script_refuse(parser, SHELL_BAD_ARGUMENTS, statement->line.at,
-                             "the next two lines must both be the password, but they differ");
-    if (count == 1 && is_command_line(password))
-        return script_refuse(parser, SHELL_BAD_ARGUMENTS, statement->line.at,
-                             "the next line must be the password, but it is a command");
+    size_t logins = count_logins(parser, &statement->line.words, line);
+    size_t count = logins + (statement->line.input_file == NULL ? count_new_passwords(line) : 0);
+    struct bytes password = BYTES_EMPTY;
+    for (size_t i = 0; i < count; i++) {
+        struct bytes before = password;
+        password = take_line(parser);
+        if (password.size == 0 || slip_is_command(password))
+            return script_refuse(parser, SHELL_BAD_ARGUMENTS, statement->line.at,
+                                 "%s must be the password, not a command or a blank line; %s",
+                                 count == 1 ? "the next line" : "the next lines",
+                                 i < logins ? "or write NAME:PASSWORD" : "< FILE reads it from a file");
+        if (i > logins && !bytes_equal(password, before))
+            return script_refuse(parser, SHELL_BAD_ARGUMENTS, statement->line.at,
+                                 "the next two lines must both be the password, but they differ");
+    }
     statement->answers = bytes_of(parser->script->text.data + start, parser->at - start);
     return true;
 }
@@ -187,8 +185,13 @@ static void note_variables(struct script_parser *parser, const struct line_state
     const char *name = word_string(&statement->words, 0);
     if (statement->variable != NULL)
         variables_declare(&parser->variables, statement->variable)->is_set = false;
-    if (strcmp(name, "\\set") == 0 && statement->words.count > 2)
-        variables_declare(&parser->variables, word_string(&statement->words, 1))->is_set = false;
+    if (strcmp(name, "\\set") == 0 && statement->words.count > 2) {
+        const char *variable = word_string(&statement->words, 1), *text = word_string(&statement->words, 2);
+        /* Text that is known now takes part in the checks. script_expand has its own words for a dash. */
+        variables_set(&parser->variables, variable, statement->words.items[2]);
+        variables_declare(&parser->variables, variable)->is_set =
+            statement->link == LINE_ALWAYS && strchr(text, '$') == NULL && text[0] != '-';
+    }
     parser->includes = parser->includes || strcmp(name, "\\i") == 0;
 }
 
@@ -199,11 +202,16 @@ static bool complete_statement(struct script_parser *parser, struct script_state
     arena_reset(parser->scratch);
     if (!script_check_command(parser, typed, &line)) return false;
     if (!parser->context->is_typed && !take_passwords(parser, statement, &line)) return false;
+    parser->asks = parser->context->is_typed &&
+                   count_logins(parser, &typed->words, &line) + count_new_passwords(&line) > 0;
     bool is_edited = parser->context->is_typed && parser->script->is_one_line;
     if (line.command == &command_txn && typed->parts == NULL && typed->input_file == NULL && !is_edited &&
         !script_read_blocks(parser, typed))
         return false;
     if (typed->parts != NULL && !script_check_transaction(parser, typed)) return false;
+    statement->needs = typed->input_file;
+    if (line.command == &command_import && strcmp(word_string(&line.words, 0), "-") != 0)
+        statement->needs = arena_string(parser->arena, line.words.items[0]);
     note_variables(parser, typed);
     return true;
 }

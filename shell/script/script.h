@@ -23,6 +23,7 @@ struct script_statement {
     struct line_statement line; /* the first word is the command's name, also after "$ etcdctl" */
     size_t number;              /* of its line */
     bool begins_line;
+    const char *needs;    /* the file after <, or that of an import; or NULL */
     struct bytes answers; /* the lines with its passwords */
 };
 

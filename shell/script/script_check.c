@@ -10,6 +10,8 @@
 #include "shell/commands/kv_request.h"
 #include "shell/commands/txn_grammar.h"
 
+#include <ctype.h>
+
 enum { WARNINGS_MAX = 20 };
 
 /* A statement, or an item of a transaction. */
@@ -43,29 +45,85 @@ static bool is_bare(const struct check *check, size_t index)
            bytes_equal(check->words.items[index], check->statement->words.items[index]);
 }
 
-/* Once there are variables, an unknown one is a misspelled one. */
+static void warn(const struct check *check, size_t index, const char *text)
+{
+    struct script *script = check->parser->script;
+    if (script->warning_count == WARNINGS_MAX) return;
+    script->warnings =
+        array_grow(check->parser->arena, script->warnings, script->warning_count, sizeof(*script->warnings));
+    script->warnings[script->warning_count++] =
+        (struct script_remark){check->statement->marks[index].at,
+                               arena_string(check->parser->arena, bytes_from_string(text))};
+}
+
+/* JSON counts as quoted, but nobody has typed quotes round it. */
+static bool is_json(const struct check *check, size_t index)
+{
+    struct line_mark mark = check->statement->marks[index];
+    uint8_t first = check->parser->script->text.data[mark.at];
+    return mark.quote == '\'' && (first == '{' || first == '[');
+}
+
+/* ---- Variables ---- */
+
+/* Whether sh would replace the beginning of the word by the output of a command. */
+static bool has_substitution(const char *word)
+{
+    if (word[0] == '-' && strchr(word, '=') != NULL) word = strchr(word, '=') + 1;
+    return (word[0] == '`' && islower((uint8_t)word[1])) ||
+           (strncmp(word, "$(", 2) == 0 && islower((uint8_t)word[2]));
+}
+
+/* Finds what sh would replace, but is text here. It may be meant so in a file, which only gets a warning. */
+static bool check_dollars(struct check *check, size_t index, struct expansion met)
+{
+    static const char substitution[] =
+        "a command's output is taken only by NAME=$(COMMAND); in '...', it is text";
+    struct arena *arena = check->parser->scratch;
+    const char *word = word_string(&check->statement->words, index);
+    if (has_substitution(word)) {
+        bool is_closed = strchr(")`", word[strlen(word) - 1]) != NULL && word[0] != '-';
+        if (check->parser->context->is_typed || (!is_closed && check->statement->marks[index].quote == 0))
+            return refuse(check, SHELL_FAILED, index, substitution);
+        warn(check, index, substitution);
+    }
+    if (met.count > 0 && check->statement->marks[index].quote == 0 && word[0] != '{' && word[0] != '[' &&
+        strstr(word, "\"$") != NULL)
+        return refuse(check, SHELL_FAILED, index,
+                      "quotes inside a word are text: leave them out, or put them round the whole word");
+    if (met.unknown.size == 0 || check->parser->includes) return true;
+    const char *unknown = arena_printf(arena, "there is no variable $%s; in '...', a $ is only text",
+                                       arena_string(arena, met.unknown));
+    /* Once there are variables, an unknown one is a misspelled one. */
+    if (check->parser->variables.first != NULL) return refuse(check, SHELL_FAILED, index, unknown);
+    const char *dollar = strchr(word, '$');
+    if (dollar != NULL && (dollar[1] == '{' || ((dollar == word || strchr("/=", dollar[-1]) != NULL) &&
+                                                (const uint8_t *)dollar + 1 == met.unknown.data)))
+        warn(check, index, unknown);
+    return true;
+}
+
 static bool replace_variables(struct check *check)
 {
     struct script_parser *parser = check->parser;
     const struct line_statement *statement = check->statement;
-    check->words = statement->words;
-    if (parser->variables.first == NULL && !parser->includes) return true;
-    check->words = (struct words){0};
+    bool has_variables = parser->variables.first != NULL || parser->includes;
     struct buf word = {0};
     bool good = true;
     for (size_t i = 0; i < statement->words.count && good; i++) {
+        struct bytes typed = statement->words.items[i];
         struct expansion met = {0};
         buf_clear(&word);
-        if (statement->marks[i].quote != '\'')
-            met = variables_expand(&parser->variables, statement->words.items[i], &word);
-        words_add(&check->words, parser->scratch,
-                  met.count > 0 ? buf_bytes(&word) : statement->words.items[i]);
-        check->is_unsure = check->is_unsure || met.unset.size > 0 || met.unknown.size > 0;
-        if (met.unknown.size > 0 && !parser->includes)
-            good =
-                refuse(check, SHELL_FAILED, i,
-                       arena_printf(parser->scratch, "there is no variable $%s; in '...', a $ is only text",
-                                    arena_string(parser->scratch, met.unknown)));
+        if (statement->marks[i].quote != '\'' || is_json(check, i))
+            met = variables_expand(&parser->variables, typed, &word);
+        if (statement->marks[i].quote != '\'') {
+            good = check_dollars(check, i, met);
+        } else {
+            if (met.count > 0) warn(check, i, "variables are not replaced in JSON; they are in \"...\"");
+            met = (struct expansion){0};
+        }
+        words_add(&check->words, parser->scratch, met.count > 0 ? buf_bytes(&word) : typed);
+        check->is_unsure = check->is_unsure || met.unset.size > 0 || (has_variables && met.unknown.size > 0);
     }
     buf_deinit(&word);
     return good;
@@ -79,13 +137,19 @@ static bool refuse_name(struct check *check, struct bytes name, struct buf *reas
     const char *slip = slip_in_word(name, NULL, arena), *word = arena_string(arena, name);
     bool is_keyword = strcmp(word, "if") == 0 || strcmp(word, "then") == 0 || strcmp(word, "else") == 0 ||
                       strcmp(word, "end") == 0;
-    if (slip != NULL)
+    if (check->parser->asks)
+        buf_append_string(
+            reason,
+            "pasted text answers no question: leave the password out, and type it when it is asked for");
+    else if (slip != NULL)
         buf_append_string(reason, slip);
     else if (check->in_transaction)
         buf_printf(reason, "a transaction has only put, get and del, not \"%s\"; is its end missing above?",
                    word);
     else if (is_keyword || (line_name_size(name) > 0 && word[line_name_size(name)] == '('))
         buf_append_string(reason, "this belongs to a transaction, but none is open here");
+    else if (strncmp(word, "ETCDCTL_", 8) == 0)
+        buf_append_string(reason, "this would not change the connection; \\endpoints and \\login do");
     else if (check->words.count > 1 && word_string(&check->words, 1)[0] == '=')
         buf_printf(reason, "a variable is set without blanks: %s=TEXT", word);
     else
@@ -117,13 +181,17 @@ static bool parse_command(struct check *check, struct buf *reason)
     const struct command *root = check->in_transaction ? &command_transaction_root : &command_root;
     struct words rest;
     struct bytes unknown = check->words.items[0];
-    if (!command_find(root, &check->words, arena, &check->path, &rest, &unknown) ||
+    /* The bullet of a list would become the command's first word. */
+    if (unknown.size == 0 || bytes_equal(unknown, BYTES_LITERAL("-")) ||
+        !command_find(root, &check->words, arena, &check->path, &rest, &unknown) ||
         (check->in_transaction && check->path.depth == 1))
         return refuse_name(check, unknown, reason);
     command_flags(&check->path, arena, !check->in_transaction, &line->flags);
     enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, reason);
     if (outcome == FLAG_MISTAKE)
         return (check->is_unsure && line->flags.unread != NULL) || refuse_flag(check, reason);
+    if (outcome == FLAG_PARSED && check->path.depth == 1 && line->words.count > 0)
+        return refuse_name(check, check->words.items[0], reason);
     if (outcome == FLAG_HELP || check->path.depth == 1) return true;
     if (command_of(&check->path)->run == NULL) {
         struct bytes name = line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY;
@@ -138,15 +206,14 @@ static bool parse_command(struct check *check, struct buf *reason)
 
 /* ---- Slips ---- */
 
-static void warn_of_quotes(struct check *check, size_t index)
+/* A value may be any text. */
+static void warn_of_value(struct check *check, size_t index)
 {
-    struct script *script = check->parser->script;
-    if (!slip_begins_with_quote(check->words.items[index]) || script->warning_count == WARNINGS_MAX) return;
-    script->warnings =
-        array_grow(check->parser->arena, script->warnings, script->warning_count, sizeof(*script->warnings));
-    script->warnings[script->warning_count++] =
-        (struct script_remark){check->statement->marks[index].at,
-                               "typographic quotes become part of the value; \" and ' do not"};
+    struct bytes word = check->words.items[index];
+    if (slip_begins_with_quote(word))
+        warn(check, index, "typographic quotes become part of the value; \" and ' do not");
+    else if (slip_in_blanks(word, check->parser->scratch) != NULL)
+        warn(check, index, slip_in_blanks(word, check->parser->scratch));
 }
 
 static bool has_range(const struct check *check)
@@ -165,13 +232,29 @@ static size_t range_end_of(const struct check *check)
     return end < own ? end : 0;
 }
 
-static const char *check_range_end(const struct invocation *line, size_t end, struct arena *arena)
+static bool check_range_end(struct check *check, size_t end)
 {
+    const struct invocation *line = &check->line;
+    struct arena *arena = check->parser->scratch;
     struct bytes key = line->words.items[end - 1], word = line->words.items[end];
-    const char *slip = slip_in_range_end(key, word, &line->flags, arena);
-    if (slip == NULL && line->separated.count == line->words.count - end)
-        slip = "after --, this word would be the end of a range; a remark begins with # and a blank";
-    return slip == NULL && line->command == &command_del ? slip_in_deletion_end(key, word) : slip;
+    size_t index = index_of(check, word);
+    bool is_typed_bare = is_bare(check, index), deletes = line->command == &command_del;
+    const char *likely = is_typed_bare ? slip_in_range_end(key, word, &line->flags, arena) : NULL;
+    if (likely == NULL && is_typed_bare && line->separated.count == line->words.count - end)
+        likely = "a remark begins with # and a blank, not with --.";
+    /* A put that was made into a del may still have its value, with the quotes. */
+    bool may_be_value =
+        is_json(check, index) || (word.size > 0 && word.data[0] < 0x80 && isalnum(word.data[0]));
+    /* Of a key with a value that is not known yet, only the beginning is sure. */
+    if (check->is_unsure && key.size > 0) key.size = key.data[0] == '/';
+    bool is_as_typed = bytes_equal(word, check->statement->words.items[index]);
+    bool is_range = line->words.count == 2 && deletes && !flag_bool(&line->flags, "prefix");
+    if (likely == NULL && is_range && (is_typed_bare || (is_as_typed && may_be_value)))
+        likely = slip_in_deletion_end(key, word);
+    return likely == NULL ||
+           refuse(check, SHELL_BAD_ARGUMENTS, index,
+                  arena_printf(arena, "this word would be the end of a range; %s If a range is meant, %s",
+                               likely, deletes ? "add --range" : "quote the word"));
 }
 
 static bool check_slips(struct check *check)
@@ -188,13 +271,12 @@ static bool check_slips(struct check *check)
         size_t index = index_of(check, word);
         if (!is_bare(check, index)) continue;
         bool is_value = i == 1 && (line->command == &command_put || line->command == &command_elect);
-        if (is_value && line->words.count == 2) warn_of_quotes(check, index);
+        if (is_value && line->words.count == 2) warn_of_value(check, index);
         const char *slip = is_value && line->words.count == 2 ? slip_in_value(word, &line->flags, arena)
                                                               : slip_in_word(word, &line->flags, arena);
-        if (slip == NULL && i > 0 && i == end) slip = check_range_end(line, end, arena);
         if (slip != NULL) return refuse(check, SHELL_BAD_ARGUMENTS, index, slip);
     }
-    return true;
+    return end == 0 || check_range_end(check, end);
 }
 
 /* ---- The number of words, and the request ---- */
@@ -208,6 +290,33 @@ static size_t required_words(const char *usage)
         count += depth == 0 && *usage == '<';
     }
     return count;
+}
+
+/* The words that a usage line allows at most. */
+static size_t allowed_words(const char *usage)
+{
+    size_t count = 0;
+    for (const char *at = usage; *at != 0; at++)
+        count +=
+            (*at == '<' || *at == '[') && (at == usage || at[-1] == ' ') && strncmp(at, "[options]", 9) != 0;
+    return strstr(usage, "...") != NULL ? SIZE_MAX : count;
+}
+
+/* An option with a few choices is misspelled if its value is none of them. */
+static bool check_choices(const struct check *check)
+{
+    const struct flag_set *flags = &check->line.flags;
+    for (size_t i = 0; i < flags->count && !check->is_unsure; i++) {
+        const struct flag_value *value = &flags->values[i];
+        const struct flag *flag = value->flag;
+        if (!value->changed || !advice_is_listed("write-out format", bytes_from_string(flag->name), false) ||
+            flag->choices == NULL || advice_is_listed(flag->choices, bytes_from_string(value->string), false))
+            continue;
+        return refuse(check, SHELL_BAD_FEATURE, index_of(check, bytes_from_string(value->string)),
+                      arena_printf(check->parser->scratch, "--%s takes one of: %s", flag->name,
+                                   flag->choices));
+    }
+    return true;
 }
 
 static bool has_own_flag(const struct flag_set *flags)
@@ -225,6 +334,14 @@ static int build_request(struct check *check, struct buf *reason)
     Etcdserverpb__RangeRequest range;
     Etcdserverpb__DeleteRangeRequest deletion;
     bool warns = false;
+    bool takes_key =
+        line->command == &command_put || line->command == &command_del || line->command == &command_get;
+    if (takes_key && line->words.count > 0 && line->words.items[0].size == 0 &&
+        (line->command == &command_put ||
+         !(flag_bool(&line->flags, "prefix") || flag_bool(&line->flags, "from-key")))) {
+        buf_append_string(reason, "a key cannot be empty");
+        return SHELL_FAILED;
+    }
     if (line->command == &command_put) return kv_put_request(line, BYTES_LITERAL("input"), &put, reason);
     if (line->command == &command_del) return kv_del_request(line, arena, &deletion, &warns, reason);
     return line->command == &command_get && line->words.count > 0
@@ -255,6 +372,16 @@ static bool check_words(struct check *check, struct buf *reason)
     if (mistake == NULL && !is_alone && line->words.count < required_words(line->command->usage) &&
         !has_own_flag(&line->flags))
         mistake = arena_printf(parser->scratch, "a word is missing: %s %s", line->path, line->command->usage);
+    if (mistake == NULL && line->command != &command_help &&
+        line->words.count > allowed_words(line->command->usage))
+        mistake = arena_printf(parser->scratch, "there is a word too many: %s %s", line->path,
+                               line->command->usage[0] != 0 ? line->command->usage : "takes only options");
+    int64_t ttl = 0;
+    if (mistake == NULL && strcmp(line->path, "lease grant") == 0 && line->words.count > 0 &&
+        !check->is_unsure && !kv_parse_ttl(word_string(&line->words, 0), &ttl))
+        mistake = arena_printf(parser->scratch, KV_NO_TTL, word_string(&line->words, 0));
+    if (mistake == NULL && check->statement->in_background && line->command != &command_watch)
+        mistake = "only watch runs in the background; && and ; join commands";
     if (mistake != NULL) return refuse(check, SHELL_BAD_ARGUMENTS, last, mistake);
     int status = check->is_unsure ? SHELL_OK : build_request(check, reason);
     return status == SHELL_OK || refuse(check, status, last, buf_string(reason));
@@ -264,7 +391,8 @@ static bool check_command(struct check *check)
 {
     struct buf reason = {0};
     bool good = parse_command(check, &reason) &&
-                (check->line.command == NULL || (check_slips(check) && check_words(check, &reason)));
+                (check->line.command == NULL ||
+                 (check_slips(check) && check_choices(check) && check_words(check, &reason)));
     buf_deinit(&reason);
     return good;
 }
@@ -282,7 +410,7 @@ bool script_check_command(struct script_parser *parser, const struct line_statem
         if (statement->variable != NULL)
             return refuse(&check, SHELL_FAILED, 0, "$( ) takes a command such as get or lease grant");
         const char *mistake = parser->context->check_own != NULL
-                                  ? parser->context->check_own(&check.words, parser->scratch)
+                                  ? parser->context->check_own(&statement->words, parser->scratch)
                                   : NULL;
         return mistake == NULL || refuse(&check, SHELL_FAILED, 0, mistake);
     }

@@ -12,6 +12,7 @@ struct script_parser {
     size_t at;                  /* the start of the next line */
     struct variables variables; /* those of the session, and those that are set up to here */
     bool includes;              /* another file runs before this point, and may set more */
+    bool asks;                  /* the statement before this one will ask the terminal for a password */
     struct words users;         /* whose passwords have been given */
 };
 

@@ -55,6 +55,8 @@ struct reader {
     size_t line, line_start; /* the line that is being read, and its offset */
     struct draft *of_get;    /* these wait until their encoding is known */
     size_t of_get_count;
+    enum record_encoding encoding;
+    size_t first_line, encoded_count; /* of the other records; how many look like those of get */
 };
 
 static struct error *wrong(const struct reader *reader, size_t line, const char *what)
@@ -140,6 +142,29 @@ static bool read_lease(struct draft *draft, struct arena *arena)
     return true;
 }
 
+/* Whether encoding some bytes gives exactly this text. *is_text: whether they are printable. */
+static bool is_base64(struct bytes text, bool *is_text)
+{
+    struct buf decoded = {0}, again = {0};
+    bool good = text_parse_base64(text, &decoded);
+    text_base64(&again, buf_bytes(&decoded));
+    good = good && bytes_equal(buf_bytes(&again), text);
+    *is_text = text_is_utf8(buf_bytes(&decoded));
+    for (size_t i = 0; i < decoded.size; i++) *is_text = *is_text && decoded.data[i] >= ' ';
+    buf_deinit(&decoded);
+    buf_deinit(&again);
+    return good;
+}
+
+/* jq can cut the output of get down to keys and values, which are then still in base64. "L" begins that of "/". */
+static bool looks_encoded(const struct draft *draft)
+{
+    bool is_text = false, ignored = false;
+    return draft->seen == (1U << MEMBER_KEY | 1U << MEMBER_VALUE) && !draft->names_base64 &&
+           draft->record.key.data[0] == 'L' && is_base64(draft->record.key, &is_text) && is_text &&
+           is_base64(draft->record.value, &ignored);
+}
+
 static struct error *finish(struct reader *reader, struct draft *draft)
 {
     if (draft->record.key.size == 0) return wrong(reader, draft->line, "the key is missing or empty");
@@ -154,25 +179,20 @@ static struct error *finish(struct reader *reader, struct draft *draft)
     if (!has(draft, MEMBER_VALUE))
         return wrong(reader, draft->line,
                      "the record has no value: is the file cut short? An empty value is written \"\"");
+    if (has(draft, MEMBER_TTL) && !has(draft, MEMBER_LEASE))
+        return wrong(reader, draft->line,
+                     "ttl is the time of a lease, but the record has none; add an id, as in lease: \"1a\"");
+    if (reader->first_line == 0) reader->first_line = draft->line;
+    reader->encoded_count += looks_encoded(draft);
+    if (reader->encoding == RECORD_BASE64 && !draft->names_base64 &&
+        (!decode(&draft->record.key, reader->arena) || !decode(&draft->record.value, reader->arena) ||
+         draft->record.key.size == 0))
+        return wrong(reader, draft->line, "the base64 is malformed");
     records_add(&reader->file->records, reader->arena, &draft->record);
     return NULL;
 }
 
 /* ---- The output of get ---- */
-
-/* Whether encoding some bytes gives exactly this text. *is_text: whether they are printable. */
-static bool is_base64(struct bytes text, bool *is_text)
-{
-    struct buf decoded = {0}, again = {0};
-    bool good = text_parse_base64(text, &decoded);
-    text_base64(&again, buf_bytes(&decoded));
-    good = good && bytes_equal(buf_bytes(&again), text);
-    *is_text = text_is_utf8(buf_bytes(&decoded));
-    for (size_t i = 0; i < decoded.size; i++) *is_text = *is_text && decoded.data[i] >= ' ';
-    buf_deinit(&decoded);
-    buf_deinit(&again);
-    return good;
-}
 
 static enum record_encoding detect_encoding(const struct reader *reader)
 {
@@ -540,13 +560,18 @@ struct error *record_file_parse(const char *name, struct bytes text, enum record
                                 struct arena *arena, struct record_file *file)
 {
     *file = (struct record_file){0};
-    struct reader reader = {.name = name, .text = text, .arena = arena, .file = file, .line = 1};
+    struct reader reader = {
+        .name = name, .text = text, .arena = arena, .file = file, .line = 1, .encoding = encoding};
     struct bytes start = json_skip_blanks(text);
     if (start.size == 0) return NULL;
     if (start.data[0] == 0)
         return error_new(ERROR_INVALID, "%s is not text; only diff reads a snapshot, and not from a pipe",
                          name);
     TRY(is_json(start) ? read_json(&reader) : read_yaml(&reader));
+    if (encoding == RECORD_DETECT && reader.encoded_count > 0 && reader.encoded_count == file->records.count)
+        return wrong(&reader, reader.first_line,
+                     "all keys and values seem to be in base64, as get -w json prints them: import takes "
+                     "--encoding=base64 for that, and --encoding=text for them as they stand");
     TRY(finish_get(&reader, encoding));
     size_t count = file->records.count;
     records_sort(&file->records, arena);

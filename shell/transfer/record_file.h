@@ -3,7 +3,8 @@
  * It reads what `export` writes, in UTF-8 or UTF-16, and also after an editor or jq has laid it out anew: any
  * sequence of JSON objects and arrays of them, or YAML of one or more documents. The output of `get -w json`
  * is read too, whole or key by key. Its keys and values are in base64 unless --readable was given, and only
- * their look tells which; if they could be either, the caller has to say.
+ * their look tells which; if they could be either, the caller has to say. So it has to for plain records that
+ * all look like base64 of paths.
  *
  * Errors name the file and the line. Memory is taken from the arena. */
 #ifndef SHELL_TRANSFER_RECORD_FILE_H

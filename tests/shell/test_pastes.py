@@ -71,14 +71,31 @@ def test_neither_typing_ahead_nor_pasting_is_an_answer(shell, server, sandbox):
     assert keys(server) == ["a"]
 
 
+def test_a_paste_of_one_line_stops_too_and_no_paste_switches_to_a_dry_run(shell, server):
+    shell.paste("put a 1 --lease=1234; put b 1").expect("the rest was not run")
+    shell.prompt()
+    shell.paste("\\dry-run on\nput b 1\n").expect("Nothing of it was run")
+    assert keys(server) == []
+
+
+def test_pasted_commands_are_no_password(shell, server):
+    shell.paste("user add u\nsecret\nsecret\n").expect("pasted text answers no question")
+    shell.prompt()
+    shell.enter("user add u").expect("Password of u: ")
+    shell.send("put a 1\rput a 1\r").expect(r"(?s)looks like a command.*ahead is ignored")
+    shell.prompt()
+    assert (shell.run("user list"), keys(server)) == ("(none)\n", [])
+
+
 def test_the_editor_of_transactions_sends_only_after_a_typed_answer(shell, server):
     shell.run("v=1")
     shell.enter("txn", "").expect("success requests")
     shell.enter("del a \u2014prefix").expect("did you mean --prefix")
     shell.paste("put a $v\n\n\n\ny\n").expect(r"(?s)ahead is ignored.*send\? ")
-    shell.enter("yet").expect(r"send\? ")
+    for no_answer in "yet", "":
+        shell.enter(no_answer).expect(r"(?s)y sends it.*m1: send\? ")
     assert keys(server) == []
-    assert "SUCCESS" in shell.run("")
+    assert "SUCCESS" in shell.run("y")
     assert shell.run("get a --raw") == "1\n"
 
 

@@ -17,6 +17,15 @@ def test_deleting_a_range_asks_first(shell, server):
     assert shell.run("del d --prefix") == "0\n"
 
 
+def test_a_transaction_asks_before_it_deletes_a_range(shell, server):
+    shell.run("put /d/1 x")
+    assert "del --prefix deletes those" in shell.run("del /d/")
+    shell.enter("txn if version(a) > 0 then get a else del --prefix /d/ end")
+    shell.expect(r'Delete 1 key beginning with "/d/" if the comparisons fail\? \[y/N\] ')
+    assert shell.run("n") == "not done\n"
+    assert server.client.everything().count == 1
+
+
 def test_a_value_is_edited_and_put_back(start_shell, server):
     server.client.put(b"doc", b"old")
     shell = start_shell(EDITOR="sed -i s/old/new/")
@@ -45,7 +54,7 @@ def test_a_transaction_is_checked_shown_and_sent(shell):
     shell.enter("put flag new", "").expect("failure requests")
     shell.enter("get flag", "")
     shell.expect(r'1  if    value\("flag"\) = "old"\r\n  2  then  put flag \(3 bytes\)\r\n  3  else  get flag\r\n')
-    shell.expect(r"send\? \[Y/n/e")
+    shell.expect(r"send\? \[y/n/e")
     assert "SUCCESS" in shell.run("y")
     assert shell.run("get flag") == "flag\nnew\n"
 

@@ -84,7 +84,7 @@ def test_auth_enable_warns_who_will_be_locked_out(start_shell, sandbox):
     assert shell.run("put k v") == "OK\n"
     shell.enter("auth enable").expect(r"\[y/N\] ")
     shell.run("y")
-    for command in "get k", "auth enable":
+    for command in "get k", "auth enable", "ls", "\\history k", "\\e k", "cp k l", "export", "\\undo":
         assert "\\login USER" in shell.run(command)
     shell.run("\\login root:a")
     assert shell.run("get k") == "k\nv\n"
@@ -94,8 +94,9 @@ def test_an_error_after_a_lost_quorum_says_so(cluster):
     cluster[1].kill()
     cluster[2].kill()
     wait_for("the member misses its leader", lambda: cluster[0].status().leader == 0)
-    done = run(OURS.etcdctl, f"--endpoints={cluster[0].address}", "--command-timeout=1s", input="put k v", status=1)
-    assert "lost its quorum" in done.stderr
+    done = run(OURS.etcdctl, f"--endpoints={cluster[0].address}", "--command-timeout=1s", "--keep-going",
+               input="put k v\nexport\n\\e k\n", status=1)
+    assert done.stderr.count("lost its quorum") == 3
 
 
 def test_a_dead_endpoint_is_told_in_a_sentence(start_shell, sandbox):

@@ -11,7 +11,7 @@ def test_the_format_holds_until_it_is_changed(shell):
     assert '"kvs":[{"key":"k",' in shell.run("get k")  # only binary data needs base64
     assert shell.run("get k -w simple") == "k\nv\n"
     assert "format simple" in shell.run("\\format simple")
-    assert "there are the formats" in shell.run("\\format yaml")
+    assert "takes one of: simple" in shell.run("\\format yaml")
     shell.run("\\format table")
     assert re.search(r"\| KEY \| VALUE \|.*\n.*\n\| +k \| +v \|", shell.run("get k"))
     assert shell.run("put k w") == "OK\n"  # it has no table, and still works

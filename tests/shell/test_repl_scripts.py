@@ -78,11 +78,17 @@ def test_ls_lists_what_is_below_a_folder(server):
     assert server.ctl(input="ls /app\nls /appl\n").stdout == "/app/a\n/app/b/\n/apple\n"
 
 
-def test_a_command_that_fails_at_once_leaves_its_file(server, sandbox):
-    path = sandbox.path("saved")
+def test_a_file_is_replaced_only_by_whole_output(server, sandbox):
+    path, inner = sandbox.path("saved"), sandbox.path("inner")
     path.write_text("the last export")
-    server.ctl(input=f"export k --rev=999 > {path}\n", status=1)
-    assert path.read_text() == "the last export"
+    inner.write_text("get long\ndiff l x\nget long\n")
+    server.client.put(b"long", b"x" * 300000)
+    for command in "export k --rev=999", "export --exact long none", f"\\i {inner}":
+        server.ctl(input=f"{command} > {path}\n", status=1)
+        assert path.read_text() == "the last export"
+    assert not list(path.parent.glob("saved?*"))
+    server.ctl(input=f"diff l x > {path}\n", status=1)  # differences are a result
+    assert path.read_text() == "- long\n"
     server.ctl(input=f"put k v\nget k > {path}\nget k >> {path}\nget k > /dev/null\n")
     assert path.read_text() == "k\nv\n" * 2
     server.ctl(input=f"get none > {path}\n")
@@ -96,8 +102,55 @@ def test_commands_are_not_taken_for_a_forgotten_password(server, sandbox):
     assert keys(server) == []
     path = sandbox.path("password")
     path.write_text("secret\n")
-    server.ctl(input=f"user add u\r\nput it here\r\nput it here\nuser add v --interactive=false < {path}\nput a 1\n")
+    server.ctl(input=f"user add u\r\nkeep it here\r\nkeep it here\nuser add v --interactive=false < {path}\nput a 1\n")
     assert keys(server) == [b"a"]
+
+
+def test_exit_sets_the_status_and_ends_only_its_file(shell, server, sandbox):
+    server.ctl(input="txn if version(a) > 0 then get a end || exit 3\nput a 1\n", status=3)
+    server.ctl(input="get a --raw || exit\nput a 1\n", status=1)
+    path = sandbox.path("lines")
+    path.write_text("exit\n")
+    assert shell.run(f"\\i {path} && put b 1") == "OK\n"
+    assert keys(server) == [b"b"]
+
+
+@pytest.mark.parametrize(("line", "advice"), [
+    ("\\connect db", "\\endpoints"), ("\\d", "ls lists"), ("cd /app", "no current folder"), ("FLUSHALL", "del --prefix"),
+    ("echo $a", "\\set lists"), ("\\udno", "did you mean \\undo"), ("\\get a", "no backslash"), ("ls -l", "no options"),
+    ("\\timing of", "on off"), ("\\history", "takes KEY"), ("\\dry-run on", "typed by itself"),
+    ("import none.json", "No such file"), ("put b < none", "No such file"), ("\\i none", "No such file")])
+def test_a_script_is_refused_whole_with_advice(shared_member, line, advice):
+    done = shared_member.ctl(input=f"put refused 1\n{line}\n", status=1)
+    assert (done.stdout, advice in done.stderr, "line 2" in done.stderr) == ("", True, True)
+
+
+def test_what_sh_would_replace_gets_a_warning(server):
+    for line in "put /app/$ENV 1", 'put a "$(date)"', 'v=1; put a {"n": "$v"}', "put a 1\u00a0":
+        assert "Warning" in server.ctl(input=line).stderr
+    assert server.ctl(input="put a '$HOME'; put b pa$word; put c 5$").stderr == ""
+
+
+def test_a_tilde_is_the_home_folder_in_the_names_of_files(start_shell, server, sandbox):
+    shell = start_shell(HOME=sandbox.folder)
+    assert "1 created" in shell.run("put a ~/x; export > ~/one; export -o ~/two; del a; import ~/two")
+    assert "~/x" in sandbox.path("one").read_text()
+
+
+def test_ls_lists_a_large_folder_whole(server):
+    names = [f"/m/{i:03}{end}" for i in range(130) for end in ("", "/")]
+    server.client.fill((name.encode() + b"x" * name.endswith("/"), b"") for name in names)
+    assert server.ctl(input="ls /m").stdout.split() == names
+
+
+def test_import_refuses_or_warns_of_records_that_hardly_mean_what_they_say(server):
+    cut_down = '{"key":"L2E=","value":"MQ=="}\n'  # get -w json | jq '.kvs[] | {key, value}'
+    assert "--encoding=base64" in server.ctl("import", "-", input=cut_down, status=3).stderr
+    assert "line 1: ttl" in server.ctl("import", "-", input="- {key: a, value: b, ttl: 60}\n", status=3).stderr
+    server.ctl("import", "-", input=f"- {{key: a, value: b}}\n- {{key: z, value: {'x' * 1700000}}}\n", status=1)
+    server.ctl("import", "-", "--encoding=base64", input=cut_down)
+    assert [(kv.key, kv.value) for kv in server.client.everything().kvs] == [(b"/a", b"1")]
+    assert "no ttl" in server.ctl("import", "-", input="- {key: a, value: b, lease: '77'}\n").stderr
 
 
 def test_import_warns_of_a_key_that_comes_twice(server):

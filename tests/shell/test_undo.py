@@ -72,7 +72,8 @@ def test_undo_is_guarded_while_it_asks_and_tells_of_a_lease_that_has_ended(shell
     lease = server.client.grant(600).ID
     server.client.put(b"/l/1", b"1", lease=lease)
     server.client.put(b"/l/2", b"2")
-    shell.run("txn then del --prefix /l/ end")
+    shell.enter("txn then del --prefix /l/ end").expect(r"\[y/N\] ")
+    shell.run("y")
     server.client.revoke(lease)
     assert f"its lease {lease:x} has ended" in shell.enter("\\undo").expect(r"\[y/N\] ")
     server.client.put(b"/l/2", b"meanwhile")

@@ -129,6 +129,53 @@ static void a_slip_is_never_the_end_of_a_range(void **state)
     REFUSED("put a 1\nlease grant\n", "line 2, column 1: a word is missing");
 }
 
+static void a_deletion_does_not_reach_far_beyond_its_key(void **state)
+{
+    (void)state;
+    static const char *const slips[] = {
+        "del /a 1",    "del /a y",           "del /a \"old value\"",     "del /a {\"n\": 1}",
+        "del $DIR /x", "d=/a\ndel $d/b old", "d=$(get d)\ndel /a/$d old"};
+    for (size_t i = 0; i < sizeof(slips) / sizeof(slips[0]); i++) REFUSED(slips[i], "far beyond the key");
+    REFUSED("del /b /a", "Two keys need a del each");
+    REFUSED("del $(cat key)", "only by NAME=$(COMMAND)");
+    REFUSED("del `cat key`", "only by NAME=$(COMMAND)");
+    MEANS("del / 0; del /a z; del /a '\\0' --range; del --range /a 1",
+          "<del></><0><del></a><z><del></a><\\0><--range><del><--range></a><1>");
+}
+
+static void a_mistake_in_any_word_is_found_beforehand(void **state)
+{
+    (void)state;
+    REFUSED("get a -w jsno", "--write-out takes one of");
+    REFUSED("export --format=yml", "--format takes one of");
+    REFUSED("defrag m2", "a word too many");
+    REFUSED("user delete a b", "a word too many");
+    REFUSED("lease grant 1hour", "no time to live");
+    REFUSED("put '' 1", "a key cannot be empty");
+    REFUSED("put a 1 & put b 2", "only watch runs in the background");
+    REFUSED("- put a", "unknown command \"-\"");
+    REFUSED("-- del a", "a remark begins with #");
+    REFUSED("; del a", "a remark begins with #");
+    REFUSED("put a <<EOF", "there is no <<");
+    REFUSED("v=1; put /a/\"$v\" 1", "quotes inside a word are text");
+    REFUSED("dle a", "did you mean del?");
+    MEANS("help lease grant; lock l echo a b; get --prefix ''",
+          "<help><lease><grant><lock><l><echo><a><b><get><--prefix><>");
+}
+
+static void a_command_is_never_a_password(void **state)
+{
+    (void)state;
+    static const char *const texts[] = {"user add u\nput a 1\nput a 1\n",
+                                        "user add u\ndefrag\ndefrag\n",
+                                        "user add u\n\n\nget a\n",
+                                        "user passwd u --interactive=false\n# next\n",
+                                        "user add u --interactive=false\n",
+                                        "\\login u\nDEL a\n"};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) REFUSED(texts[i], "must be the password");
+    MEANS("user add u\nuser\nuser\n", "<user><add><u>user\nuser\n");
+}
+
 static void what_was_right_keeps_its_meaning(void **state)
 {
     (void)state;
@@ -151,6 +198,7 @@ static void what_was_right_keeps_its_meaning(void **state)
 static void lines_of_a_manual_are_understood(void **state)
 {
     (void)state;
+    MEANS("ETCDCTL_API=3\nv=\"$(get a)\"", "<get><a>");
     MEANS("$ export AT=there\n$ ./etcdctl put a $AT\n/usr/bin/etcdctl get a", "<put><a><there><get><a>");
     MEANS("txn\ncompares:\nmod(\"a\") > \"0\"\n\nsuccess requests (get, put, del):\n\n"
           "failure requests (get, put, del):\ndel b\n",
@@ -176,6 +224,9 @@ int main(void)
         cmocka_unit_test(both_forms_of_a_transaction_mean_the_same),
         cmocka_unit_test(a_transaction_in_doubt_is_refused),
         cmocka_unit_test(a_slip_is_never_the_end_of_a_range),
+        cmocka_unit_test(a_deletion_does_not_reach_far_beyond_its_key),
+        cmocka_unit_test(a_mistake_in_any_word_is_found_beforehand),
+        cmocka_unit_test(a_command_is_never_a_password),
         cmocka_unit_test(what_was_right_keeps_its_meaning),
         cmocka_unit_test(lines_of_a_manual_are_understood),
         cmocka_unit_test(a_variable_stays_one_word_and_is_never_missing),
