@@ -173,5 +173,9 @@ def test_mistakes_have_a_reason(terminal, arguments, reason):
     assert reason.encode() in refused.raw
 
 
+def test_a_window_that_hides_the_lesson_says_so(terminal):
+    terminal(OURS.etcdtop, "lab", "--lesson", "1", width=60, height=16).wait("needs a window of 80x24")
+
+
 def test_it_needs_a_terminal():
     assert "no terminal" in run_lab(status=2).stderr

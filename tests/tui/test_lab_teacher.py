@@ -21,7 +21,12 @@ document.querySelector("#page button").click();
 look();
 for (let i = 0; i < 60; i++) { press("ArrowRight"); look(); }
 press("End"); look(); press("ArrowLeft"); look(); press("Home"); look();
-const result = {seen, marked: document.querySelectorAll("img, i").length, ran: window.ran ?? false,
+const slider = document.getElementById("time"), verdicts = [];
+for (let i = 0; i < 6; i++) {
+  press("Home"); press("1"); slider.value = i; slider.dispatchEvent(new Event("input"));
+  if (text("page").includes("You predicted")) verdicts.push(i);
+}
+const result = {seen, verdicts, marked: document.querySelectorAll("img, i").length, ran: window.ran ?? false,
                 overflows: document.documentElement.scrollWidth > innerWidth};
 document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify(result)}));
 </script>"""
@@ -37,6 +42,11 @@ choice: {MARKUP}
 choice: nobody
 right: 2
 answer: Wait and see.
+page:
+ask: Sure?
+choice: yes
+right: 1
+answer: Good.
 page:
 play: settled
 task: Put.
@@ -65,8 +75,9 @@ def test_a_page_plays_in_a_browser_and_its_texts_stay_text(tmp_path, phone):
     first, chosen, *steps, end, before_end, home = result["seen"]
     assert (result["marked"], result["ran"], result["overflows"]) == (0, False, False)
     assert first == home
+    assert result["verdicts"] == [1]  # not beside the answer to another question
     assert not any(step["cut"] or step["hidden"] for step in result["seen"])
-    assert first["title"] == f"{MARKUP} 1/2"
+    assert first["title"] == f"{MARKUP} 1/3"
     assert "Wait and see" not in first["page"]
     assert f'You predicted "{MARKUP}". That is not so.Wait and see.' == chosen["page"]
     assert any("candidate" in step["ring"] and "RequestVote" in step["why"] for step in steps)

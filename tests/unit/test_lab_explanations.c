@@ -481,6 +481,16 @@ static void an_old_leader_gets_no_answer_without_pre_vote_and_check_quorum(void 
                      RAFT_HEARTBEAT, 1, "It ignores a message of term 2");
 }
 
+/* S1 and S2 are a majority of S1,S2,S3 and of S1,S2,S4. */
+static void two_of_four_in_a_joint_change_are_not_called_a_majority(void **state)
+{
+    (void)state;
+    assert_explained(BEGIN("members 4", "log plain", "timeout S1", "until settled", "joint S1,S2,S3",
+                           "run 1s", "cut S1,S2", "joint S1,S2,S4", "until joint", "drop all",
+                           "until entry S2 5", "until not sending S2 S1", "until sending S2 S1"),
+                     RAFT_APP_RESP, 0, "a majority of the old voters and one of the new have entry 5");
+}
+
 int main(int count, char **arguments)
 {
     if (count > 1) first_seed = strtoull(arguments[1], NULL, 10);
@@ -488,6 +498,7 @@ int main(int count, char **arguments)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_vote_of_an_old_term_makes_no_leader),
         cmocka_unit_test(an_old_leader_gets_no_answer_without_pre_vote_and_check_quorum),
+        cmocka_unit_test(two_of_four_in_a_joint_change_are_not_called_a_majority),
         cmocka_unit_test(every_explanation_agrees_with_what_then_happens),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

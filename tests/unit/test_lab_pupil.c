@@ -257,6 +257,18 @@ static void figure_8_has_the_logs_of_the_paper(void **state)
     leave(&pupil);
 }
 
+static void a_task_names_what_keeps_it_from_being_done(void **state)
+{
+    (void)state;
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "01-election.lesson");
+    type(&pupil, "2\n\n1k2k3k");
+    assert_true(sees(&pupil, "asks that a majority can work together"));
+    type(&pupil, "r");
+    assert_true(sees(&pupil, "until there is a leader"));
+    leave(&pupil);
+}
+
 static void a_digit_that_is_no_choice_selects_a_member(void **state)
 {
     (void)state;
@@ -362,6 +374,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(who_does_as_the_text_says_never_goes_astray),
         cmocka_unit_test(who_steps_too_far_is_told_so_and_led_back),
         cmocka_unit_test(figure_8_has_the_logs_of_the_paper),
+        cmocka_unit_test(a_task_names_what_keeps_it_from_being_done),
         cmocka_unit_test(a_digit_that_is_no_choice_selects_a_member),
         cmocka_unit_test(a_task_that_is_lost_says_so),
         cmocka_unit_test(hints_come_one_by_one_and_a_prediction_before_the_answer),

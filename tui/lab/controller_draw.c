@@ -251,6 +251,9 @@ static void draw_bottom(struct controller *controller, struct canvas *canvas)
     else if (controller->said[0] != 0)
         canvas_put(canvas, 1, y, canvas->width - 2, controller->said_is_bad ? STYLE_BAD : STYLE_GOOD,
                    bytes_from_string(controller->said));
+    else if (controller->places.is_text_cut && (canvas->width < 80 || canvas->height < 24))
+        canvas_put(canvas, 1, y, canvas->width - 2, STYLE_WARNING,
+                   bytes_from_string(lab_text(SAY_TOO_SMALL)));
     else
         draw_buttons(controller, canvas, y);
 }

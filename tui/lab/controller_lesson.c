@@ -195,8 +195,8 @@ static void reopen_homework(struct controller *controller)
     return_to_task(controller);
 }
 
-/* Whether one more action of some kind would keep the page's limits. */
-static bool may_act(const struct controller *controller, const struct lesson_page *page)
+/* Whether the page's limits are kept, but would not be after any further action. */
+static bool has_no_action_left(const struct controller *controller, const struct lesson_page *page)
 {
     struct lab_frame after = *session_frame(controller->session);
     const struct lab_tally so_far = after.tally;
@@ -205,9 +205,9 @@ static bool may_act(const struct controller *controller, const struct lesson_pag
         if (command->kind != LAB_CHANGE || strcmp(command->name, "begin") == 0) continue;
         after.tally = so_far;
         lab_tally_count(&after.tally, command->name);
-        if (lesson_unmet(&page->limits, &after) == NULL) return true;
+        if (lesson_unmet(&page->limits, &after) == NULL) return false;
     }
-    return false;
+    return lesson_unmet(&page->limits, session_frame(controller->session)) == NULL;
 }
 
 void controller_look_at_lesson(struct controller *controller, bool may_derail)
@@ -226,7 +226,7 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail)
         give_up(controller, SAY_DETOUR_SCENE, scene);
     }
     if (may_derail)
-        controller->is_spent = controller->state == PAGE_TASK && !may_act(controller, page) &&
+        controller->is_spent = controller->state == PAGE_TASK && has_no_action_left(controller, page) &&
                                !session_would_reach(controller->session, page->check);
     if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK || !holds(controller, page->check)) return;
     controller->state = PAGE_DONE;

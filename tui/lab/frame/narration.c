@@ -196,8 +196,13 @@ void lab_explain(const struct lab_message *message, struct buf *out)
         return;
     }
     const char *source = verdicts[outcome->verdict].source;
-    fill_message(out, verdicts[outcome->verdict].text, message);
-    if (outcome->is_joint && outcome->voters > 0) lab_say(out, SAY_TWO_MAJORITIES);
+    /* Two majorities together need not be a majority of all voters. */
+    if (outcome->is_joint && (outcome->verdict == LAB_WINS || outcome->verdict == LAB_COMMITS)) {
+        fill_message(out, outcome->verdict == LAB_WINS ? SAY_WINS_JOINT : SAY_COMMITS_JOINT, message);
+    } else {
+        fill_message(out, verdicts[outcome->verdict].text, message);
+        if (outcome->is_joint && outcome->voters > 0) lab_say(out, SAY_TWO_MAJORITIES);
+    }
     if (source != NULL)
         lab_say(out, strncmp(source, "§", strlen("§")) == 0 ? SAY_IN_PAPER : SAY_IN_THESIS, source);
 }
