@@ -7,6 +7,7 @@ from harness.crowd import Caller, Crowd
 from harness.member import stopped_thread
 from harness.programs import ETCD35
 from harness.terminal import like
+from harness.waiting import wait_for
 
 
 def first_rows(top, count):
@@ -51,12 +52,16 @@ def test_its_own_polling_is_no_request_and_not_slow_but_others_see_it(etcdtop, m
     top = etcdtop(on=member.address, width=140, height=40)
     top.wait("★ leader")
     top.send("W").wait(like(r"grpc-python.*\n.*\(etcdtop/"))
-    with stopped_thread(member, "etcd-node"):
-        top.pump(2)
     member.ctl("user", "add", "alice:slow-to-hash")
+
+    def polling_was_slow():
+        with stopped_thread(member, "etcd-node"):  # other threads may run the node, so this does not always delay it
+            top.pump(1.2)
+        return "(etcdtop/" in member.ctl("slowlog").stdout
+    wait_for("a poll was slow", polling_was_slow, limit=90)
     top.send("\t").wait("UserAdd", absent=["ClientList", "Conditions"])
     top.send("\t").wait("TOOK", "UserAdd", absent="etcdtop/")
-    assert "(etcdtop/" in member.ctl("slowlog").stdout and "Conditions" in member.ctl("client", "requests").stdout
+    assert "Conditions" in member.ctl("client", "requests").stdout
 
 
 def test_sorting_and_read_only(etcdtop, member):
