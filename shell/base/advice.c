@@ -74,7 +74,7 @@ static const struct {
     {"persist", "put --ignore-value KEY takes its lease away"},
     {"setex", "put --ttl=1h KEY VALUE does that"},
     {"copy", "cp does that"},
-    {"rename", "mv does that"},
+    {"rename move", "mv does that"},
     {"undo", "\\undo does that"},
     {"rollback discard abort", "\\undo takes back the last change"},
     {"dry-run dryrun plan explain", "\\dry-run on shows what commands would change"},

@@ -393,6 +393,11 @@ static bool check_command(struct check *check)
     bool good = parse_command(check, &reason) &&
                 (check->line.command == NULL ||
                  (check_slips(check) && check_choices(check) && check_words(check, &reason)));
+    /* use and move are also the beginnings of names. */
+    if (!good && !check->in_transaction && advice_on_habit(check->words.items[0]) != NULL) {
+        buf_clear(&reason);
+        refuse_name(check, check->words.items[0], &reason);
+    }
     buf_deinit(&reason);
     return good;
 }

@@ -88,6 +88,26 @@ static size_t last_line(const struct reader *reader)
     return copy.line;
 }
 
+/* The parsers' own words do not name what an editor or a web page has done to a line. */
+static struct error *wrong_syntax(const struct reader *reader, size_t line, const char *what)
+{
+    struct reader at = {.text = reader->text, .line = 1};
+    advance(&at, line, at.text.size);
+    struct bytes text = bytes_of(at.text.data + at.line_start, at.text.size - at.line_start);
+    const uint8_t *end = memchr(text.data, '\n', text.size);
+    if (end != NULL) text.size = (size_t)(end - text.data);
+    struct bytes start = json_skip_blanks(text);
+    const char *likely = NULL;
+    if (bytes_starts_with(start, BYTES_LITERAL("```"))) likely = "delete the ``` of Markdown";
+    if (strstr(what, "any token") != NULL && memchr(text.data, '\t', text.size - start.size) != NULL)
+        likely = "YAML is indented with blanks, not with tabs";
+    if (strstr(what, "'}' looking for beg") != NULL || strstr(what, "']' looking for beg") != NULL)
+        likely = "is there a comma too many?";
+    if (slip_in_blanks(text, reader->arena) != NULL)
+        likely = "the line has a character that cannot be seen: type it anew";
+    return wrong(reader, line, likely != NULL ? arena_printf(reader->arena, "%s (%s)", what, likely) : what);
+}
+
 /* ---- Records ---- */
 
 static bool decode(struct bytes *text, struct arena *arena)
@@ -383,11 +403,11 @@ static struct error *read_json(struct reader *reader)
         if (end == JSON_SCAN_ERROR) {
             size_t first = line_at(reader, rest.data),
                    line = line_at(reader, rest.data + (used > 0 ? used - 1 : 0));
-            return wrong(reader, line,
-                         first == line
-                             ? scanner.reason
-                             : arena_printf(reader->arena, "%s, in the JSON that begins on line %zu",
-                                            scanner.reason, first));
+            return wrong_syntax(reader, line,
+                                first == line
+                                    ? scanner.reason
+                                    : arena_printf(reader->arena, "%s, in the JSON that begins on line %zu",
+                                                   scanner.reason, first));
         }
         struct bytes value = bytes_of(rest.data, used), token = json_token(&value);
         TRY(read_json_value(reader, &value, token, false));
@@ -408,7 +428,7 @@ static struct error *next_event(struct reader *reader, yaml_parser_t *parser, ya
     if (strstr(problem, "end of stream") != NULL)
         return wrong(reader, parser->context_mark.line + 1,
                      "the quote is never closed: is the file cut short?");
-    return wrong(reader, line, problem);
+    return wrong_syntax(reader, line, problem);
 }
 
 /* The rest of the line after a position. */
@@ -505,7 +525,7 @@ static struct error *read_events(struct reader *reader, yaml_parser_t *parser)
         else if (type == (in_sequence ? YAML_SEQUENCE_END_EVENT : YAML_SEQUENCE_START_EVENT))
             in_sequence = !in_sequence;
         else if (type == YAML_SCALAR_EVENT && in_sequence)
-            return wrong(reader, line, "the record has neither key nor value: is the file cut short?");
+            return wrong_syntax(reader, line, "the record has neither key nor value: is the file cut short?");
         else if (type != YAML_STREAM_START_EVENT && type != YAML_DOCUMENT_START_EVENT &&
                  type != YAML_DOCUMENT_END_EVENT && !is_empty)
             return wrong(reader, line,

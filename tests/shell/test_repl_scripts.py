@@ -117,6 +117,7 @@ def test_exit_sets_the_status_and_ends_only_its_file(shell, server, sandbox):
 
 @pytest.mark.parametrize(("line", "advice"), [
     ("\\connect db", "\\endpoints"), ("\\d", "ls lists"), ("cd /app", "no current folder"), ("FLUSHALL", "del --prefix"),
+    ("use prod", "\\endpoints"), ("move a b", "mv does"),
     ("echo $a", "\\set lists"), ("\\udno", "did you mean \\undo"), ("\\get a", "no backslash"), ("ls -l", "no options"),
     ("\\timing of", "on off"), ("\\history", "takes KEY"), ("\\dry-run on", "typed by itself"),
     ("import none.json", "No such file"), ("put b < none", "No such file"), ("\\i none", "No such file")])
@@ -151,6 +152,13 @@ def test_import_refuses_or_warns_of_records_that_hardly_mean_what_they_say(serve
     server.ctl("import", "-", "--encoding=base64", input=cut_down)
     assert [(kv.key, kv.value) for kv in server.client.everything().kvs] == [(b"/a", b"1")]
     assert "no ttl" in server.ctl("import", "-", input="- {key: a, value: b, lease: '77'}\n").stderr
+
+
+@pytest.mark.parametrize(("text", "cause"), [
+    ('```json\n{"key":"a","value":"1"}\n```\n', "Markdown"), ("- key: 'a'\n\tvalue: '1'\n", "tabs"),
+    ("- key:\u00a0a\n", "cannot be seen"), ('{"key":"a","value":"1",}\n', "comma too many")])
+def test_import_names_what_an_editor_has_done(shared_member, text, cause):
+    assert cause in shared_member.ctl("import", "-", input=text, status=3).stderr
 
 
 def test_import_warns_of_a_key_that_comes_twice(server):
