@@ -484,7 +484,7 @@ const struct transport_security *tls_http1_security(const struct tls *tls)
 
 SSL *tls_connection_new(struct tls *tls, struct tls_handshake *handshake)
 {
-    if (tls->authorities == NULL) trust_system_once(tls);
+    if (tls->authorities == NULL && !tls->skip_verify) trust_system_once(tls);
     SSL *connection = SSL_new(tls->context);
     if (connection == NULL) return NULL;
     SSL_set_app_data(connection, handshake);
