@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/statvfs.h>
 
 #define PULSE            (100 * MILLISECOND)
 #define STALL_LEAST      (50 * MILLISECOND)
@@ -35,6 +36,14 @@ static long long read_named_number(const char *path, const char *name)
 
 /* ---- Disks ---- */
 
+static void count_inodes(const char *path, struct vitals_inodes *fewest)
+{
+    struct statvfs disk;
+    if (statvfs(path, &disk) != 0 || disk.f_files == 0) return;
+    if (fewest->total == 0 || disk.f_favail < fewest->available)
+        *fewest = (struct vitals_inodes){disk.f_favail, disk.f_files};
+}
+
 /* The log, the snapshots and the database, which may be a link, can each be on a volume of their own. */
 static void look_at_disks(uv_work_t *work)
 {
@@ -45,7 +54,9 @@ static void look_at_disks(uv_work_t *work)
     const char *fullest = NULL;
     int64_t now = clock_monotonic();
     bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
+    server->vitals.inodes_seen = (struct vitals_inodes){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        count_inodes(paths[i], &server->vitals.inodes_seen);
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
         if (error != NULL && may_warn) {
@@ -67,8 +78,10 @@ static void look_at_disks(uv_work_t *work)
 
 static void looked_at_disks(uv_work_t *work, int status)
 {
+    struct vitals *vitals = &((struct server *)work->data)->vitals;
     (void)status;
-    ((struct server *)work->data)->vitals.is_at_disks = false;
+    vitals->inodes = vitals->inodes_seen;
+    vitals->is_at_disks = false;
 }
 
 /* ---- The report ---- */
@@ -154,6 +167,8 @@ void vitals_measure(struct server *server)
     report.is_serving = vitals->is_serving;
     report.is_stopping = server->is_stopping;
     report.disk_available = space < 0 ? UINT64_MAX : (uint64_t)space;
+    report.inodes_available = vitals->inodes.available;
+    report.inodes_total = vitals->inodes.total;
     report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
     runs_report(&vitals->runs, &report, arena);
     report_settings(server->options, &report, arena);

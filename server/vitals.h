@@ -17,6 +17,9 @@ struct vitals {
     struct runs runs;
     uv_work_t disk_work; /* a disk may hang, so the pool looks at it */
     bool is_at_disks;
+    struct vitals_inodes {
+        uint64_t available, total;
+    } inodes, inodes_seen; /* inodes_seen belongs to the pool while it looks */
     bool is_serving;
 };
 

@@ -396,7 +396,7 @@ static void ask_access(struct collector *collector, const char *endpoint)
 }
 
 /* Where the user's endpoint differs from the URL that the member advertises, checks that the advertised URL
- * leads to the same member. */
+ * leads to the same member. Not so for a socket, whose path means something else in each directory and container. */
 static void ask_advertised(struct collector *collector)
 {
     struct model *model = collector->model;
@@ -404,6 +404,7 @@ static void ask_advertised(struct collector *collector)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!model_member_is_ours(model, member) || member->client_url[0] == 0 ||
+            strncasecmp(member->client_url, "unix", 4) == 0 ||
             model_same_endpoint(member->endpoint, member->client_url) ||
             is_asked(collector, ANSWER_ADVERTISED, member->serial))
             continue;

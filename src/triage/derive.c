@@ -318,6 +318,24 @@ static void derive_alarms(struct model *model)
             add_alarm_event(model, before[i], "cleared");
 }
 
+static void extend_histories(struct model *model)
+{
+    ring_push(&model->lease_history, model_is_fresh(model, &model->lease_list) ? model->leases : NAN);
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        const struct scrape *scrape = model_scrape(member, 0);
+        ring_push(&member->lag_history, member->lag);
+        ring_push(&member->db_history, member->is_fresh ? (double)member->db_size : NAN);
+        ring_push(&member->in_use_history, member->is_fresh ? (double)member->db_in_use : NAN);
+        ring_push(&member->memory_history, member->has_metrics ? scrape->resident : NAN);
+        ring_push(&member->watcher_history, member->has_metrics ? scrape->watchers : NAN);
+        ring_push(&member->cpu_history, member->cpu);
+        ring_push(&member->event_history, member->event_rate);
+        ring_push(&member->sent_history, member->sent_rate);
+        ring_push(&member->grant_history, member->grant_rate);
+    }
+}
+
 void model_refresh(struct model *model, int64_t now, int64_t wall)
 {
     model->now = now;
@@ -334,6 +352,7 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     derive_lag(model);
     derive_alarms(model);
     derive_sums(model);
+    extend_histories(model);
     clients_derive(model);
     verdict_derive(model);
     findings_evaluate(model);

@@ -384,7 +384,37 @@ bool model_waits_for_endpoints(const struct model *model)
     return false;
 }
 
-static void take_listed(struct model *model, const Etcdserverpb__Member *listed, bool is_first_list)
+/* The path of an endpoint that is a socket; otherwise "". */
+static void socket_path(const char *text, char path[MODEL_TEXT])
+{
+    struct endpoint endpoint = {0};
+    bool is_socket = endpoint_parse(text, &endpoint) && strncmp(endpoint.address, "unix:", 5) == 0;
+    set_text(path, MODEL_TEXT, is_socket ? endpoint.address + 5 : "");
+    endpoint_deinit(&endpoint);
+}
+
+/* The relative path of a socket counts from the member's directory, which is not ours. The socket that the user has
+ * named shows where that is, if it ends in a path that is advertised. */
+static void place_socket(const struct model *model, const Etcdserverpb__MemberListResponse *list,
+                         char url[MODEL_TEXT])
+{
+    char own[MODEL_TEXT], given[MODEL_TEXT], advertised[MODEL_TEXT];
+    socket_path(url, own);
+    for (size_t i = 0; i < model->member_count && own[0] != 0 && own[0] != '/'; i++) {
+        socket_path(model->members[i]->from_user ? model->members[i]->endpoint : "", given);
+        for (size_t k = 0; k < list->n_members; k++) {
+            socket_path(list->members[k]->n_clienturls > 0 ? list->members[k]->clienturls[0] : "",
+                        advertised);
+            int folder = (int)strlen(given) - (int)strlen(advertised), scheme = (int)strcspn(url, ":");
+            if (folder <= 0 || given[folder - 1] != '/' || strcmp(given + folder, advertised) != 0) continue;
+            (void)snprintf(url + scheme, (size_t)(MODEL_TEXT - scheme), "://%.*s%s", folder, given, own);
+            return;
+        }
+    }
+}
+
+static void take_listed(struct model *model, const Etcdserverpb__MemberListResponse *list,
+                        const Etcdserverpb__Member *listed, bool is_first_list)
 {
     struct model_member *member = row_of(model, listed);
     if (member == NULL) {
@@ -402,7 +432,10 @@ static void take_listed(struct model *model, const Etcdserverpb__Member *listed,
     if (listed->n_peerurls > 0) set_text(member->peer_url, sizeof(member->peer_url), listed->peerurls[0]);
     set_text(member->client_url, sizeof(member->client_url),
              listed->n_clienturls > 0 ? listed->clienturls[0] : "");
-    if (!member->from_user) set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
+    if (!member->from_user) {
+        set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
+        place_socket(model, list, member->endpoint);
+    }
     if (is_new && !is_first_list)
         model_add_event(model, MODEL_NOTE, "member %s joined", model_member_label(member).text);
 }
@@ -440,7 +473,7 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
         is_first = true;
     else
         answered(&model->member_list, now);
-    for (size_t i = 0; i < list->n_members; i++) take_listed(model, list->members[i], is_first);
+    for (size_t i = 0; i < list->n_members; i++) take_listed(model, list, list->members[i], is_first);
     for (size_t i = model->member_count; i-- > 0;) {
         struct model_member *member = model->members[i];
         if (!member->has_id || !member->listed || is_listed(list, member->id)) continue;

@@ -162,6 +162,9 @@ struct model_member {
     /* One value for each refresh, in seconds: model.wall_history has the times. */
     struct ring fsync_history, commit_history, round_trip_history;
     struct ring read_history, write_history; /* experience.read_last and experience.write_p99 */
+    /* The same for other numbers. */
+    struct ring lag_history, db_history, in_use_history, memory_history, cpu_history;
+    struct ring watcher_history, event_history, sent_history, grant_history;
 };
 
 enum model_health {
@@ -272,7 +275,7 @@ struct model {
     double put_rate, range_rate, txn_rate, proposal_rate, commit, range, fsync_worst;
     struct model_member *fsync_worst_member; /* NULL: none known */
     struct ring put_history, range_rate_history, proposal_history, commit_history, range_history,
-        fsync_history;
+        fsync_history, lease_history;
     struct ring wall_history; /* the time of each refresh, in seconds since 1970 */
 
     struct traffic traffic;

@@ -18,6 +18,8 @@
 #define HISTORY_LARGE    0.25  /* of the quota */
 #define SPACE_LOW        (256.0 * 1024 * 1024) /* of the disk: four segments of the log */
 #define SPACE_LAST       (64.0 * 1024 * 1024)
+#define INODES_LOW       10000 /* if that is also less than a twentieth of all */
+#define INODES_LAST      10
 #define ARCHIVE_LAG_MAX  30   /* seconds */
 #define ARCHIVE_GAP_NEWS 3600 /* seconds for which a gap is reported */
 #define BACKUPS_MISSED   2
@@ -350,6 +352,25 @@ void rule_no_compaction(struct triage *triage)
 
 /* ---- Disks ---- */
 
+static void warn_of_inodes(struct triage *triage, const struct model_member *member)
+{
+    const Cetcdpb__Report *report = member->report;
+    if (report == NULL || report->inodes_total == 0) return;
+    uint64_t left = report->inodes_available;
+    if (left >= INODES_LAST && (left >= INODES_LOW || left >= report->inodes_total / 20)) return;
+    struct model_finding *finding =
+        triage_add(triage, left < INODES_LAST ? MODEL_ALERT : MODEL_WARNING, member->serial,
+                   "the disk of %s runs out of inodes: %" PRIu64 " are left", LABEL(member), left);
+    triage_show(finding, "it has %" PRIu64 " inodes in all, and %s of free space", report->inodes_total,
+                units_bytes(model_scrape(member, 0)->disk_space).text);
+    SAY(finding, cause, "many small files on the same disk");
+    SAY(finding, advice,
+        "find them on its host with du --inodes -x, and remove what is not etcd's. When the member cannot "
+        "create a file, it stops");
+    triage_command_to(finding, member, "endpoint status -w table");
+    SAY(finding, check, "this finding disappears");
+}
+
 /* A member whose disk is full stops, and the others are likely to follow: they store the same data. */
 void rule_disk_full(struct triage *triage)
 {
@@ -357,7 +378,11 @@ void rule_disk_full(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const struct scrape *scrape = model_scrape(member, 0);
-        if (!member->has_metrics || !(scrape->disk_space < SPACE_LOW)) continue;
+        if (!member->has_metrics) continue;
+        if (!(scrape->disk_space < SPACE_LOW)) {
+            warn_of_inodes(triage, member);
+            continue;
+        }
         struct model_finding *finding =
             triage_add(triage, scrape->disk_space < SPACE_LAST ? MODEL_ALERT : MODEL_WARNING, member->serial,
                        "the disk of %s is nearly full: %s are left", LABEL(member),

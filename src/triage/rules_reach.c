@@ -80,7 +80,7 @@ static void tell_local(struct triage *triage, size_t index)
     triage_explain(triage, index);
 }
 
-/* If others answer, they may know better: then rule_quorum_lost or rule_member_down tells this. */
+/* If others answer, they may know better: then rule_quorum_lost or rule_member_unreachable tells this. */
 void rule_local_member(struct triage *triage)
 {
     for (size_t i = 0; i < triage->model->member_count && triage->model->members_up == 0; i++)
@@ -533,8 +533,6 @@ void rule_client_path(struct triage *triage)
 
 void rule_member_down(struct triage *triage)
 {
-    for (size_t i = 0; i < triage->model->member_count; i++)
-        if (!triage_is_explained(triage, i)) tell_local(triage, i);
     uint64_t which = silent_members(triage, MODEL_REFUSED) | hidden_members(triage->model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         const Cetcdpb__Report *last = member->last_report;
@@ -597,6 +595,8 @@ void rule_member_hangs(struct triage *triage)
 void rule_member_unreachable(struct triage *triage)
 {
     const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (!triage_is_explained(triage, i)) tell_local(triage, i);
     uint64_t which = silent_members(triage, MODEL_UNREACHABLE), hanging = silent_members(triage, MODEL_HANGS);
     for (size_t i = 0; i < model->member_count; i++)
         if (host_is_silent(model, model->members[i]) == MODEL_YES) which |= hanging & UINT64_C(1) << i;

@@ -32,6 +32,16 @@ def test_conditions_need_a_login(sandbox):
     assert look([member], "--user=root:secret")["members"][0]["conditions"] is not None
 
 
+def test_a_lack_of_inodes_is_told_in_time(sandbox):
+    member = sandbox.member()
+    sandbox.mount(member.data, "-t", "tmpfs", "-o", "size=1g,nr_inodes=400,mode=0700", "tmpfs")
+    member.start()
+    for number in range(375):
+        (member.data / f"junk-{number}").touch()
+    wait_for("the member has looked at its disk", lambda: look([member])["findings"])
+    first_is("disk-full", [member], health="DEGRADED", says="runs out of inodes")
+
+
 def test_the_volume_of_a_linked_database_is_watched(sandbox):
     member, volume = sandbox.member().start(), sandbox.path("volume")
     member.stop()
