@@ -67,6 +67,10 @@ static struct words names_of(const struct host *host, const struct host_member *
         if (!url.is_socket && strcmp(url.port, port->port) == 0)
             words_add(&names, arena, bytes_from_string(url.name));
     }
+    if (!is_wildcard || member->has_own_network) return names;
+    host_add_own_names(arena, &names);
+    /* The certificate of --auto-tls names only the wildcard, which leads to this host, too. */
+    if (port->name[0] != 0) words_add(&names, arena, bytes_from_string(port->name));
     return names;
 }
 
@@ -78,14 +82,7 @@ static bool find_url(const struct host *host, const struct host_member *member, 
     struct words listened = urls_of(member, HOST_LISTEN_URLS, arena);
     for (size_t i = 0; i < listened.count; i++) {
         *url = host_url_parse(arena, word_string(&listened, i));
-        if (url->is_socket && url->name[0] == '/' && !member->is_pod) {
-            url->name = host_path(host, arena, url->name);
-            return true;
-        }
-        if (url->is_socket && url->name[0] != '/' && member->pid != 0) {
-            url->name = arena_printf(arena, "%s/proc/%d/cwd/%s", host->root, member->pid, url->name);
-            return true;
-        }
+        if (url->is_socket && url->name[0] == '/') return true;
         struct words names = url->is_socket ? (struct words){0} : names_of(host, member, arena, url);
         for (size_t k = 0; k < names.count; k++) {
             url->name = word_string(&names, k);
@@ -112,6 +109,17 @@ static bool listens_at(const struct host_member *member, struct arena *arena, co
     return false;
 }
 
+/* A member that was added later lists more members than the others. */
+static bool are_peers(const struct host_member *a, const struct host_member *b, struct arena *arena)
+{
+    struct words ours = urls_of(a, HOST_INITIAL_CLUSTER, arena),
+                 theirs = urls_of(b, HOST_INITIAL_CLUSTER, arena);
+    for (size_t i = 0; i < ours.count; i++)
+        for (size_t k = 0; k < theirs.count; k++)
+            if (bytes_equal(ours.items[i], theirs.items[k])) return true;
+    return false;
+}
+
 /* NULL: several run, and they may belong to different clusters. Members in a network of their own count only
  * if no other runs. */
 static const struct host_member *pick(const struct host *host, struct arena *arena,
@@ -123,10 +131,8 @@ static const struct host_member *pick(const struct host *host, struct arena *are
         const struct host_member *member = &host->members[i];
         if (listens_at(member, arena, usual, true) || listens_at(member, arena, usual, false)) return member;
         if (member == first || member->has_own_network > first->has_own_network) continue;
-        const char *cluster = member->settings[HOST_INITIAL_CLUSTER];
         bool is_nearer = member->has_own_network < first->has_own_network;
-        is_clear = is_nearer || (is_clear && cluster[0] != 0 &&
-                                 strcmp(cluster, first->settings[HOST_INITIAL_CLUSTER]) == 0);
+        is_clear = is_nearer || (is_clear && are_peers(member, first, arena));
         if (is_nearer) first = member;
     }
     return is_clear ? first : NULL;
@@ -179,22 +185,42 @@ static void describe(const struct host *host, const struct host_member *member, 
     access->key = arena_printf(arena, "%s", access->key);
 }
 
+/* A static pod that cannot run, because the chosen member has its port; NULL: there is none. A package of etcd
+ * that is installed on a node of Kubernetes does that. */
+static const struct host_member *displaced_pod(const struct host *host, const struct host_member *chosen,
+                                               struct arena *arena, const struct host_url *usual)
+{
+    if (!listens_at(chosen, arena, usual, false) && !listens_at(chosen, arena, usual, true)) return NULL;
+    for (size_t i = 0; i < host->count; i++) {
+        const struct host_member *member = &host->members[i];
+        if (member->is_pod && member->pid == 0 && listens_at(member, arena, usual, true)) return member;
+    }
+    return NULL;
+}
+
 bool host_choose(const struct host *host, const char *default_endpoint, bool insists, struct arena *arena,
                  struct host_access *access)
 {
     const struct host_url usual = host_url_parse(arena, default_endpoint);
     *access = (struct host_access){.endpoint = "", .ca = "", .cert = "", .key = "", .note = ""};
-    if (host->count == 0 && host->denied == NULL) return false;
+    if (host->count == 0 && host->denied == NULL && host->mistake == NULL) return false;
     const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &usual);
     bool is_known = member != NULL && member->pid != 0 && member->denied[0] == 0;
     bool is_plain = is_known && listens_at(member, arena, &usual, false);
     bool is_secure = is_known && listens_at(member, arena, &usual, true);
-    if (!insists && (is_plain || (!is_secure && answers_plainly(&usual)))) return false;
-    if (host->denied != NULL && (host->count == 0 || (member != NULL && member->pid == 0)))
+    const struct host_member *displaced = is_known ? displaced_pod(host, member, arena, &usual) : NULL;
+    if (!insists && displaced == NULL && (is_plain || (!is_secure && answers_plainly(&usual)))) return false;
+    bool none_runs = host->count == 0 || host->members[0].pid == 0;
+    if (none_runs && host->mistake != NULL && (member == NULL || !member->is_pod))
+        access->note = arena_printf(arena, "%s", host->mistake);
+    else if (none_runs && host->denied != NULL)
         access->note = arena_printf(arena, "the settings of the local member need sudo: %s", host->denied);
     else if (member == NULL)
         access->note = list_choices(host, arena);
     else
         describe(host, member, arena, access);
+    if (displaced != NULL)
+        access->note = arena_printf(arena, "%s; it has the port of %s, which is down (%s)", access->note,
+                                    displaced->settings[HOST_NAME], displaced->origin);
     return true;
 }

@@ -70,7 +70,7 @@ static bool is_own_address(const struct ifaddrs *links, const struct sockaddr *a
 
 bool host_is_own(const char *name)
 {
-    if (host_is_loopback(name)) return true;
+    if (host_is_loopback(name) || (name[0] != 0 && host_is_wildcard(name))) return true;
     struct addrinfo *found;
     struct ifaddrs *links = NULL;
     if (getaddrinfo(name, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0) return false;
@@ -80,6 +80,21 @@ bool host_is_own(const char *name)
     freeifaddrs(links);
     freeaddrinfo(found);
     return is_own;
+}
+
+void host_add_own_names(struct arena *arena, struct words *names)
+{
+    char name[HOST_NAME_MAX + 1] = "";
+    struct ifaddrs *links;
+    if (getifaddrs(&links) != 0) return;
+    for (const struct ifaddrs *link = links; link != NULL; link = link->ifa_next) {
+        struct bytes address = bytes_of_address(link->ifa_addr);
+        if (address.size > 0 &&
+            inet_ntop(link->ifa_addr->sa_family, address.data, name, sizeof(name)) != NULL)
+            words_add(names, arena, bytes_from_string(name));
+    }
+    freeifaddrs(links);
+    if (gethostname(name, sizeof(name) - 1) == 0) words_add(names, arena, bytes_from_string(name));
 }
 
 /* The links that container runtimes make. On any other, the same address may be another machine's. */
@@ -124,7 +139,9 @@ static bool listens_at(const struct host_member *member, enum host_setting setti
     for (size_t i = 0; i < urls.count; i++) {
         struct host_url url = host_url_parse(arena, word_string(&urls, i));
         if (strcmp(url.port, wanted->port) != 0) continue;
-        if (member->has_own_network) {
+        if (url.is_socket) {
+            if (strcmp(url.name, wanted->name) == 0) return true;
+        } else if (member->has_own_network) {
             if (is_same_name(url.name, wanted->name) && host_is_attached(url.name)) return true;
         } else if (host_is_wildcard(url.name) || setting == HOST_ADVERTISE_URLS) {
             if ((host_is_wildcard(url.name) || is_same_name(url.name, wanted->name)) &&
@@ -140,7 +157,10 @@ static bool listens_at(const struct host_member *member, enum host_setting setti
 const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *peer_url)
 {
     struct arena *arena = arena_new();
-    const struct host_url client = host_url_parse(arena, endpoint), peer = host_url_parse(arena, peer_url);
+    struct host_url client = host_url_parse(arena, endpoint), peer = host_url_parse(arena, peer_url);
+    char here[PATH_MAX];
+    if (client.is_socket && client.name[0] != '/' && getcwd(here, sizeof(here)) != NULL)
+        client.name = arena_printf(arena, "%s/%s", here, client.name);
     const struct host_member *found = NULL;
     for (size_t i = 0; i < host->count && found == NULL; i++) {
         const struct host_member *member = &host->members[i];

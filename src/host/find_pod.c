@@ -1,6 +1,8 @@
 /* Finds the members of Kubernetes: static pods, and the one that is part of k3s. */
 #include "host/host_internal.h"
 
+#include "base/memory.h"
+
 #include <errno.h>
 #include <unistd.h>
 
@@ -70,10 +72,22 @@ static bool read_container(struct arena *arena, const struct document_value *spe
     return launch_take_command(launch, arena, &command);
 }
 
+/* The kubelet ignores such a file, and so stops the pod. */
+static void note_mistake(struct host *host, struct arena *arena, const char *path)
+{
+    const struct document_value *root;
+    struct bytes text = host_read(arena, path);
+    if (text.data == NULL) host_note_denied(host, path);
+    struct error *error = text.data == NULL ? NULL : document_read(arena, text, &root);
+    if (error != NULL && host->mistake == NULL)
+        host->mistake = mem_printf("the manifest %s is not valid: %s", path, error->text);
+    error_free(error);
+}
+
 static void read_manifest(struct host *host, struct arena *arena, const char *path)
 {
     const struct document_value *pod = host_read_yaml(arena, path);
-    if (pod == NULL) host_note_denied(host, path);
+    if (pod == NULL && strstr(host_base_name(path), "etcd") != NULL) note_mistake(host, arena, path);
     const struct document_value *spec = host_yaml_entry(pod, "spec"),
                                 *about = host_yaml_entry(pod, "metadata");
     const struct document_value *containers = host_yaml_entry(spec, "containers");
@@ -96,7 +110,7 @@ static void read_manifests(struct host *host, struct arena *arena, const char *f
 {
     const char *path = host_path(host, arena, folder);
     if (access(path, R_OK | X_OK) != 0) host_note_denied(host, path);
-    struct words files = host_glob(host, arena, arena_printf(arena, "%s/*etcd*", folder));
+    struct words files = host_glob(host, arena, arena_printf(arena, "%s/*", folder));
     for (size_t i = 0; i < files.count; i++) read_manifest(host, arena, word_string(&files, i));
 }
 

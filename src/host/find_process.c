@@ -155,10 +155,11 @@ static const char *read_group(const struct process *process, struct host_member 
     return NULL;
 }
 
-/* The file to which the standard error is led. */
-static void find_error_file(const struct process *process, struct host_member *member)
+/* Takes the file to which this descriptor is led, if it is one. */
+static void find_output_file(const struct process *process, const char *descriptor,
+                             struct host_member *member)
 {
-    const char *link = file_of(process, "fd/2"), *target = link_target(process->arena, link);
+    const char *link = file_of(process, descriptor), *target = link_target(process->arena, link);
     struct stat linked, named;
     if (target == NULL || stat(link, &linked) != 0 || !S_ISREG(linked.st_mode)) return;
     const char *path = host_path(process->host, member->arena, target);
@@ -189,11 +190,13 @@ static void take_process(const struct process *process, const struct words *comm
     member.user = (uid_t)status_number(status, "\nUid:");
     member.group = (gid_t)status_number(status, "\nGid:");
     member.is_strangers = !is_units && member.user != 0 && member.user != geteuid();
+    member.is_stopped = status.data != NULL && strcasestr((const char *)status.data, "\nState:\tT") != NULL;
     member.pid = member.last_pid = process->pid;
     member.program = arena_printf(member.arena, "%.15s", host_base_name(word_string(command, 0)));
     member.has_own_network = has_own_network(process);
     find_mounts(process, &launch);
-    find_error_file(process, &member);
+    find_output_file(process, "fd/1", &member);
+    find_output_file(process, "fd/2", &member);
     host_add(process->host, &launch, &member);
 }
 
@@ -215,13 +218,25 @@ static struct words find_named(const struct host *host, struct arena *arena, con
     return pids;
 }
 
+/* A program with another name, such as etcd-new, is a member if it has a flag that only members have. */
+static bool starts_member(const struct words *command)
+{
+    if (command->count < 2 || word_string(command, 1)[0] != '-')
+        return command->count > 0 && host_is_server(word_string(command, 0));
+    for (size_t i = 1; i < command->count; i++) {
+        const char *flag = word_string(command, i) + strspn(word_string(command, i), "-");
+        if (host_starts_with(flag, host_setting_name(HOST_LISTEN_URLS))) return true;
+    }
+    return host_is_server(word_string(command, 0));
+}
+
 void host_find_processes(struct host *host, struct arena *arena)
 {
     struct words pids = find_named(host, arena, "etcd");
     for (size_t i = 0; i < pids.count; i++) {
         const struct process process = {host, arena, (int)strtol(word_string(&pids, i), NULL, 10)};
         struct words command = read_items(arena, file_of(&process, "cmdline"));
-        if (command.count > 0 && host_is_server(word_string(&command, 0))) take_process(&process, &command);
+        if (starts_member(&command)) take_process(&process, &command);
     }
 }
 

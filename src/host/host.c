@@ -16,6 +16,7 @@ void host_deinit(struct host *host)
 {
     for (size_t i = 0; i < host->count; i++) arena_free(host->members[i].arena);
     free(host->root);
+    free(host->mistake);
     free(host->denied);
 }
 
@@ -98,6 +99,7 @@ void host_scan(struct host *host)
     struct host before = *host;
     struct arena *arena = arena_new();
     free(host->denied);
+    free(host->mistake);
     *host = (struct host){.root = before.root};
     host_find_processes(host, arena);
     host_find_pods(host, arena);
@@ -107,6 +109,7 @@ void host_scan(struct host *host)
     arena_free(arena);
     for (size_t i = 0; i < before.count; i++) {
         before.members[i].pid = 0;
+        before.members[i].is_stopped = false;
         if (before.members[i].last_pid != 0)
             keep(host, &before.members[i]);
         else

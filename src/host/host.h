@@ -5,7 +5,7 @@
  * not members. The same member in several places counts once, and its process knows best.
  *
  * All paths in the results can be opened by this program: they begin with the root, and those of a container
- * are translated. Nothing is written. A host belongs to one thread at a time. */
+ * are translated. So are those of sockets among the URLs at which a member listens. Nothing is written. A host belongs to one thread at a time. */
 #ifndef HOST_HOST_H
 #define HOST_HOST_H
 
@@ -52,8 +52,9 @@ struct host_member {
     const char *log_pattern; /* of a container's log files, for host_glob */
     const char *program;     /* as the kernel names it */
     bool is_pod;
-    int pid;      /* 0: it does not run */
-    int last_pid; /* at an earlier scan */
+    bool is_stopped; /* its process, by a signal or a debugger */
+    int pid;         /* 0: it does not run */
+    int last_pid;    /* at an earlier scan */
     /* Anybody can start a process with any flags. Unless root, this user or systemd has started it, only
      * files that its user may read are taken. */
     bool is_strangers;
@@ -63,8 +64,9 @@ struct host_member {
 };
 
 struct host {
-    char *root;   /* "": the real one */
-    char *denied; /* a place that may describe a member, but which this user may not read; or NULL */
+    char *root;    /* "": the real one */
+    char *denied;  /* a place that may describe a member, but which this user may not read; or NULL */
+    char *mistake; /* what is wrong with a manifest that cannot be read; or NULL */
     struct host_member members[HOST_MEMBERS_MAX]; /* running ones first, then those with data */
     size_t count;
 };

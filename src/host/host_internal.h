@@ -99,8 +99,15 @@ bool host_is_wildcard(const char *name);
 bool host_is_loopback(const char *name);
 /* Whether the name stands for addresses of this host only. It may ask the resolver. */
 bool host_is_own(const char *name);
+/* Adds this host's name and addresses. */
+void host_add_own_names(struct arena *arena, struct words *names);
 /* Whether the address is in the network of one of this host's bridges or virtual links. */
 bool host_is_attached(const char *address);
+
+/* ---- listener.c ---- */
+
+/* Who listens at the TCP port of this URL: "process 77 (nginx)". NULL: nobody, or only root can see who. */
+const char *host_find_listener(const struct host *host, struct arena *arena, const struct host_url *url);
 
 /* ---- credentials.c ---- */
 

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 
 #define CLIENT_TLS "client-transport-security"
 #define PEER_TLS   "peer-transport-security"
@@ -242,6 +243,28 @@ static void find_log_file(const struct launch *launch, const struct host *host, 
     }
 }
 
+/* Returns the URLs with paths at which we can reach their sockets. Such a path must be short. */
+static const char *translate_sockets(const struct launch *launch, const struct host *host,
+                                     const struct host_member *member)
+{
+    struct arena *arena = member->arena;
+    struct words urls = host_split(arena, bytes_from_string(member->settings[HOST_LISTEN_URLS]), ',');
+    struct buf all = {0};
+    for (size_t i = 0; i < urls.count; i++) {
+        struct host_url url = host_url_parse(arena, word_string(&urls, i));
+        const char *path = url.is_socket ? translate(launch, host, arena, url.name) : "";
+        if (strlen(path) >= sizeof((struct sockaddr_un){0}.sun_path) && url.name[0] != '/' &&
+            member->pid != 0)
+            path = arena_printf(arena, "%s/proc/%d/cwd/%s", host->root, member->pid, url.name);
+        url.name = path;
+        buf_printf(&all, "%s%s", i > 0 ? "," : "",
+                   path[0] != 0 ? host_url_text(arena, &url) : word_string(&urls, i));
+    }
+    const char *text = arena_string(arena, buf_bytes(&all));
+    buf_deinit(&all);
+    return text;
+}
+
 struct host_member launch_new_member(const char *origin)
 {
     struct arena *arena = arena_new();
@@ -282,12 +305,13 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
         const struct setting *setting = &settings[i];
         const char *value = has_file ? file_value(file, arena, setting) : given_value(launch, arena, setting);
         if (value == NULL || value[0] == 0) value = setting->initial;
-        if (i == HOST_DATA_DIR && value[0] == 0)
+        if (i == HOST_DATA_DIR && value[0] == 0 && (!has_file || file != NULL))
             value = arena_printf(arena, "%s.etcd", member->settings[HOST_NAME]);
         member->settings[i] = setting->kind == KIND_PATH ? translate(launch, host, arena, value)
                                                          : arena_string(arena, bytes_from_string(value));
     }
     member->settings[HOST_CONFIG_FILE] = path;
+    member->settings[HOST_LISTEN_URLS] = translate_sockets(launch, host, member);
     member->client_cert = variable_path(launch, host, arena, "ETCDCTL_CERT");
     member->client_key = variable_path(launch, host, arena, "ETCDCTL_KEY");
     find_log_file(launch, host, member);

@@ -344,13 +344,19 @@ static void keep_lines_of_etcd(struct member_log *log)
     }
 }
 
+/* Without a unit, such as in a user's session, the lines are those of the process. */
 static void read_journal(struct member_log *log, const struct host *host, const struct host_member *member)
 {
-    const char *const arguments[] = {arena_printf(log->arena, "--unit=%s", member->unit),
-                                     arena_printf(log->arena, "--lines=%d", MEMBER_LOG_LINES_MAX), NULL};
+    bool has_unit = member->unit[0] != 0;
+    const char *match = has_unit ? arena_printf(log->arena, "--unit=%s", member->unit)
+                                 : arena_printf(log->arena, "_PID=%d", member->last_pid);
+    const char *const arguments[] = {match, arena_printf(log->arena, "--lines=%d", MEMBER_LOG_LINES_MAX),
+                                     has_unit ? NULL : "--boot", NULL};
     host_journal(host, arguments, &log->text);
-    if (!host_is_server(member->program)) keep_lines_of_etcd(log);
-    log->source = arena_printf(log->arena, "journalctl -u %s", member->unit);
+    if (!has_unit && log->text.size == 0) return;
+    if (strstr(member->program, "etcd") == NULL) keep_lines_of_etcd(log);
+    log->source =
+        arena_printf(log->arena, "journalctl %s%s", has_unit ? "-u " : "", has_unit ? member->unit : match);
     log->problem = log->text.size > 0
                        ? NULL
                        : arena_printf(log->arena, "%s %s", log->source,
@@ -394,11 +400,16 @@ void member_log_read(struct member_log *log, const struct host *host, const stru
     log->source = "";
     if (member->log_file[0] != 0) {
         read_file(log, member->log_file);
+        /* logrotate leaves an empty file */
+        const char *rotated = arena_printf(log->arena, "%s.1", member->log_file);
+        if (log->text.size == 0 && host_member_may_read(member, rotated) && access(rotated, R_OK) == 0)
+            read_file(log, rotated);
     } else if (member->log_pattern[0] != 0 && !read_container(log, host, member->log_pattern)) {
         log->problem = arena_printf(log->arena, "%s%s %s", host->root, member->log_pattern,
                                     geteuid() == 0 ? "matches no file" : "needs sudo");
     }
-    if (log->text.size == 0 && member->unit[0] != 0) read_journal(log, host, member);
+    if (log->text.size == 0 && (member->unit[0] != 0 || member->last_pid != 0))
+        read_journal(log, host, member);
     hide_passwords(&log->text);
     member_log_parse(log, buf_bytes(&log->text));
     if (log->count == 0 && log->problem == NULL)

@@ -24,20 +24,32 @@ enum {
 /* Clocks of the kernel and of the journal may differ a little. */
 #define CLOCK_SLACK (5 * SECOND)
 
-/* What a line of the log means. The first row of which a sign occurs counts. */
+#define PORT_TAKEN "address already in use"
+#define FREE_SPACE "free space on its disk without deleting anything in the data directory"
+
+/* What a line of the log means. The first row of which a sign occurs counts, also among several lines. */
 static const struct reason {
     const char *signs; /* separated by | */
     const char *text, *advice;
     bool wants_start; /* after the advice, the member is started again */
 } reasons[] = {
-    {"no space left on device|disk quota exceeded|the disk is full", "its disk was full",
-     "free space on its disk without deleting anything in the data directory", true},
+    {"no free inodes", "its disk had no inodes left",
+     "remove files from its disk, however small, but none in the data directory; df -i counts them", true},
+    {"no space left on device|disk quota exceeded|the disk is full", "its disk was full", FREE_SPACE, true},
     {"permanently removed", "it was removed from the cluster",
      "if that was not intended, run member add at another member, and start it with a new data directory",
      false},
-    {"address already in use", "another process has its port", "find that process with ss -ltnp", true},
+    {PORT_TAKEN, "another process has its port", "find that process with ss -ltnp and stop it", true},
+    {"bind: permission denied", "it may not listen on its port",
+     "choose a port above 1023, or give it CAP_NET_BIND_SERVICE", true},
+    {"Failed at step|Failed to load environment files", "systemd cannot start it",
+     "correct what the log names in its unit (systemctl cat shows it), and run systemctl daemon-reload",
+     true},
+    {"start operation timed out", "systemd stopped it because it was not ready in time",
+     "it is ready when a majority of the members runs, so start the others", true},
     {"cannot assign requested address", "this host lacks an address that it is told to listen on",
      "correct --listen-client-urls and --listen-peer-urls, or bring up that address", true},
+    {"file too large", "one of its files may not grow", "raise LimitFSIZE or ulimit -f", true},
     {"read-only file system|input/output error", "its disk fails or is read-only",
      "read dmesg, and repair or mount the file system", true},
     {"permission denied|operation not permitted", "it may not use one of its files",
@@ -45,7 +57,7 @@ static const struct reason {
     {"too many open files", "it ran out of file descriptors", "raise LimitNOFILE or ulimit -n", true},
     {"out of memory|cannot allocate memory|oom-kill", "it ran out of memory",
      "raise its memory limit, or free memory on this host", true},
-    {"file already locked|is locked|in use by another", "another process uses its data directory",
+    {"file already locked|is locked|is flocked|in use by another", "another process uses its data directory",
      "stop that process: fuser names it", true},
     {"cluster ID mismatch|do not belong to its cluster|already been bootstrapped|member count is "
      "unequal|tocommit(",
@@ -54,6 +66,8 @@ static const struct reason {
      "quorum, "
      "replace the member",
      false},
+    {"cannot fetch cluster info", "it cannot reach the cluster that it is to join",
+     "check that the other members in --initial-cluster run, and the way to their peer ports", true},
     {"crc mismatch|corrupt|checksum|invalid database|freepages|failed to recover|failed to open "
      "WAL|walpb|wal: |"
      "snap: |snap.db|max entry size|damaged",
@@ -63,8 +77,9 @@ static const struct reason {
      "put right the file that the log names", true},
     {"flag provided but not defined|invalid value|invalid boolean|failed to verify flags|conflicting "
      "environment|"
-     "error verifying flags|URLs are not set|--initial-|yaml",
+     "error verifying flags|URLs are not set|--initial-|initial cluster|yaml",
      "its settings are wrong", "correct the setting that the log names", true},
+    {"code=dumped", "it crashed", "keep its log and what coredumpctl has, for a report", true},
     {"received signal|received terminated signal|received interrupt signal", "it was told to stop",
      "make sure that nobody is working on it", true},
 };
@@ -120,9 +135,17 @@ static bool begins_run(const struct member_log_line *line)
 /* Warnings and errors are many in a member that goes on, so only these can be its last words. */
 static bool ends_run(const struct member_log_line *line)
 {
-    static const char *const signs[] = {
-        "permanently removed", "received signal", " signal, shutting down", "verify flags", "verifying flags",
-        "URLs are not set",    "oom-kill",        "Failed at step"};
+    static const char *const signs[] = {"permanently removed",
+                                        "received signal",
+                                        " signal, shutting down",
+                                        "verify flags",
+                                        "verifying flags",
+                                        "URLs are not set",
+                                        "oom-kill",
+                                        "Failed at step",
+                                        "Failed to load environment files",
+                                        "start operation timed out",
+                                        "code=dumped"};
     for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
         if (strstr(line->message, signs[i]) != NULL) return true;
     return line->level == LOG_FATAL;
@@ -132,12 +155,44 @@ static bool ends_run(const struct member_log_line *line)
 static const struct member_log_line *last_words(struct inquest *inquest)
 {
     const struct member_log_line *found = NULL;
+    const struct reason *best = NULL;
     for (size_t i = inquest->log.count; i-- > inquest->run;) {
         const struct member_log_line *line = &inquest->log.lines[i];
         if (!ends_run(line)) continue;
         if (found != NULL && found->wall - line->wall > CLOCK_SLACK) break;
-        if (reason_of(inquest->arena, line) != NULL) return line;
+        const struct reason *reason = reason_of(inquest->arena, line);
+        /* That the process has dumped core says less than its own last line. */
+        if (best != NULL && (reason == NULL ? strstr(found->message, "code=dumped") == NULL : reason >= best))
+            continue;
         found = line;
+        best = reason;
+        /* Before a signal or a core dump, a line may say how that came. */
+        if (best != NULL && strstr(line->message, "signal") == NULL &&
+            strstr(line->message, "code=dumped") == NULL)
+            break;
+    }
+    return found;
+}
+
+static bool says_port_is_taken(struct inquest *inquest)
+{
+    const struct member_log_line *words = last_words(inquest);
+    return words != NULL && strstr(text_of(inquest->arena, words), PORT_TAKEN) != NULL;
+}
+
+/* The newest line that shows the member waiting for its peers at its start; NULL: none of the last ones does. */
+static const struct member_log_line *sign_of_waiting(const struct inquest *inquest)
+{
+    static const char *const signs[] = {"failed to publish local member", "publish error",
+                                        "prober detected unhealthy", "health check for peer",
+                                        "is starting a new election"};
+    const struct member_log_line *found = NULL;
+    for (size_t i = inquest->run; i < inquest->log.count; i++) {
+        const struct member_log_line *line = &inquest->log.lines[i];
+        if (strstr(line->message, "ready to serve client requests") != NULL) return NULL;
+        for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]); k++)
+            if (strstr(line->message, signs[k]) != NULL && clock_wall() - line->wall < MINUTE / 2)
+                found = line;
     }
     return found;
 }
@@ -224,6 +279,26 @@ static struct kill find_kill(const struct inquest *inquest)
         if (i == inquest->run || inquest->log.lines[i].details[0] != 0) alive = inquest->log.lines[i].wall;
     if (alive == 0) alive = clock_wall() - HOUR;
     return kill.wall + CLOCK_SLACK >= alive ? kill : (struct kill){NULL, 0};
+}
+
+/* ---- The ports ---- */
+
+/* The first process that listens at a port of the member, which does not run; NULL: none is seen. */
+static const char *find_intruder(struct inquest *inquest)
+{
+    struct arena *arena = inquest->arena;
+    const char *const *settings = inquest->member->settings;
+    const char *all = arena_printf(arena, "%s,%s", settings[HOST_LISTEN_URLS], settings[HOST_PEER_URLS]);
+    struct words urls = host_split(arena, bytes_from_string(all), ',');
+    for (size_t i = 0; i < urls.count && !inquest->member->has_own_network; i++) {
+        const struct host_url url = host_url_parse(arena, word_string(&urls, i));
+        const char *listener = host_find_listener(inquest->host, arena, &url);
+        if (listener == NULL) continue;
+        add_line(&inquest->evidence, "evidence",
+                 arena_printf(arena, "%s listens at port %s", listener, url.port));
+        return listener;
+    }
+    return NULL;
 }
 
 /* ---- The disk ---- */
@@ -334,6 +409,7 @@ static struct verdict judge(struct inquest *inquest)
     if (kill.text != NULL) add_line(&inquest->evidence, "evidence", kill.text);
     if (words != NULL) show_line(inquest, "it logged", words);
     if (words == NULL && log->count > 0) show_line(inquest, "last line", &log->lines[log->count - 1]);
+    const char *intruder = find_intruder(inquest);
     add_line(&inquest->evidence, "evidence",
              arena_printf(arena, "log: %s", log->count > 0 ? log->source : log->problem));
     bool is_full = describe_disks(arena, inquest->member, "evidence", &inquest->evidence);
@@ -341,14 +417,18 @@ static struct verdict judge(struct inquest *inquest)
     if (kill.text != NULL)
         return (struct verdict){"the kernel killed it when it was out of memory", kill.text,
                                 "raise its memory limit, or free memory on this host", true};
+    if (intruder != NULL && (log->count == 0 || says_port_is_taken(inquest)))
+        return (struct verdict){arena_printf(arena, "%s has its port", intruder),
+                                words == NULL ? "it cannot start while another process has its port"
+                                              : text_of(arena, words),
+                                "stop that process, or give one of the two another port", true};
     if (reason != NULL)
         return (struct verdict){reason->text, text_of(arena, words), reason->advice, reason->wants_start};
     if (words != NULL)
         return (struct verdict){"it stopped with an error", text_of(arena, words),
                                 "put right what the log names", true};
     if (is_full)
-        return (struct verdict){"its disk is full", "its log does not say why it ended", reasons[0].advice,
-                                true};
+        return (struct verdict){"its disk is full", "its log does not say why it ended", FREE_SPACE, true};
     if (data == DATA_PARTIAL)
         return (struct verdict){
             "a part of its data directory is missing", "files were deleted, or a disk is not mounted",
@@ -368,39 +448,107 @@ static struct verdict judge(struct inquest *inquest)
 
 static const char *how_to_start(struct arena *arena, const struct host_member *member)
 {
-    if (member->is_pod) return "; the kubelet starts it again by itself (crictl ps -a shows the attempts)";
+    if (member->is_pod) return "; the kubelet starts it again by itself (if not: journalctl -u kubelet)";
     if (member->unit[0] != 0)
         return arena_printf(arena, ", then start it: systemctl restart %s", member->unit);
     return ", then start it again";
 }
 
-static void explain(const struct host *host, const struct host_member *member, struct buf *out)
+/* For a member whose process is there. The text is NULL if the host tells nothing. */
+static struct verdict judge_running(struct inquest *inquest, const struct postmortem_subject *subject)
+{
+    struct arena *arena = inquest->arena;
+    int pid = inquest->member->pid;
+    const struct member_log_line *waits =
+        subject->is_guess && subject->is_mute ? sign_of_waiting(inquest) : NULL;
+    if (inquest->log.count > 0)
+        show_line(inquest, waits != NULL ? "it logged" : "last line",
+                  waits != NULL ? waits : &inquest->log.lines[inquest->log.count - 1]);
+    if (inquest->member->is_stopped)
+        return (struct verdict){
+            arena_printf(arena, "hangs: its process %d is stopped", pid), "SIGSTOP, Control-Z or a debugger",
+            arena_printf(arena, "unless somebody is working on it, let it go on: kill -CONT %d", pid), false};
+    if (waits != NULL)
+        return (struct verdict){"runs on this host, but waits for the other members",
+                                "after its start it serves no client until it reaches a majority of them",
+                                "start the others, or mend the way to their peer ports", false};
+    if (subject->is_guess && subject->is_mute && inquest->log.count > 0)
+        return (
+            struct verdict){arena_printf(arena,
+                                         "hangs: its process %d runs on this host, but does not answer", pid),
+                            "one of: it is still starting, another process has locked its data directory, "
+                            "its disk hangs, or it has no file descriptors left",
+                            arena_printf(arena, "read the end of its log: %s", inquest->log.source), false};
+    if (!subject->is_refused) return (struct verdict){.text = NULL};
+    return (struct verdict){arena_printf(arena, "is down: process %d runs, but does not listen", pid),
+                            "it is starting or stopping, or its settings have changed since its start",
+                            "wait for it, and follow its log", false};
+}
+
+/* If something listens at its port, that may be the member under another name, unless its log says otherwise. */
+static struct verdict judge_ended(struct inquest *inquest, const struct postmortem_subject *subject)
+{
+    if (!subject->is_refused && !says_port_is_taken(inquest)) return (struct verdict){.text = NULL};
+    struct verdict verdict = judge(inquest);
+    verdict.text = arena_printf(inquest->arena, "is down on this host: %s", verdict.text);
+    return verdict;
+}
+
+static bool explain(const struct host *host, const struct host_member *member,
+                    const struct postmortem_subject *subject, struct buf *out)
 {
     struct inquest inquest = {.host = host, .member = member, .arena = arena_new()};
     struct arena *arena = inquest.arena;
-    const char *name = member->settings[HOST_NAME];
     member_log_read(&inquest.log, host, member);
     for (size_t i = 0; i < inquest.log.count; i++)
         if (begins_run(&inquest.log.lines[i])) inquest.run = i;
-    struct verdict verdict = {NULL,
-                              "it is starting or stopping, or its settings have changed since its start",
-                              "wait for it, and follow its log", false};
-    if (member->pid == 0)
-        verdict = judge(&inquest);
-    else if (inquest.log.count > 0)
-        show_line(&inquest, "last line", &inquest.log.lines[inquest.log.count - 1]);
-    add_line(out, "text",
-             member->pid == 0 ? arena_printf(arena, "%s is down on this host: %s", name, verdict.text)
-                              : arena_printf(arena, "%s is down: process %d runs, but does not listen", name,
-                                             member->pid));
-    buf_append_bytes(out, buf_bytes(&inquest.evidence));
-    add_line(out, "cause", verdict.cause);
-    add_line(out, "advice",
-             arena_printf(arena, "%s%s", verdict.advice,
-                          verdict.wants_start ? how_to_start(arena, member) : ""));
+    struct verdict verdict =
+        member->pid == 0 ? judge_ended(&inquest, subject) : judge_running(&inquest, subject);
+    if (verdict.text != NULL) {
+        add_line(out, "text", arena_printf(arena, "%s %s", member->settings[HOST_NAME], verdict.text));
+        buf_append_bytes(out, buf_bytes(&inquest.evidence));
+        add_line(out, "cause", verdict.cause);
+        add_line(out, "advice",
+                 arena_printf(arena, "%s%s", verdict.advice,
+                              verdict.wants_start ? how_to_start(arena, member) : ""));
+    }
     buf_deinit(&inquest.evidence);
     member_log_deinit(&inquest.log);
     arena_free(arena);
+    return verdict.text != NULL;
+}
+
+/* Names the program that is at an endpoint of this host in place of a member. */
+static void explain_stranger(const struct host *host, const char *endpoint, struct buf *out)
+{
+    struct arena *arena = arena_new();
+    const struct host_url url = host_url_parse(arena, endpoint);
+    const char *listener =
+        !url.is_socket && host_is_own(url.name) ? host_find_listener(host, arena, &url) : NULL;
+    if (listener != NULL && strstr(listener, "etcd") == NULL) {
+        add_line(out, "text",
+                 arena_printf(arena, "no member answers at %s: %s has that port", endpoint, listener));
+        add_line(out, "cause", "that is another program, or it forwards to a member that does not answer");
+        add_line(out, "advice",
+                 "if a member belongs at this port, stop that process and start the member; otherwise give "
+                 "--endpoints");
+    }
+    arena_free(arena);
+}
+
+static void explain_obstacle(const struct host *host, const char *obstacle, struct buf *out)
+{
+    add_line(out, "text", obstacle);
+    if (host->mistake != NULL && host_starts_with(obstacle, "the manifest")) {
+        add_line(out, "cause", "the kubelet does not run a pod whose manifest it cannot read");
+        add_line(out, "advice", "correct the file; the kubelet then starts the member by itself");
+        return;
+    }
+    add_line(out, "cause", "no endpoint was given, and this host does not tell all that a connection needs");
+    add_line(out, "advice",
+             strstr(obstacle, "sudo") != NULL
+                 ? "run this again with sudo, or give --endpoints, --cacert, --cert and --key"
+                 : "give --endpoints, and for TLS also --cacert, --cert and --key");
 }
 
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member)
@@ -408,7 +556,17 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
     bool is_silent = member->status.asked && !member->status.good;
     bool refuses = member->status.trouble == MODEL_REFUSED ||
                    (!member->metrics.good && member->metrics.trouble == MODEL_REFUSED);
+    enum model_trouble trouble = member->status.trouble;
+    /* A socket that is not there gives an error of its own. */
+    refuses |= strncasecmp(member->endpoint, "unix", 4) == 0 &&
+               strcasestr(member->status.why, "no such file") != NULL;
+    bool lacks_tls = strstr(member->status.why, "does not look like a TLS handshake") != NULL;
     struct postmortem_subject subject = {.serial = member->serial,
+                                         .is_silent = is_silent,
+                                         .is_mute =
+                                             is_silent && !refuses && member->status.answered == 0 &&
+                                             (lacks_tls || trouble == MODEL_HANGS ||
+                                              trouble == MODEL_UNREACHABLE || trouble == MODEL_OTHER_TROUBLE),
                                          .is_refused = is_silent && refuses,
                                          .is_guess =
                                              is_silent && member->from_user && model->members_up == 0};
@@ -421,22 +579,17 @@ void postmortem_write(const struct host *host, const struct postmortem_subject *
                       struct buf *out)
 {
     if (!subject->is_guess) obstacle = NULL;
-    if (!subject->is_refused && obstacle == NULL) return;
+    if (!subject->is_silent) return;
     const struct host_member *member = host_member_at(host, subject->endpoint, subject->peer_url);
     /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */
-    bool has_others = host->denied != NULL || (host->count > 0 && host->members[0].pid != 0);
+    bool has_others =
+        host->denied != NULL || host->mistake != NULL || (host->count > 0 && host->members[0].pid != 0);
     bool is_known = member != NULL && member->denied[0] == 0 && (member->pid != 0 || !has_others);
-    if (subject->is_refused && member != NULL && (is_known || obstacle == NULL)) {
-        explain(host, member, out);
-    } else if (obstacle != NULL) {
-        add_line(out, "text", obstacle);
-        add_line(out, "cause",
-                 "no endpoint was given, and this host does not tell all that a connection needs");
-        add_line(out, "advice",
-                 strstr(obstacle, "sudo") != NULL
-                     ? "run this again with sudo, or give --endpoints, --cacert, --cert and --key"
-                     : "give --endpoints, and for TLS also --cacert, --cert and --key");
-    }
+    if (member != NULL && (is_known || obstacle == NULL) && explain(host, member, subject, out)) return;
+    if (obstacle != NULL)
+        explain_obstacle(host, obstacle, out);
+    else if (subject->is_guess && subject->is_mute && (member == NULL || member->pid == 0))
+        explain_stranger(host, subject->endpoint, out);
 }
 
 void postmortem_explain(void *context, struct model *model)
@@ -444,7 +597,7 @@ void postmortem_explain(void *context, struct model *model)
     struct postmortem *postmortem = context;
     for (size_t i = 0; i < model->member_count; i++) {
         struct postmortem_subject subject = postmortem_subject_of(model, model->members[i]);
-        if (!subject.is_refused && !subject.is_guess) continue;
+        if (!subject.is_silent) continue;
         if (!postmortem->is_scanned) host_scan(&postmortem->host);
         postmortem->is_scanned = true;
         struct buf account = {0};

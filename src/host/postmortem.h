@@ -14,7 +14,9 @@
 struct postmortem_subject {
     uint64_t serial;
     char endpoint[MODEL_TEXT], peer_url[MODEL_TEXT];
+    bool is_silent;  /* otherwise there is nothing to explain */
     bool is_refused; /* nothing listens there */
+    bool is_mute;    /* something does, but it has never answered as a member does */
     bool is_guess;   /* it is an endpoint from the command line, and no member answers */
 };
 

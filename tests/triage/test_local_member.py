@@ -7,6 +7,7 @@ import os
 import random
 import shlex
 import shutil
+import socket
 import tarfile
 import time
 from pathlib import Path
@@ -186,6 +187,19 @@ def test_a_unit_that_nobody_uses_is_not_blamed_while_members_run(sandbox, host):
     assert report["findings"][0]["text"].startswith("several members run on this host")
 
 
+def test_a_manifest_with_a_mistake_is_named(host):
+    host.write("/etc/kubernetes/manifests/etcd.yaml", "spec:\n  containers:\n\t- name: etcd\n")
+    said = host.ctl("--local", "get", "k", status=2).stderr
+    assert "manifests/etcd.yaml is not valid" in said
+    assert "line 3" in said
+
+
+def test_a_pod_whose_port_another_member_has_is_mentioned(sandbox, host):
+    host.manifest("/etc/kubernetes/manifests/store.yaml", {"command": ["etcd", "--name=cp1", "--listen-client-urls=https://127.0.0.1:2379"]}, {})
+    host.process(812, ["etcd"])
+    assert "it has the port of cp1, which is down" in in_own_host(sandbox, f"HOST_ROOT={host.root} etcdtop --once || true").stderr
+
+
 def test_a_key_that_needs_sudo_is_named(sandbox, host, secure):
     host.process(812, ["etcd", *as_flags(install(host, secure, "/pki"))])
     host.path("/pki/client.key").chmod(0)
@@ -224,12 +238,46 @@ def test_bare_tools_find_a_running_member_in_a_container(sandbox, host, secure):
         assert b"ready to serve client requests" in bundle.extractfile("etcd-bundle/host/node-1/log.txt").read()
 
 
-def test_a_socket_in_the_working_directory_of_a_member_is_found(sandbox):
-    done = in_own_host(sandbox, """
-        etcd --name near --listen-client-urls unix://localhost:7 --advertise-client-urls unix://localhost:7 2>log &
-        until etcdctl --endpoints unix://localhost:7 endpoint health >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done
+def bare_report(sandbox, script):
+    """What a bare etcdtop says after the script, in which `serves FILE` waits for the member that logs there."""
+    done = in_own_host(sandbox, f"""
+        serves() {{ until grep -q "ready to serve" $1; do kill -0 $!; sleep 0.1; done 2>/dev/null; }}
+        {script}
         cd /; etcdtop --once -d 200ms -o json || true""")
-    assert [(member["name"], member["up"]) for member in json.loads(done.stdout)["members"]] == [("near", True)]
+    return json.loads(done.stdout)
+
+
+def assert_all_are_reached(report, *names):
+    assert [(member["name"], member["up"]) for member in report["members"]] == [(name, True) for name in names]
+    assert "client-url-wrong" not in [finding["id"] for finding in report["findings"]]
+
+
+def test_sockets_in_the_working_directory_of_members_are_found(sandbox):
+    """The second member lists the cluster in another order."""
+    assert_all_are_reached(bare_report(sandbox, """
+        a=a=http://localhost:1 b=b=http://localhost:2
+        start() { etcd --name $1 --listen-client-urls unix://$1:7 --advertise-client-urls unix://$1:7 --initial-cluster $3 \\
+            --listen-peer-urls http://localhost:$2 --initial-advertise-peer-urls http://localhost:$2 2>$1.log & }
+        start a 1 $a,$b; start b 2 $b,$a; serves a.log; serves b.log"""), "a", "b")
+
+
+def test_a_renamed_program_with_automatic_certificates_on_all_addresses_is_found(sandbox):
+    assert_all_are_reached(bare_report(sandbox, """
+        ln -s $(command -v etcd) etcd-new
+        ./etcd-new --auto-tls --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://0.0.0.0:2379 2>log &
+        serves log"""), "default")
+
+
+def test_a_stopped_process_is_named(sandbox):
+    finding = bare_report(sandbox, "setsid etcd 2>log & serves log; kill -STOP $!; echo $! > pid")["findings"][0]
+    assert finding["advice"].endswith(f"kill -CONT {sandbox.path('pid').read_text().strip()}")
+
+
+def test_a_member_that_waits_for_the_others_is_told_from_one_that_hangs(sandbox):
+    report = bare_report(sandbox, """
+        etcd --initial-cluster default=http://localhost:2380,b=http://localhost:1 --log-outputs stdout >log &
+        until grep -q "new election" log; do kill -0 $!; sleep 0.1; done""")
+    assert report["findings"][0]["text"] == "default runs on this host, but waits for the other members"
 
 
 def test_a_plain_answer_at_the_default_endpoint_wins(sandbox, host, secure):
@@ -278,6 +326,13 @@ ENDS = {
     "its disk was full": [record("fatal", "failed to save Raft hard state and entries", error="write 0.wal: no space left on device")],
     "its data are damaged": [f"{stamp()[:10]} {stamp()[11:19]}.1 C | etcdmain: walpb: crc mismatch"],
     "it was told to stop": [record("info", "received signal; shutting down"), record("info", "closed etcd server")],
+    "its disk had no inodes left": [record("fatal", "failed", error="no space left on device: the file system of /d has no free inodes")],
+    "it may not listen on its port": [record("fatal", "failed", error="listen tcp :443: bind: permission denied")],
+    "its settings are wrong": [record("fatal", "an earlier run", error="crc mismatch"), record("warn", "failed to verify flags")],
+    "systemd cannot start it": ["etcd.service: Failed to load environment files: No such file or directory"],
+    "systemd stopped it because it was not ready in time": ["etcd.service: start operation timed out. Terminating.",
+                                                            record("info", "received signal; shutting down")],
+    "it crashed": ["etcd.service: Main process exited, code=dumped, status=11/SEGV"],
     "it stopped with an error": ["panic: something new", "goroutine 1 [running]:"],
     "it ended without a word": [record("fatal", "an earlier run", error="no space left on device"), record("info", "Running: "),
                                 record("error", "lost a peer", error="permission denied")],
@@ -299,6 +354,32 @@ def test_the_end_of_the_last_run_is_told(sandbox, host, pod):
         assert finding["text"] == f"node-1 is down on this host: {reason}"
         assert any("database 4.0K, 1 WAL file" in line for line in finding["evidence"])
     assert ("kubelet" if pod else "systemctl restart etcd.service") in finding["advice"]
+
+
+def test_the_process_that_has_the_port_is_named(sandbox, host):
+    port = sandbox.port()
+    host.process(77, ["nginx"])
+    host.path("/proc/77/fd/5").symlink_to("socket:[4711]")
+    host.write("/proc/net/tcp", f"0: 0200007F:{port:04X} 0:0 0A 0:0 0:0 0 0 0 4710\n1: 0100007F:{port:04X} 0:0 0A 0:0 0:0 0 0 0 4711\n")
+
+    def text():
+        return first_finding(host, f"127.0.0.1:{port}")["text"]
+    with socket.create_server(("127.0.0.1", port)):
+        assert text() == f"no member answers at 127.0.0.1:{port}: process 77 (nginx) has that port"
+        set_up(host, f"127.0.0.1:{port}")
+        host.journal(record("fatal", "discovery failed", error="bind: address already in use") + "\n")
+        assert text() == "node-1 is down on this host: process 77 (nginx) has its port"
+
+
+def test_a_log_is_found_after_its_rotation_and_without_a_unit(sandbox, host):
+    address = f"127.0.0.1:{sandbox.port()}"
+    host.write("/etc/etcd/etcd.yml", f"listen-client-urls: http://{address}\nlog-outputs: [/etcd.log]\n")
+    host.write("/etcd.log", "")
+    host.write("/etcd.log.1", ENDS["its disk was full"][0])
+    assert first_finding(host, address)["text"].endswith("its disk was full")
+    host.process(812, ["etcd", f"--listen-client-urls=http://{address}", "--name=mine"])
+    host.write("/bin/journalctl", '#!/bin/sh\ncase "$*" in *_PID=812*) echo in the session;; esac\n')
+    assert "last line: in the session" in first_finding(host, address)["evidence"]
 
 
 def test_a_run_is_seen_behind_the_zeros_that_a_crash_has_left(sandbox, host):
@@ -371,6 +452,11 @@ def test_the_dashboard_shows_the_log_and_records_the_explanation(sandbox, host, 
     replay = terminal(OURS.etcdtop, "--replay", recording)
     replay.send(">").wait("its disk was full")
     replay.send("J").wait("a recording has no logs")
+
+
+def test_80_columns_show_the_certificate_that_was_taken(host, terminal, secure):
+    host.process(812, ["etcd", *as_flags(install(host, secure, "/pki"))])
+    terminal(OURS.etcdtop, "--local", **host.env).wait("local member node-1 at", "/pki/client.crt")
 
 
 def test_lines_about_different_peers_are_not_folded(sandbox, host, terminal):

@@ -87,7 +87,7 @@ static void on_wake(uv_async_t *wake)
     pthread_mutex_lock(&local->mutex); /* makes the thread's results visible */
     pthread_mutex_unlock(&local->mutex);
     for (size_t i = 0; i < local->count; i++)
-        if (local->subjects[i].is_refused || local->subjects[i].is_guess)
+        if (local->subjects[i].is_silent)
             local->handler.on_account(local->handler.context, local->subjects[i].serial,
                                       buf_bytes(&local->accounts[i]));
     if (local->wanted != SIZE_MAX) local->handler.on_log(local->handler.context, &local->log);
@@ -134,7 +134,7 @@ void local_look(struct local *local, const struct model *model, size_t log)
     local->count = model->member_count;
     for (size_t i = 0; i < local->count; i++) {
         local->subjects[i] = postmortem_subject_of(model, model->members[i]);
-        if (local->subjects[i].is_refused || local->subjects[i].is_guess) down += local->subjects[i].serial;
+        if (local->subjects[i].is_silent) down += local->subjects[i].serial;
     }
     int64_t period = log != SIZE_MAX ? LOG_PERIOD : down != 0 ? DOWN_PERIOD : SCAN_PERIOD;
     bool is_news = local->ended == 0 || down != local->down || (log != SIZE_MAX && log != local->wanted);

@@ -1,0 +1,59 @@
+/* Finds the process that listens at a port, as ss -ltnp does. */
+#include "host/host_internal.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { FIELD_ADDRESS = 1, FIELD_STATE = 3, FIELD_INODE = 9 };
+
+#define STATE_LISTEN "0A"
+
+/* The kernel writes an address as hexadecimal words of 32 bits. "": the name is none. */
+static const char *kernel_address(struct arena *arena, const char *name)
+{
+    uint32_t words[4];
+    if (inet_pton(AF_INET, strcmp(name, "localhost") == 0 ? "127.0.0.1" : name, words) == 1)
+        return arena_printf(arena, "%08X", words[0]);
+    if (inet_pton(AF_INET6, name, words) != 1) return "";
+    return arena_printf(arena, "%08X%08X%08X%08X", words[0], words[1], words[2], words[3]);
+}
+
+/* Returns the inode of the listening socket, or NULL. */
+static const char *find_socket(const struct host *host, struct arena *arena, const char *table,
+                               const struct host_url *url)
+{
+    struct words lines = host_split(arena, host_read(arena, host_path(host, arena, table)), '\n');
+    const char *wanted = kernel_address(arena, url->name);
+    for (size_t i = 0; i < lines.count; i++) {
+        struct words fields = host_split(arena, lines.items[i], ' ');
+        if (fields.count <= FIELD_INODE || strcmp(word_string(&fields, FIELD_STATE), STATE_LISTEN) != 0)
+            continue;
+        const char *address = word_string(&fields, FIELD_ADDRESS), *colon = strchr(address, ':');
+        if (colon == NULL || strtol(colon + 1, NULL, 16) != strtol(url->port, NULL, 10)) continue;
+        bool is_there = host_is_wildcard(url->name) || address + strspn(address, "0") == colon ||
+                        bytes_equal(bytes_of(address, (size_t)(colon - address)), bytes_from_string(wanted));
+        if (is_there) return word_string(&fields, FIELD_INODE);
+    }
+    return NULL;
+}
+
+const char *host_find_listener(const struct host *host, struct arena *arena, const struct host_url *url)
+{
+    const char *inode = find_socket(host, arena, "/proc/net/tcp", url);
+    if (inode == NULL) inode = find_socket(host, arena, "/proc/net/tcp6", url);
+    if (inode == NULL) return NULL;
+    const char *wanted = arena_printf(arena, "socket:[%s]", inode);
+    struct words links = host_glob(host, arena, "/proc/[0-9]*/fd/*");
+    for (size_t i = 0; i < links.count; i++) {
+        char target[32] = "";
+        if (readlink(word_string(&links, i), target, sizeof(target) - 1) <= 0 || strcmp(target, wanted) != 0)
+            continue;
+        long pid = strtol(word_string(&links, i) + strlen(host->root) + strlen("/proc/"), NULL, 10);
+        struct words name =
+            host_split(arena, host_read(arena, arena_printf(arena, "%s/proc/%ld/comm", host->root, pid)),
+                       '\n');
+        return arena_printf(arena, "process %ld (%s)", pid, name.count > 0 ? word_string(&name, 0) : "?");
+    }
+    return NULL;
+}
