@@ -3,7 +3,9 @@ import json
 import re
 
 import pytest
+from harness.load import Writer
 from harness.programs import OURS, run
+from harness.waiting import wait_for
 
 pytestmark = pytest.mark.quick
 
@@ -30,8 +32,17 @@ def test_the_report_keeps_the_columns_and_lines_of_earlier_releases(server, widt
               "READ WRITE ERR")
     text = once("--endpoints", server.address, COLUMNS=str(width))
     assert text.split("\n")[3].split() == titles.split()[:count]
-    assert re.search(r"quota used +0% of 2\.0G", text)
+    assert re.search(r"^ proposals/s +[▁-█]+ +\S+  fsync (m1|p99) .*\n commit p99 .* range/s +[▁-█]+ .*\n put/s .* quota used +0% of 2\.0G\n range p99",
+                     text, re.MULTILINE)
+    assert ("each member\n  m1       round trip" in text) == (width >= 100)
+    assert "·" not in text
     assert re.search(r"^ events", text, re.MULTILINE)
+
+
+def test_the_report_names_the_member_with_the_slowest_disk(sandbox):
+    cluster = sandbox.cluster(1).start()
+    Writer(cluster, pause=0.01)
+    wait_for("both labels", lambda: re.search(r"fsync m1 +[▁-█].*fsync p99 ", once("--endpoints", cluster[0].address, status=None), re.DOTALL))
 
 
 def test_an_option_overrides_its_variable(server, dead):

@@ -63,13 +63,29 @@ def test_leases_show_time_and_keys_and_can_be_revoked(etcdtop, server):
     top = etcdtop()  # only now: it asks for the list of leases seldom
     top.wait("HEALTHY")
     top.send("l").wait("2 in all", like(f"{lease} +1[56]m +16m +1 +with/lease"), like(rf"{other} +3\dm +33m +0"))
-    top.send("/", lease, ENTER).wait("keys of the selected lease", "  with/lease", absent=other)
+    top.send("/", lease, ENTER).wait("keys of the selected lease", "│ with/lease", absent=other)
     top.send("R").wait(f"lease {lease} keepalived with TTL(1000)")
     for answer, outcome, keys_left in ("n", "(not done)", 1), ("y", f"lease {lease} revoked", 0):
         top.send("q", "x").wait(f"Revoke lease {lease} and delete its key with/lease? [y/N]")
         top.send(answer).wait(outcome)
         assert server.client.everything().count == keys_left
     top.send("q", ESCAPE).wait(like(rf"{other} +\d+m"), absent=lease)
+
+
+def test_views_fill_a_large_terminal(etcdtop, member):
+    member.client.put(b"leased", b"v", lease=member.client.grant(600).ID)
+    for words in ["user", "add", "ann:x"], ["role", "add", "r"], ["user", "grant-role", "ann", "r"], ["role", "grant-permission", "r", "read", "k"]:
+        member.ctl(*words)
+    top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
+    top.wait("HEALTHY", like(r"··· +0%"))
+    for key, wanted in {"t": "read latency", "w": "events/s to watchers", "l": "│ leased", "d": "2.0G ········", "m": "resident memory",
+                        "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_"}.items():
+        top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
+
+
+def test_a_long_title_goes_on_below(top):
+    top.send("v", "/resident_memory", ENTER).wait(like(r"\A metrics  /resident_memory .* may fail\n. of m1, \d+ values ─"),
+                                                 like(r"process_resident_memory_bytes +\d{7,} "))
 
 
 def test_members_are_added_and_removed(own, dead):

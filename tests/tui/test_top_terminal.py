@@ -1,9 +1,12 @@
 """etcdtop on terminals of different kinds, and the state in which it leaves them."""
+import random
+import signal
 from pathlib import Path
 
 import pytest
+from harness.options import scale, seeds
 from harness.programs import OURS, run
-from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE, TAB, like
+from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE, F10, RIGHT, TAB, like
 
 
 def then_run(terminal, address, command, **env):
@@ -22,6 +25,42 @@ def test_without_a_second_screen_the_prompt_gets_an_empty_line(terminal, dead):
     both = then_run(terminal, dead, "printf 'prompt>'; read line", TERM="vt100", LC_ALL="C")
     both.wait("q quit")
     both.send("q").wait(like("^prompt>$"))
+
+
+def test_it_can_be_suspended_and_takes_keys_again(terminal, server):
+    shell = terminal("/bin/bash", "--norc", PS1="prompt>")
+    shell.send(f"sh -c 'echo pid $$; exec {OURS.etcdtop} --endpoints {server.address}'", ENTER).expect(r"pid (\d+)")
+    pid = shell.match[1]
+    shell.expect("HEALTHY")
+    for suspend in (lambda: shell.send("\x1a")), (lambda: run("kill", "-STOP", pid)):
+        suspend()
+        shell.expect("Stopped")
+        shell.send("fg", ENTER).expect("HEALTHY")
+        shell.send("m").wait("membership")
+        shell.send("q").wait("findings")
+
+
+def test_a_connection_that_the_member_has_closed_does_not_end_it(top):
+    top.child.kill(signal.SIGPIPE)  # as from a write to such a connection
+    top.send("m").wait("membership")
+
+
+@pytest.mark.parametrize("seed", seeds([1]))
+def test_it_survives_any_keys_sizes_and_stops(etcdtop, member, seed):
+    draw = random.Random(seed)
+    member.client.put(b"/a/b", b"v", lease=member.client.grant(600).ID)
+    member.ctl("user", "add", "ann:secret")
+    top = etcdtop("--read-only", "-d", "100ms", on=member.address)
+    top.settle_limit = 0.02
+    for _ in range(scale(60, in_soak=1500)):
+        top.send(ESCAPE, "t", draw.choice("trwlmduvJKW?"), *draw.choices([*"jkgGsSnNIFUBXhoy,.", TAB, DOWN, RIGHT], k=3))
+        top.child.kill(signal.SIGSTOP)
+        top.resize(draw.choice([1, 9, 30, 80, 121, 200, draw.randint(1, 260)]), draw.choice([1, 3, 24, 60, draw.randint(1, 70)]))
+        if draw.random() < 0.04:
+            member.kill()
+            member.start()
+        top.child.kill(signal.SIGCONT)
+    assert top.send(ESCAPE, F10).ended() == 0
 
 
 def test_direct_colours_are_those_of_the_theme(sandbox, etcdtop):

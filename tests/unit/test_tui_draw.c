@@ -158,6 +158,10 @@ static void wide_and_combining_characters_keep_their_columns(void **state)
     expect_row(&canvas, 1, "日…");
     canvas_text(&canvas, 9, 2, STYLE_NORMAL, "日");
     expect_row(&canvas, 2, "         …");
+    /* A field may lie beyond the edge. */
+    for (int at = 0; at < 12; at++)
+        canvas_middle(&canvas, at, at / 3, 9, STYLE_NORMAL, BYTES_LITERAL("abcdefghijkl"));
+    expect_row(&canvas, 0, "aaab…hijkl");
     canvas_deinit(&canvas);
 }
 

@@ -299,6 +299,7 @@ static void run_help(struct view *view, struct app *app)
     buf_append_string(&text, "  Up Down k j  a row up or down\n"
                              "  PgUp PgDn    a page up or down\n"
                              "  Home End g G the first, the last\n"
+                             "  ^Z           suspend; fg goes on\n"
                              "  :theme NAME  how it looks: dark, light, mono, colour-blind\n"
                              "  :picture F   what is shown, as a picture (SVG) in the file F\n");
     buf_append_string(&text, "\nReading the screen\n\n"

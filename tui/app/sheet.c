@@ -142,7 +142,7 @@ void page_paragraph(struct page *page, const char *label, enum style style, cons
 void page_table(struct page *page, struct table_layout *layout, const struct table_column *columns,
                 size_t count)
 {
-    table_layout(layout, columns, count, 2, page->canvas == NULL ? 80 : page->canvas->width - 3);
+    table_layout(layout, columns, count, 2, page->width - 3);
     int y = page_line(page);
     if (y >= 0) table_draw_header(page->canvas, layout, columns, y);
 }
@@ -167,7 +167,7 @@ void sheet_draw_header(const struct sheet *sheet, const struct table_layout *lay
 void page_own_table(struct page *page, const struct sheet *sheet, struct table_layout *layout)
 {
     table_layout_without(layout, sheet->view.type->columns, sheet->view.type->column_count, sheet->hidden, 2,
-                         page->canvas == NULL ? 80 : page->canvas->width - 3);
+                         page->width - 3);
     int y = page_line(page);
     if (y >= 0) sheet_draw_header(sheet, layout, page->canvas, y);
 }
@@ -225,6 +225,7 @@ void sheet_layout(struct view *view, const struct model *model, int width, int h
 {
     struct sheet *sheet = sheet_of(view);
     assert(height <= CANVAS_SIZE_MAX);
+    sheet->width = width;
     sheet->height = height > SHEET_HEADER ? (size_t)(height - SHEET_HEADER) : 1;
     struct page page = measure(sheet, model, width);
     if (page.row_count > 0 && sheet->selected >= page.row_count) {
@@ -249,7 +250,7 @@ void sheet_draw(const struct view *view, const struct model *model, struct canva
     view_draw_rule(canvas, 1);
     struct page out = {.canvas = canvas,
                        .glyphs = canvas->glyphs,
-                       .width = canvas->width,
+                       .width = sheet->width,
                        .top = sheet->top,
                        .height = sheet->height,
                        .selected = sheet->row_count > 0 ? sheet->selected : SIZE_MAX};

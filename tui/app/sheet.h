@@ -32,6 +32,7 @@ struct sheet {
     struct view view;
     size_t selected, row_count;
     size_t top, height, lines;
+    int width;
     size_t row_at[CANVAS_SIZE_MAX]; /* the row on each of the `height` lines; SIZE_MAX: none */
     size_t sort;                    /* column + 1; 0: unsorted */
     bool descends;

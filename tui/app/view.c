@@ -5,6 +5,7 @@
 #include "tui/app/app.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     FAR = 1 << 24,    /* more rows than any view has */
@@ -169,8 +170,33 @@ static bool is_blank(const struct canvas *canvas, int x)
 static int title_end(const struct canvas *canvas)
 {
     int x = canvas->width;
-    while (x > 0 && is_blank(canvas, x - 1)) x--;
+    while (x > 0 && is_blank(canvas, x - 1) && canvas_cell(canvas, x - 1, 0)->width == 1) x--;
     return x;
+}
+
+/* Where the title is broken so that it ends before this column: between its parts if possible, else between words. */
+static int title_break(const struct canvas *canvas, int limit)
+{
+    for (int blanks = 2; blanks > 0; blanks--)
+        for (int x = limit; x > limit / 3; x--)
+            if (is_blank(canvas, x) && is_blank(canvas, x + blanks - 1) &&
+                canvas_cell(canvas, x, 0)->width == 1)
+                return x;
+    return canvas_cell(canvas, limit, 0)->width == 0 ? limit - 1 : limit;
+}
+
+/* Moves what the title has from `limit` on into the rule below it. Returns false if there is no room. */
+static bool continue_title(struct canvas *canvas, int limit)
+{
+    int end = title_end(canvas), from = title_break(canvas, limit), to = canvas->width;
+    while (canvas->height > 1 && to > 1 && canvas_cell(canvas, to - 1, 1)->style == STYLE_BORDER) to--;
+    while (is_blank(canvas, from) && canvas_cell(canvas, from, 0)->width == 1) from++;
+    if (to + end - from + 2 > canvas->width) return false;
+    canvas_fill(canvas, to, 1, end - from + 2, STYLE_NORMAL, " ");
+    memcpy(canvas_cell(canvas, to + 1, 1), canvas_cell(canvas, from, 0),
+           (size_t)(end - from) * sizeof(struct canvas_cell));
+    canvas_fill(canvas, from, 0, end - from, STYLE_NORMAL, " ");
+    return true;
 }
 
 void view_draw_verdict(struct canvas *canvas, const struct model *model)
@@ -186,7 +212,7 @@ void view_draw_verdict(struct canvas *canvas, const struct model *model)
         if (least + GAP + width <= canvas->width) break;
     }
     int x = width < canvas->width ? canvas->width - width : 0;
-    if (title + GAP > x && x > GAP) {
+    if (title + GAP > x && x > GAP && !continue_title(canvas, x - GAP)) {
         canvas_fill(canvas, x - GAP, 0, GAP, STYLE_NORMAL, " ");
         canvas_text(canvas, x - GAP - 1, 0, STYLE_DIM, canvas->glyphs->ellipsis);
     }

@@ -190,7 +190,7 @@ void view_overview_print(const struct model *model, struct canvas *canvas, int w
                          const struct glyphs *glyphs);
 
 /* Draws, at the end of the top line of every view, whether the cluster can be written and read and how many
- * more members may fail. A long title is cut for it; only on a narrow screen the verdict is shorter. The app
+ * more members may fail. A long title goes on in the rule below it; only on a narrow screen the verdict is shorter. The app
  * calls this. */
 void view_draw_verdict(struct canvas *canvas, const struct model *model);
 enum { VIEW_VERDICT_WIDTH = 45 }; /* in its longest form, with the blanks before it */

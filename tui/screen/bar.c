@@ -12,3 +12,12 @@ void bar_draw(struct canvas *canvas, int x, int y, int columns, enum style style
         canvas_text(canvas, x + i, y, style, canvas->glyphs->eighths[here]);
     }
 }
+
+void bar_draw_gauge(struct canvas *canvas, int x, int y, int columns, enum style style, double fraction)
+{
+    if (isnan(fraction)) return;
+    bar_draw(canvas, x, y, columns, style, fraction);
+    for (int at = x; at < x + columns && at < canvas->width && y < canvas->height; at++)
+        if (canvas_cell(canvas, at, y)->characters[0] == ' ')
+            canvas_text(canvas, at, y, STYLE_DIM, canvas->glyphs->track);
+}

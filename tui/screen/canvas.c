@@ -222,6 +222,8 @@ void canvas_right(struct canvas *canvas, int x, int y, int columns, enum style s
 
 void canvas_middle(struct canvas *canvas, int x, int y, int columns, enum style style, struct bytes text)
 {
+    if (columns > canvas->width - x) columns = canvas->width - x;
+    if (y < 0 || y >= canvas->height || x < 0 || columns <= 0) return;
     struct bytes left = text;
     int width = canvas_text_width(canvas, left), head = columns / 3;
     if (width <= columns) {

@@ -229,7 +229,8 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
     struct plot plot = {chart, canvas, panel_inside(panel), SPAN_LEAST, NAN};
     plot.area.x += SCALE_WIDTH - 1;
     plot.area.width -= SCALE_WIDTH - 1;
-    while (plot.span < chart->times->count && plot.span < RING_SIZE) plot.span *= 2;
+    while (plot.span < chart->times->count)
+        plot.span += plot.span < 4 * SPAN_LEAST ? SPAN_LEAST : 2 * SPAN_LEAST;
     for (size_t i = 0; i < chart->series_count; i++)
         plot.top = fmax(plot.top, ring_max(chart->series[i].ring, plot.span));
     if (isnan(plot.top)) {
@@ -238,7 +239,9 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
                    plot.area.width, STYLE_DIM, bytes_from_string(chart->if_empty));
     }
     double steps = (double)(plot.area.height - 1) / scale_step(&plot);
-    plot.top = steps * round_up(fmin(fmax(plot.top, chart->floor), 1e18) / steps, steps);
+    double step = fmin(fmax(plot.top, chart->floor), 1e18) / steps;
+    double unit = chart->format == units_bytes ? pow(1024, floor(log2(step) / 10)) : 1;
+    plot.top = steps * unit * round_up(step / unit, steps);
     draw_scale(&plot);
     draw_marks(&plot);
     draw_times(&plot);

@@ -10,7 +10,7 @@ enum { GLYPHS_TOP_LEFT, GLYPHS_TOP_RIGHT, GLYPHS_BOTTOM_LEFT, GLYPHS_BOTTOM_RIGH
 struct glyphs {
     bool ascii;
     const char *good, *bad, *warning, *note, *unknown; /* a state is never shown by colour alone */
-    const char *mark, *rising, *tick, *shade;
+    const char *mark, *rising, *tick, *shade, *track;
     const char *leader, *cursor, *opened, *closed;
     const char *horizontal, *vertical, *ellipsis, *arrow, *none;
     const char *dashed, *dashed_vertical, *scale;

@@ -150,6 +150,12 @@ void screen_take_back(void)
     refresh();
 }
 
+void screen_resume(void)
+{
+    reset_prog_mode();
+    screen_redraw();
+}
+
 void screen_size(int *width, int *height)
 {
     getmaxyx(stdscr, *height, *width);
@@ -175,6 +181,12 @@ static attr_t attributes_of(const struct canvas_cell *cell)
            ((wanted & THEME_REVERSE) != 0 ? A_REVERSE : A_NORMAL);
 }
 
+static bool is_plain_blank(const struct canvas_cell *cell)
+{
+    return cell->characters[0] == ' ' && cell->characters[1] == 0 && cell->style == STYLE_NORMAL &&
+           !cell->bold;
+}
+
 void screen_show(const struct canvas *canvas)
 {
     int width, height;
@@ -183,7 +195,8 @@ void screen_show(const struct canvas *canvas)
     for (int y = 0; y < canvas->height && y < height; y++) {
         for (int x = 0; x < canvas->width && x < width; x++) {
             const struct canvas_cell *cell = canvas_cell(canvas, x, y);
-            if (cell->width == 0) continue;
+            /* Most of a large screen is blank, as erase has left it. A blank between words keeps their colour. */
+            if (cell->width == 0 || (x > 0 && is_plain_blank(cell) && is_plain_blank(cell - 1))) continue;
             wchar_t text[CANVAS_CELL_CHARACTERS + 1];
             size_t count = 0;
             while (count < CANVAS_CELL_CHARACTERS && cell->characters[count] != 0) {

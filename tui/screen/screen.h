@@ -16,6 +16,8 @@ void screen_close(void);
 /* Lends the terminal to another program in its original state, and takes it back. */
 void screen_lend(void);
 void screen_take_back(void);
+/* Call this when the process goes on after a stop: the shell has set the terminal up for itself meanwhile. */
+void screen_resume(void);
 void screen_size(int *width, int *height);
 /* Call this when the terminal's size has changed or another program has written to it. */
 void screen_resized(void);

@@ -32,13 +32,24 @@ void terminal_show(struct terminal *terminal, const struct canvas *canvas)
 
 /* ---- Input ---- */
 
+/* The terminal is raw, so it does not make a signal of Control-Z. Returns when the job goes on. */
+static void suspend(void)
+{
+    screen_lend();
+    (void)kill(0, SIGTSTP);
+    screen_take_back();
+}
+
 static void read_keys(struct terminal *terminal)
 {
     struct input input;
     bool any = false;
     while (terminal->lent == TERMINAL_OURS && screen_read(&input)) {
         if (input.key == INPUT_NONE) continue;
-        terminal->handler.on_input(terminal->handler.context, &input);
+        if (input.key == INPUT_CONTROL('Z'))
+            suspend();
+        else
+            terminal->handler.on_input(terminal->handler.context, &input);
         any = true;
     }
     if (screen_holds_escape())
@@ -146,7 +157,7 @@ static void on_signal(uv_signal_t *handle, int number)
         end(terminal, 128 + number);
     } else {
         screen_resized();
-        if (number == SIGCONT) screen_redraw();
+        if (number == SIGCONT) screen_resume();
         redraw(terminal);
     }
 }

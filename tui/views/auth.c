@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
+#include "tui/views/panels.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,6 +31,7 @@ struct auth {
     char why[MODEL_TEXT];
     uint64_t next_id;
     size_t ticks;
+    struct panel pane;
 };
 
 static struct auth *auth_of(struct view *view)
@@ -196,7 +198,8 @@ static void write_entry(struct page *page, const struct entry *entry)
     size_t size = end == NULL ? text.size : (size_t)(end - text.data);
     if (y >= 0) {
         canvas_left(page->canvas, 2, y, SHEET_LABEL - 1, STYLE_ACCENT, entry->name);
-        canvas_put(page->canvas, 2 + SHEET_LABEL, y, page->width, STYLE_NORMAL, bytes_of(text.data, size));
+        canvas_put(page->canvas, 2 + SHEET_LABEL, y, page->width - SHEET_LABEL - 2, STYLE_NORMAL,
+                   bytes_of(text.data, size));
     }
     if (size < text.size) page_lines(page, SHEET_LABEL, bytes_of(text.data + size + 1, text.size - size - 1));
 }
@@ -227,8 +230,6 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
         buf_append_string(out, "?");
 }
 
-/* ---- keys ---- */
-
 /* NULL: there is no row. */
 static const struct entry *selected_entry(const struct auth *auth, enum list *list)
 {
@@ -239,6 +240,49 @@ static const struct entry *selected_entry(const struct auth *auth, enum list *li
                 return &auth->entries[*list][i];
     return NULL;
 }
+
+static bool has_role(const struct entry *user, const char *role)
+{
+    struct buf lines = {0}, line = {0};
+    buf_append_byte(&lines, '\n');
+    buf_append_bytes(&lines, buf_bytes(&user->text));
+    buf_printf(&line, "\n%s\n", role);
+    bool has = strstr(buf_string(&lines), buf_string(&line)) != NULL;
+    buf_deinit(&lines);
+    buf_deinit(&line);
+    return has;
+}
+
+static void layout(struct view *view, const struct model *model, int width, int height)
+{
+    auth_of(view)->pane = panel_layout_sheet(view, model, width, height);
+}
+
+/* The pane has what a user's roles permit, or the users of a role. */
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    const struct auth *auth = (const struct auth *)view;
+    enum list list;
+    const struct entry *selected = selected_entry(auth, &list);
+    sheet_draw(view, model, canvas);
+    if (selected == NULL || auth->pane.height == 0) return;
+    struct buf title = {0}, text = {0};
+    enum list other = list == LIST_USERS ? LIST_ROLES : LIST_USERS;
+    for (size_t i = 0; i < auth->counts[other]; i++) {
+        const struct entry *entry = &auth->entries[other][i];
+        if (list == LIST_USERS && has_role(selected, entry->name))
+            buf_append_bytes(&text, buf_bytes(&entry->text));
+        if (list == LIST_ROLES && has_role(entry, selected->name)) buf_printf(&text, "%s\n", entry->name);
+    }
+    buf_printf(&title, "%s %s", list == LIST_USERS ? "permissions of" : "users with the role",
+               selected->name);
+    panel_draw_lines(canvas, auth->pane, buf_string(&title),
+                     text.size > 0 ? buf_bytes(&text) : bytes_from_string("none\n"), 0);
+    buf_deinit(&title);
+    buf_deinit(&text);
+}
+
+/* ---- keys ---- */
 
 static void run_on(struct app *app, const char *command, struct bytes name)
 {
@@ -392,8 +436,8 @@ const struct view_type view_auth = {
     .deinit = deinit,
     .enter = enter,
     .tick = tick,
-    .layout = sheet_layout,
-    .draw = sheet_draw,
+    .layout = layout,
+    .draw = draw,
     .write = write_page,
     .headline = headline,
     .hint = hint,

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
+#include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -30,6 +31,7 @@ struct leases {
     int64_t rows[MODEL_LEASE_IDS_MAX]; /* the ids that pass the filter, in order */
     size_t row_count;
     bool refresh;
+    struct panel pane;
 };
 
 static struct leases *leases_of(struct view *view)
@@ -150,8 +152,7 @@ static void write_lease(const struct leases *leases, struct page *page, const st
         canvas_right(page->canvas, 29, y, 8, STYLE_DIM, units_age(lease->granted * SECOND).text);
         snprintf(text, sizeof(text), "%zu", lease->key_count);
         canvas_right(page->canvas, 38, y, 6, STYLE_NORMAL, text);
-        canvas_put(page->canvas, 45, y, page->canvas->width - 46, STYLE_DIM,
-                   first_line(buf_bytes(&lease->keys)));
+        canvas_put(page->canvas, 45, y, page->width - 46, STYLE_DIM, first_line(buf_bytes(&lease->keys)));
     }
 }
 
@@ -202,7 +203,7 @@ static void leases_layout(struct view *view, const struct model *model, int widt
         if (sheet_passes(&leases->sheet, text)) leases->rows[leases->row_count++] = id;
     }
     free(order);
-    sheet_layout(view, model, width, height);
+    leases->pane = panel_layout_sheet(view, model, width, height);
 }
 
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
@@ -215,12 +216,26 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
         page_note(page, STYLE_WARNING, "the leases cannot be read: %s", model->lease_list.why);
     else if (page->row_count == 0)
         page_note(page, STYLE_DIM, "no leases");
+}
+
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    enum { CHARTS_LEAST = 15 };
+    static const enum panel_chart charts[] = {CHART_LEASES, CHART_GRANTS, CHARTS};
+    const struct leases *leases = (const struct leases *)view;
     const struct lease *lease = find(leases, selected_id(leases));
-    if (lease == NULL || lease->keys.size == 0) return;
-    page_heading(page, "keys of the selected lease");
-    page_lines(page, 0, buf_bytes(&lease->keys));
-    if (lease->key_count > KEYS_SHOWN)
-        page_note(page, STYLE_DIM, "and %zu more", lease->key_count - KEYS_SHOWN);
+    struct panel rest = leases->pane;
+    sheet_draw(view, model, canvas);
+    bool has_charts = model->begun != 0 && rest.height >= CHARTS_LEAST,
+         has_keys = lease != NULL && lease->key_count > 0;
+    if (rest.height == 0) return;
+    if (leases->row_count > 0)
+        panel_draw_lines(canvas, panel_take_rows(&rest, has_charts ? rest.height / 3 : rest.height),
+                         "keys of the selected lease",
+                         has_keys ? buf_bytes(&lease->keys)
+                                  : bytes_from_string(lease != NULL && lease->answered ? "none\n" : "?\n"),
+                         has_keys && lease->key_count > KEYS_SHOWN ? lease->key_count - KEYS_SHOWN : 0);
+    if (has_charts) panel_draw_charts(canvas, rest, model, charts, 0);
 }
 
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
@@ -301,7 +316,7 @@ const struct view_type view_leases = {
     .deinit = deinit,
     .tick = tick,
     .layout = leases_layout,
-    .draw = sheet_draw,
+    .draw = draw,
     .write = write_page,
     .headline = headline,
     .hint = hint,

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { HEADER = 2, DETAIL_ROWS = 5, DETAIL_LEAST = 14, X_LEVEL = 11, X_COUNT = 17, X_MESSAGE = 24 };
+enum { HEADER = 2, DETAIL_ROWS = 5, DETAIL_LEAST = 14, X_LEVEL = 11, X_MESSAGE = 17 };
 
 struct log_view {
     struct view view;
@@ -116,9 +116,10 @@ static void draw_line(struct canvas *canvas, int y, const struct model *model,
     enum style style = view_severity_style(severity_of(line));
     canvas_text(canvas, 2, y, STYLE_DIM, time_of(model, line->wall).text);
     canvas_text(canvas, X_LEVEL, y, line->level < LOG_WARN ? STYLE_DIM : style, log_level_name(line->level));
-    if (line->count > 1) canvas_printf(canvas, X_COUNT, y, STYLE_ACCENT, "%5zux", line->count);
+    int x = X_MESSAGE;
+    if (line->count > 1) x += canvas_printf(canvas, x, y, STYLE_ACCENT, "%zux ", line->count);
     struct buf text = {0};
-    int x = X_MESSAGE + canvas_text(canvas, X_MESSAGE, y, style, with_names(model, line->message, &text));
+    x += canvas_text(canvas, x, y, style, with_names(model, line->message, &text));
     canvas_text(canvas, x + 2, y, STYLE_DIM, with_names(model, line->details, &text));
     buf_deinit(&text);
 }

@@ -82,8 +82,8 @@ static void write_row(struct page *page, const struct table_layout *layout, cons
         table_draw_cell(page->canvas, layout, columns, place, y, style, cells[column]);
         canvas_live(page->canvas, layout->shown[place].x, y, layout->shown[place].width);
         if (column == BAR)
-            bar_draw(page->canvas, layout->shown[place].x, y, layout->shown[place].width,
-                     is_full ? STYLE_WARNING : STYLE_GRAPH, member->quota_used);
+            bar_draw_gauge(page->canvas, layout->shown[place].x, y, layout->shown[place].width,
+                           is_full ? STYLE_WARNING : STYLE_GRAPH, member->quota_used);
     }
 }
 
@@ -231,7 +231,7 @@ static const struct binding bindings[] = {
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
-    static const enum panel_chart charts[] = {CHART_COMMIT, CHART_REQUESTS, CHARTS};
+    static const enum panel_chart charts[] = {CHART_DB, CHART_IN_USE, CHART_COMMIT, CHART_REQUESTS, CHARTS};
     const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
     panel_draw_sheet(view, model, canvas, charts, member == NULL ? 0 : member->serial);
 }

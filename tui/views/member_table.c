@@ -335,6 +335,17 @@ static cell_fn *const cells[MEMBER_TABLE_COLUMNS] = {
     cell_ranges,  cell_commit,   cell_watchers, cell_memory,  cell_cpu,
 };
 
+static int widest(const struct model *model, const struct canvas *canvas, size_t column, int least)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct cell cell = {.style = STYLE_NORMAL};
+        cells[column](&(struct source){model, model->members[i], canvas->glyphs}, &cell);
+        int own = canvas_text_width(canvas, bytes_from_string(cell.text));
+        if (own > least) least = own;
+    }
+    return least;
+}
+
 /* Names and addresses take only the width that they need. On a wide terminal they get it before other columns
  * are added. */
 void member_table_layout(struct table_layout *layout, const struct model *model, const struct canvas *canvas,
@@ -346,16 +357,11 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
     memcpy(columns, member_table_columns, sizeof(columns));
     for (size_t i = 0; i < sizeof(fitted) / sizeof(fitted[0]); i++) {
         struct table_column *column = &columns[fitted[i]];
-        int needed = (int)strlen(column->title) + 1;
-        for (size_t k = 0; k < model->member_count; k++) {
-            struct cell cell = {.style = STYLE_NORMAL};
-            cells[fitted[i]](&(struct source){model, model->members[k], canvas->glyphs}, &cell);
-            int own = canvas_text_width(canvas, bytes_from_string(cell.text));
-            if (own > needed) needed = own;
-        }
+        int needed = widest(model, canvas, fitted[i], (int)strlen(column->title) + 1);
         if (needed < column->width_max) column->width_max = needed;
         if (needed < column->width || width >= WIDE) column->width = column->width_max;
     }
+    columns[COLUMN_ROLE].width = widest(model, canvas, COLUMN_ROLE, columns[COLUMN_ROLE].width);
     table_layout_without(layout, columns, MEMBER_TABLE_COLUMNS, hidden, x, width);
     /* What is left over goes between the columns. */
     int gaps = (int)layout->count - 1,
@@ -421,7 +427,7 @@ struct sheet_value member_table_value(const void *context, size_t item, size_t c
 }
 
 void member_table_draw(const struct model *model, const struct model_member *member,
-                       const struct table_layout *layout, struct canvas *canvas, int y)
+                       const struct table_layout *layout, struct canvas *canvas, int y, bool is_report)
 {
     const struct source source = {model, member, canvas->glyphs};
     for (size_t place = 0; place < layout->count; place++) {
@@ -433,9 +439,11 @@ void member_table_draw(const struct model *model, const struct model_member *mem
             canvas_middle(canvas, x, y, width, cell.style, bytes_from_string(cell.text));
         else
             table_draw_cell(canvas, layout, member_table_columns, place, y, cell.style, cell.text);
+        /* In a report, a track would be one more field for scripts. */
         if (column == COLUMN_USE && member->is_fresh)
-            bar_draw(canvas, x, y, BAR_WIDTH, cell.style == STYLE_NORMAL ? STYLE_GRAPH : cell.style,
-                     member->quota_used);
+            (is_report ? bar_draw : bar_draw_gauge)(canvas, x, y, BAR_WIDTH,
+                                                    cell.style == STYLE_NORMAL ? STYLE_GRAPH : cell.style,
+                                                    member->quota_used);
         if (cell.is_live) canvas_live(canvas, x, y, width);
     }
 }

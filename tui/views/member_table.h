@@ -13,7 +13,7 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
 /* For --once, in which scripts count the columns: new ones come last. */
 void member_table_layout_report(struct table_layout *layout, int x, int width);
 void member_table_draw(const struct model *model, const struct model_member *member,
-                       const struct table_layout *layout, struct canvas *canvas, int y);
+                       const struct table_layout *layout, struct canvas *canvas, int y, bool is_report);
 /* For sheet_order. The context is the model, the item a member's index. */
 sheet_value_fn member_table_value;
 

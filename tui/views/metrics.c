@@ -4,6 +4,8 @@
 #include "triage/metrics_text.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
+#include "tui/screen/chart.h"
+#include "tui/views/panels.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -12,6 +14,7 @@
 struct sample {
     char *name; /* with labels */
     double value, rate;
+    struct ring *history; /* of a counter's rate, else of the value */
 };
 
 struct metrics {
@@ -22,6 +25,8 @@ struct metrics {
     int64_t at; /* monotonic; 0: no answer yet */
     char why[MODEL_TEXT];
     bool wanted;
+    uint64_t generation; /* of the model, when the histories were last extended */
+    struct panel pane;
     uint64_t next_id;
 };
 
@@ -32,7 +37,10 @@ static struct metrics *metrics_of(struct view *view)
 
 static void drop(struct sample *samples, size_t count)
 {
-    for (size_t i = 0; i < count; i++) free(samples[i].name);
+    for (size_t i = 0; i < count; i++) {
+        free(samples[i].name);
+        free(samples[i].history);
+    }
     free(samples);
 }
 
@@ -47,10 +55,16 @@ static void forget(struct metrics *metrics)
 
 /* ---- the page that is read ---- */
 
-static bool is_bucket(struct bytes name)
+static bool ends_with(struct bytes name, const char *end)
 {
-    static const struct bytes end = BYTES_LITERAL("_bucket");
-    return name.size > end.size && memcmp(name.data + name.size - end.size, end.data, end.size) == 0;
+    size_t size = strlen(end);
+    return name.size > size && memcmp(name.data + name.size - size, end, size) == 0;
+}
+
+static bool is_counter(const struct sample *sample)
+{
+    struct bytes name = bytes_of(sample->name, strcspn(sample->name, "{"));
+    return ends_with(name, "_total") || ends_with(name, "_sum") || ends_with(name, "_count");
 }
 
 static char *full_name(const struct metrics_line *line)
@@ -65,15 +79,15 @@ static char *full_name(const struct metrics_line *line)
 }
 
 /* Both lists have the same order except for new metrics, so the search continues where the last one ended. */
-static double value_before(const struct metrics *before, size_t *at, const char *name)
+static struct sample *find_before(const struct metrics *before, size_t *at, const char *name)
 {
     for (size_t i = 0; i < before->count; i++) {
         size_t k = (*at + i) % before->count;
         if (strcmp(before->samples[k].name, name) != 0) continue;
         *at = k + 1;
-        return before->samples[k].value;
+        return &before->samples[k];
     }
-    return NAN;
+    return NULL;
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
@@ -87,10 +101,14 @@ static void answer(struct view *view, const struct key_answer *answer)
     struct metrics_line line;
     size_t at = 0;
     while (metrics_text_next(&text, &line)) {
-        if (is_bucket(line.name)) continue;
+        if (ends_with(line.name, "_bucket")) continue;
         struct sample sample = {.name = full_name(&line), .value = line.value, .rate = NAN};
-        double old = value_before(&before, &at, sample.name);
-        if (before.at != 0) sample.rate = (line.value - old) * 1e9 / (double)(answer->now - before.at);
+        struct sample *old = find_before(&before, &at, sample.name);
+        if (old != NULL) {
+            sample.rate = (line.value - old->value) * 1e9 / (double)(answer->now - before.at);
+            sample.history = old->history;
+            old->history = NULL;
+        }
         buf_append(&samples, &sample, sizeof(sample));
     }
     metrics->count = samples.size / sizeof(struct sample);
@@ -110,10 +128,20 @@ static bool next_request(struct view *view, struct key_request *request)
     return true;
 }
 
+/* The histories have a gap for the time in which the view was hidden. */
 static void tick(struct view *view, struct app *app)
 {
-    (void)app;
-    metrics_of(view)->wanted = true;
+    struct metrics *metrics = metrics_of(view);
+    uint64_t missed = app_model(app)->generation - metrics->generation - 1;
+    for (size_t i = 0; i < metrics->count; i++) {
+        struct sample *sample = &metrics->samples[i];
+        if (sample->history == NULL) sample->history = mem_zalloc(1, sizeof(*sample->history));
+        for (uint64_t k = 0; k < missed && k < RING_SIZE; k++) ring_push(sample->history, NAN);
+        bool is_current = missed == 0 && metrics->why[0] == 0;
+        ring_push(sample->history, !is_current ? NAN : is_counter(sample) ? sample->rate : sample->value);
+    }
+    metrics->generation = app_model(app)->generation;
+    metrics->wanted = true;
 }
 
 /* ---- the page that is shown ---- */
@@ -123,7 +151,7 @@ static const struct table_column columns[] = {{"METRIC", 10, 100, TABLE_LEFT, 0}
                                               {"VALUE", 12, 0, TABLE_RIGHT, 0},
                                               {"CHANGE", 11, 0, TABLE_RIGHT, 0}};
 
-enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
+enum { COLUMNS = sizeof(columns) / sizeof(columns[0]), CHART_FROM = 150 /* columns */ };
 
 static struct sheet_value sample_value(const void *context, size_t item, size_t column)
 {
@@ -142,7 +170,8 @@ static void write_sample(struct page *page, const struct table_layout *layout, c
     char text[32];
     canvas_middle(page->canvas, layout->shown[0].x, y, layout->shown[0].width, STYLE_NORMAL,
                   bytes_from_string(sample->name));
-    snprintf(text, sizeof(text), "%.6g", sample->value);
+    snprintf(text, sizeof(text), fabs(sample->value) >= 1e5 && fabs(sample->value) < 1e12 ? "%.0f" : "%.6g",
+             sample->value);
     table_draw_cell(page->canvas, layout, columns, 1, y, STYLE_NORMAL, text);
     canvas_live(page->canvas, layout->shown[1].x, y, layout->shown[1].width);
     if (isnan(sample->rate) || sample->rate == 0) return;
@@ -158,7 +187,14 @@ static void metrics_layout(struct view *view, const struct model *model, int wid
         forget(metrics);
         metrics->serial = model->members[0]->serial;
     }
+    if (width >= CHART_FROM) {
+        metrics->pane = panel_layout_sheet(view, model, width, height);
+        return;
+    }
+    /* Names are long, so here the charts get only the rows that a filter leaves free. */
     sheet_layout(view, model, width, height);
+    int y = SHEET_HEADER + (int)metrics->sheet.lines + 1;
+    metrics->pane = (struct panel){0, y, width, height - y >= CHART_HEIGHT_LEAST ? height - y : 0};
 }
 
 static void write_page(const struct sheet *sheet, struct page *page, const struct model *model)
@@ -177,6 +213,39 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
         page_note(page, STYLE_WARNING, "not read: %s", metrics->why);
     else if (page->row_count == 0)
         page_note(page, STYLE_DIM, metrics->at == 0 ? "reading" : "nothing of that name");
+}
+
+/* NULL: there is no row. */
+static const struct sample *selected_sample(const struct metrics *metrics)
+{
+    const struct sample *found = NULL;
+    size_t *order = mem_alloc((metrics->count + 1) * sizeof(*order));
+    sheet_order(&metrics->sheet, order, metrics->count, sample_value, metrics);
+    for (size_t i = 0, row = 0; i < metrics->count && found == NULL; i++)
+        if (sheet_passes(&metrics->sheet, metrics->samples[order[i]].name) &&
+            row++ == metrics->sheet.selected)
+            found = &metrics->samples[order[i]];
+    free(order);
+    return found;
+}
+
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    static const enum panel_chart charts[] = {CHART_CPU, CHART_MEMORY, CHARTS};
+    static const struct ring empty;
+    const struct metrics *metrics = (const struct metrics *)view;
+    struct panel rest = metrics->pane;
+    sheet_draw(view, model, canvas);
+    const struct sample *sample = rest.height > 0 ? selected_sample(metrics) : NULL;
+    if (sample == NULL) return;
+    char *title = mem_printf("%s%s", sample->name, is_counter(sample) ? " per second" : "");
+    panel_draw_history(canvas, panel_take_rows(&rest, rest.height < 24 ? rest.height : rest.height / 2),
+                       model, title, sample->history == NULL ? &empty : sample->history,
+                       strstr(title, "_bytes") != NULL         ? units_bytes
+                       : strstr(title, "_seconds_sum") != NULL ? units_seconds
+                                                               : units_count);
+    free(title);
+    panel_draw_charts(canvas, rest, model, charts, metrics->serial);
 }
 
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
@@ -224,7 +293,7 @@ const struct view_type view_metrics = {
     .deinit = deinit,
     .tick = tick,
     .layout = metrics_layout,
-    .draw = sheet_draw,
+    .draw = draw,
     .write = write_page,
     .headline = headline,
     .next_request = next_request,

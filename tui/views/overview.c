@@ -2,7 +2,9 @@
 #include "triage/findings.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
+#include "tui/screen/bar.h"
 #include "tui/screen/chart.h"
+#include "tui/screen/sparkline.h"
 #include "tui/views/member_table.h"
 #include "tui/views/panels.h"
 
@@ -14,6 +16,8 @@ enum {
     HEADER_ROWS = 2,
     TABLE_X = 2,
     EVENTS_PRINTED = 20,
+    GRAPH_LABEL = 14,
+    GRAPH_VALUE = 7,
     LIST_LEAST = 1 + PANEL_FRAME,
     LIST_MOST = 6 + PANEL_FRAME,
     FACTS_HEIGHT = 5 + PANEL_FRAME,     /* of the findings on a high terminal, even if there are none */
@@ -33,7 +37,7 @@ struct overview {
     size_t shown_count;
     uint64_t selected;  /* serial of the selected member */
     const char *origin; /* or NULL */
-    struct panel table, findings, links, charts[CHARTS], events, writers, space, busiest;
+    struct panel table, findings, links, charts[CHARTS_OF_OVERVIEW], events, writers, space, busiest;
 };
 
 /* ---- Drawing ---- */
@@ -120,11 +124,26 @@ static void draw_table(const struct overview *overview, const struct model *mode
          at < overview->shown_count && at < overview->members.top + overview->members.height; at++, y++) {
         const struct model_member *member = model_member_by_serial(model, overview->shown[at]);
         if (member == NULL) continue;
-        member_table_draw(model, member, &layout, canvas, y);
+        member_table_draw(model, member, &layout, canvas, y, is_report);
         if (is_report || at != overview->members.selected) continue;
         canvas_restyle(canvas, 1, y, end - 1, STYLE_SELECTED);
         canvas_text(canvas, 0, y, panel_member_style(model, member), canvas->glyphs->cursor);
     }
+}
+
+/* It begins in the top edge at column x, and goes on in the bottom edge. */
+static void draw_origin(struct canvas *canvas, struct panel table, int x, const char *origin)
+{
+    int room = table.width - 3 - x;
+    size_t size = room > 0 ? canvas_line_size(origin, (size_t)room) : 0;
+    char part[CANVAS_SIZE_MAX];
+    snprintf(part, sizeof(part), "%.*s", (int)size, origin);
+    panel_remark(canvas, table, x, STYLE_DIM, part);
+    table.y += table.height - 1;
+    int left = snprintf(part, sizeof(part), "%s", origin + size + strspn(origin + size, " "));
+    char *aside = strrchr(part, '('); /* it is left out rather than cut */
+    if (left > table.width - 4 && aside != NULL && aside > part) aside[-1] = 0;
+    panel_remark(canvas, table, 1, STYLE_DIM, part);
 }
 
 static void draw_members(const struct overview *overview, const struct model *model, struct canvas *canvas)
@@ -139,7 +158,7 @@ static void draw_members(const struct overview *overview, const struct model *mo
         snprintf(text, sizeof(text), "%zu-%zu of %zu", rows->top + 1, rows->top + rows->height,
                  overview->shown_count);
     x = panel_remark(canvas, overview->table, x, STYLE_WARNING, text);
-    if (overview->origin != NULL) panel_remark(canvas, overview->table, x, STYLE_DIM, overview->origin);
+    if (overview->origin != NULL) draw_origin(canvas, overview->table, x, overview->origin);
     draw_table(overview, model, canvas, overview->table.y + 1, canvas->width - 1, false);
 }
 
@@ -151,9 +170,9 @@ static void overview_draw(const struct view *view, const struct model *model, st
     if (overview->table.height > 0) draw_members(overview, model, canvas);
     if (overview->findings.height > 0) panel_draw_findings(canvas, overview->findings, model);
     if (overview->links.height > 0) panel_draw_links(canvas, overview->links, model);
-    for (enum panel_chart i = 0; i < CHARTS; i++)
+    for (int i = 0; i < CHARTS_OF_OVERVIEW; i++)
         if (overview->charts[i].height > 0)
-            panel_draw_chart(canvas, overview->charts[i], model, i, overview->selected);
+            panel_draw_chart(canvas, overview->charts[i], model, (enum panel_chart)i, overview->selected);
     if (overview->events.height > 0) panel_draw_events(canvas, overview->events, model);
     if (overview->writers.height > 0) panel_draw_writers(canvas, overview->writers, model, false);
     /* Only our members tell who their clients are. */
@@ -209,7 +228,7 @@ static int most(int a, int b)
 static void arrange_charts(struct overview *overview, struct panel area)
 {
     int columns = area.width >= 3 * CHART_WIDTH ? 3 : area.width >= 2 * CHART_WIDTH_SMALL ? 2 : 1;
-    int rows = most(1, least(area.height / CHART_HEIGHT, CHARTS / columns));
+    int rows = most(1, least(area.height / CHART_HEIGHT, CHARTS_OF_OVERVIEW / columns));
     /* Higher charts are better than the last two. */
     if (rows > 2 && area.height / rows < CHART_HEIGHT * 3 / 2) rows--;
     for (int row = 0; row < rows; row++) {
@@ -292,56 +311,103 @@ static int print_ids(const struct model *model, struct canvas *canvas, int y)
     return y + 1;
 }
 
-static int print_load(const struct model *model, struct canvas *canvas, int y)
+struct graph {
+    const char *label;
+    const struct ring *ring;
+    double floor, value;
+    struct unit_text (*format)(double);
+};
+
+static void print_graph(struct canvas *canvas, int x, int y, int width, const struct graph *graph)
 {
-    const struct {
-        const char *label;
-        double value;
-        struct unit_text (*format)(double);
-    } values[] = {{"proposals/s", model->proposal_rate, units_count},
-                  {"range/s", model->range_rate, units_count},
-                  {"put/s", model->put_rate, units_count},
-                  {"fsync p99", model->fsync_worst, units_seconds},
-                  {"commit p99", model->commit, units_seconds},
-                  {"range p99", model->range, units_seconds}};
-    for (int i = 0; i < (int)(sizeof(values) / sizeof(values[0])); i++)
-        canvas_printf(canvas, 1 + i / 3 * 26, y + 1 + i % 3, STYLE_NORMAL, "%-12s %6s", values[i].label,
-                      isnan(values[i].value) ? canvas->glyphs->none : values[i].format(values[i].value).text);
-    return y + 4;
+    canvas_left(canvas, x, y, GRAPH_LABEL - 1, STYLE_DIM, graph->label);
+    sparkline_draw(canvas, x + GRAPH_LABEL, y, width - GRAPH_LABEL - GRAPH_VALUE - 1, 1, graph->ring,
+                   graph->floor);
+    canvas_right(canvas, x + width - GRAPH_VALUE, y, GRAPH_VALUE, STYLE_NORMAL,
+                 isnan(graph->value) ? canvas->glyphs->none : graph->format(graph->value).text);
 }
 
 /* Of the fullest member. */
-static int print_quota(const struct model *model, struct canvas *canvas, int y)
+static void print_quota(const struct model *model, struct canvas *canvas, int x, int y, int width)
 {
     const struct model_member *fullest = NULL;
     for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->quota_used > (fullest == NULL ? 0 : fullest->quota_used))
+        if (model->members[i]->quota_used > (fullest == NULL ? -1 : fullest->quota_used))
             fullest = model->members[i];
-    if (fullest == NULL) return y;
-    int64_t left = findings_quota_full_in(model, fullest);
-    canvas_printf(canvas, 1, y, STYLE_NORMAL, "%-12s %6s of %s%s%s", "quota used",
-                  units_percent(fullest->quota_used).text,
-                  units_bytes((double)fullest->db_size / fullest->quota_used).text,
-                  left > 0 ? ", full in " : "", left > 0 ? units_age(left).text : "");
+    double used = fullest == NULL ? NAN : fullest->quota_used;
+    int64_t left = fullest == NULL ? 0 : findings_quota_full_in(model, fullest);
+    char text[120];
+    int size = snprintf(text, sizeof(text), "%4s of %s%s%s", units_percent(used).text,
+                        units_bytes(fullest == NULL ? NAN : (double)fullest->db_size / used).text,
+                        left > 0 ? ", full in " : "", left > 0 ? units_age(left).text : "");
+    canvas_text(canvas, x, y, STYLE_DIM, "quota used");
+    bar_draw(canvas, x + GRAPH_LABEL, y, width - GRAPH_LABEL - size - 1, STYLE_GRAPH, used);
+    canvas_text(canvas, x + most(width - size, (int)strlen("quota used ")), y, STYLE_NORMAL, text);
+}
+
+/* Scripts look for these labels, among them both forms of the one for fsync. */
+static int print_load(const struct model *model, struct canvas *canvas, int y)
+{
+    int columns = canvas->width >= 60 ? 2 : 1, width = (canvas->width - 2 * columns) / columns, count = 0;
+    char worst[48] = "";
+    if (model->fsync_worst_member != NULL)
+        snprintf(worst, sizeof(worst), "fsync %.7s", model_member_label(model->fsync_worst_member).text);
+    const struct graph graphs[] = {
+        {"proposals/s", &model->proposal_history, 1, model->proposal_rate, units_count},
+        {worst[0] != 0 ? worst : "fsync p99", &model->fsync_history, 0.001, model->fsync_worst,
+         units_seconds},
+        {"commit p99", &model->commit_history, 0.001, model->commit, units_seconds},
+        {"range/s", &model->range_rate_history, 1, model->range_rate, units_count},
+        {"put/s", &model->put_history, 1, model->put_rate, units_count},
+        {.label = NULL}, /* the quota */
+        {"range p99", &model->range_history, 0.001, model->range, units_seconds},
+        {"fsync p99", &model->fsync_history, 0.001, model->fsync_worst, units_seconds},
+    };
+    for (; count < (int)(sizeof(graphs) / sizeof(graphs[0])) - (worst[0] == 0); count++) {
+        int x = 1 + count % columns * (width + 2), row = y + 1 + count / columns;
+        if (graphs[count].label == NULL)
+            print_quota(model, canvas, x, row, width);
+        else
+            print_graph(canvas, x, row, width, &graphs[count]);
+    }
+    return y + 1 + (count + columns - 1) / columns;
+}
+
+static int print_each_member(const struct model *model, struct canvas *canvas, int y)
+{
+    enum { NAME = 10, LEAST = 100 };
+    if (canvas->width < LEAST) return y;
+    int width = (canvas->width - 2 - NAME) / 3;
+    canvas_text(canvas, 1, ++y, STYLE_HEADING, "each member");
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        double round_trip = member->is_fresh ? (double)member->round_trip / 1e9 : NAN;
+        const struct graph graphs[] = {
+            {"round trip", &member->round_trip_history, 0.001, round_trip, units_seconds},
+            {"fsync p99", &member->fsync_history, 0.001, member->fsync, units_seconds},
+            {"commit p99", &member->commit_history, 0.001, member->commit, units_seconds}};
+        canvas_left(canvas, 2, ++y, NAME - 2, STYLE_ACCENT, model_member_label(member).text);
+        for (int k = 0; k < 3; k++) print_graph(canvas, 1 + NAME + k * width, y, width - 2, &graphs[k]);
+    }
     return y + 1;
 }
 
 void view_overview_print(const struct model *model, struct canvas *canvas, int width,
                          const struct glyphs *glyphs)
 {
-    enum { OTHER_ROWS = 17 };
+    enum { OTHER_ROWS = 24 };
     struct overview overview = {.sheet.view = {.type = &view_overview, .filter = (char[]){""}}};
     choose_members(&overview, model);
     selection_fit(&overview.members, overview.shown_count, overview.shown_count);
     int members = (int)model->member_count, events = least((int)model->event_count, EVENTS_PRINTED);
-    canvas_resize(canvas, width, 2 * members + (int)model->finding_count + events + OTHER_ROWS, glyphs);
+    canvas_resize(canvas, width, 3 * members + (int)model->finding_count + events + OTHER_ROWS, glyphs);
     draw_title(model, canvas);
     draw_activity(model, canvas);
     view_draw_verdict(canvas, model);
     view_draw_rule(canvas, HEADER_ROWS);
     draw_table(&overview, model, canvas, HEADER_ROWS + 1, width, true);
     int y = print_load(model, canvas, print_ids(model, canvas, HEADER_ROWS + 2 + members));
-    y = print_quota(model, canvas, y) + 1;
+    y = print_each_member(model, canvas, y) + 1;
     bool is_well = model->finding_count == 0 && model->verdict.health == MODEL_HEALTHY;
     canvas_printf(canvas, 1, y++, STYLE_HEADING, "findings (%zu)%s", model->finding_count,
                   is_well ? " all is well" : "");

@@ -1,4 +1,4 @@
-/* The charts of the overview. */
+/* The charts, and their places in the views. */
 #include "tui/views/panels.h"
 
 #include "tui/app/view.h"
@@ -6,25 +6,48 @@
 
 #include <stddef.h>
 
-/* Latencies below this are all alike to a client. */
-#define LATENCY_FLOOR 0.002
+enum {
+    MARKS_MAX = 64,
+    BELOW_ROWS = 8,
+    BELOW_COLUMNS = 38,
+    WIDE_COLUMNS = 60,
+    PANE_ROWS = 5,
+    PANE_LEAST = 120
+};
 
-enum { RATE_FLOOR = 4, MARKS_MAX = 64, BELOW_ROWS = 9, BELOW_COLUMNS = 38 };
+/* A format, and the value below which all are alike. */
+#define SECONDS units_seconds, 0.002
+#define COUNTS  units_count, 4
+#define BYTES   units_bytes, 16384
+#define SHARES  units_percent, 0.2
+
+#define EACH(ring) offsetof(struct model_member, ring)
+#define UNREAD     "no metrics yet"
 
 static const struct kind {
     const char *title, *short_title, *if_empty;
     size_t ring; /* the offset in a member; 0: the chart is of the whole cluster */
+    struct unit_text (*format)(double);
+    double floor;
 } kinds[CHARTS] = {
-    [CHART_READS] = {"read latency", "read", "no read was measured",
-                     offsetof(struct model_member, read_history)},
-    [CHART_REQUESTS] = {"requests/s", "requests/s", "no metrics yet", 0},
-    [CHART_WRITES] = {"write latency p99", "write", "no client has written",
-                      offsetof(struct model_member, write_history)},
-    [CHART_FSYNC] = {"WAL fsync p99", "fsync", "nothing was written",
-                     offsetof(struct model_member, fsync_history)},
-    [CHART_COMMIT] = {"backend commit p99", "commit", "nothing was written",
-                      offsetof(struct model_member, commit_history)},
-    [CHART_PROPOSALS] = {"proposals/s", "proposals/s", "no metrics yet", 0},
+    [CHART_READS] = {"read latency", "read latency", "no read was measured", EACH(read_history), SECONDS},
+    [CHART_REQUESTS] = {"requests/s", "requests/s", UNREAD, 0, COUNTS},
+    [CHART_WRITES] = {"write latency p99", "write p99", "no client has written", EACH(write_history),
+                      SECONDS},
+    [CHART_FSYNC] = {"WAL fsync p99", "fsync p99", "nothing was written", EACH(fsync_history), SECONDS},
+    [CHART_COMMIT] = {"backend commit p99", "commit p99", "nothing was written", EACH(commit_history),
+                      SECONDS},
+    [CHART_PROPOSALS] = {"proposals/s", "proposals/s", UNREAD, 0, COUNTS},
+    [CHART_LAG] = {"entries behind the leader", "lag", "no leader answers", EACH(lag_history), COUNTS},
+    [CHART_DB] = {"database file", "file", "no member answers", EACH(db_history), BYTES},
+    [CHART_IN_USE] = {"database in use", "in use", "no member answers", EACH(in_use_history), BYTES},
+    [CHART_CPU] = {"CPU", "CPU", UNREAD, EACH(cpu_history), SHARES},
+    [CHART_MEMORY] = {"resident memory", "memory", UNREAD, EACH(memory_history), BYTES},
+    [CHART_SENT] = {"bytes/s to clients", "sent/s", UNREAD, EACH(sent_history), BYTES},
+    [CHART_WATCHERS] = {"watchers", "watchers", UNREAD, EACH(watcher_history), COUNTS},
+    [CHART_EVENTS] = {"events/s to watchers", "events/s", UNREAD, EACH(event_history), COUNTS},
+    [CHART_LEASES] = {"leases", "leases", "not known", 0, COUNTS},
+    [CHART_GRANTS] = {"leases granted/s", "granted/s", UNREAD, EACH(grant_history), COUNTS},
 };
 
 enum style panel_member_style(const struct model *model, const struct model_member *member)
@@ -57,24 +80,42 @@ static size_t list_marks(const struct model *model, const struct glyphs *glyphs,
     return count;
 }
 
+/* Adds the time axis. */
+static void draw(struct canvas *canvas, struct panel panel, const struct model *model, struct chart chart)
+{
+    struct chart_mark marks[MARKS_MAX];
+    chart.times = &model->wall_history;
+    chart.interval = (double)model->interval / 1e9;
+    chart.marks = marks;
+    chart.mark_count = list_marks(model, canvas->glyphs, marks);
+    chart_draw(canvas, panel, &chart);
+}
+
+void panel_draw_history(struct canvas *canvas, struct panel panel, const struct model *model,
+                        const char *title, const struct ring *ring, struct unit_text (*format)(double))
+{
+    double most = ring_max(ring, RING_SIZE);
+    draw(canvas, panel, model,
+         (struct chart){.title = title,
+                        .if_empty = "no value yet",
+                        .format = format,
+                        .floor = most > 0 ? most : 1,
+                        .series = &(struct chart_series){"last", ring, STYLE_GRAPH, false},
+                        .series_count = 1});
+}
+
 void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
                       enum panel_chart which, uint64_t in_front)
 {
-    enum { WIDE = 56 };
     const struct kind *kind = &kinds[which];
     struct chart_series series[MODEL_MEMBERS_MAX];
     struct model_label labels[MODEL_MEMBERS_MAX];
-    struct chart_mark marks[MARKS_MAX];
-    bool is_short = panel.width < WIDE && model->member_count > 1 && which != CHART_READS;
-    struct chart chart = {.title = is_short ? kind->short_title : kind->title,
+    struct chart chart = {.title = panel.width < WIDE_COLUMNS && model->member_count > 1 ? kind->short_title
+                                                                                         : kind->title,
                           .if_empty = kind->if_empty,
-                          .format = kind->ring != 0 ? units_seconds : units_count,
-                          .floor = kind->ring != 0 ? LATENCY_FLOOR : RATE_FLOOR,
-                          .times = &model->wall_history,
-                          .interval = (double)model->interval / 1e9,
-                          .series = series,
-                          .marks = marks,
-                          .mark_count = list_marks(model, canvas->glyphs, marks)};
+                          .format = kind->format,
+                          .floor = kind->floor,
+                          .series = series};
     for (size_t i = 0; kind->ring != 0 && i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (member->is_foreign || !member->has_id) continue;
@@ -87,13 +128,33 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
     if (which == CHART_PROPOSALS)
         series[chart.series_count++] =
             (struct chart_series){"now", &model->proposal_history, STYLE_GRAPH, true};
+    if (which == CHART_LEASES)
+        series[chart.series_count++] =
+            (struct chart_series){"now", &model->lease_history, STYLE_GRAPH, false};
     if (which == CHART_REQUESTS) {
         series[chart.series_count++] =
             (struct chart_series){"range", &model->range_rate_history, STYLE_GRAPH, false};
         series[chart.series_count++] =
             (struct chart_series){"put", &model->put_history, STYLE_TERM_OPEN + 1, false};
     }
-    chart_draw(canvas, panel, &chart);
+    draw(canvas, panel, model, chart);
+}
+
+void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
+                       const enum panel_chart *charts, uint64_t in_front)
+{
+    int count = 0, columns = area.width / (area.width >= 3 * WIDE_COLUMNS ? WIDE_COLUMNS : BELOW_COLUMNS);
+    while (charts[count] != CHARTS) count++;
+    /* Two rows of charts are better than one of very high ones. */
+    int rows = area.height < BELOW_ROWS - 1 ? 0 : count > 1 && area.height > 2 * BELOW_ROWS + 1 ? 2 : 1;
+    if (columns > 2 && area.width < 3 * WIDE_COLUMNS) columns = 2;
+    if (count > rows * columns) count = rows * columns;
+    for (; rows > 0; rows--) {
+        struct panel line = panel_take_rows(&area, area.height / rows);
+        for (int left = count / rows; left > 0; left--, count--)
+            panel_draw_chart(canvas, panel_take_columns(&line, line.width / left), model, *charts++,
+                             in_front);
+    }
 }
 
 bool panel_fits_below(const struct page *page)
@@ -106,19 +167,29 @@ void panel_draw_sheet(const struct view *view, const struct model *model, struct
 {
     const struct sheet *sheet = (const struct sheet *)view;
     sheet_draw(view, model, canvas);
-    if (!panel_fits_below(
+    /* Stored data have no history. */
+    if (model->begun == 0 ||
+        !panel_fits_below(
             &(struct page){.at = sheet->lines, .height = sheet->height, .width = canvas->width}))
         return;
     struct panel area = {0, SHEET_HEADER + (int)sheet->lines + 1, canvas->width,
                          (int)(sheet->height - sheet->lines) - 1};
-    int count = 0, columns = area.width / BELOW_COLUMNS;
-    while (charts[count] != CHARTS) count++;
-    int rows = count > 2 && area.height >= 2 * BELOW_ROWS ? 2 : 1;
-    if (count > rows * columns) count = rows * columns;
-    for (; rows > 0; rows--) {
-        struct panel line = panel_take_rows(&area, area.height / rows);
-        for (int left = count / rows; left > 0; left--, count--)
-            panel_draw_chart(canvas, panel_take_columns(&line, line.width / left), model, *charts++,
-                             in_front);
+    panel_draw_charts(canvas, area, model, charts, in_front);
+}
+
+struct panel panel_layout_sheet(struct view *view, const struct model *model, int width, int height)
+{
+    const struct sheet *sheet = (const struct sheet *)view;
+    struct panel pane = {0, SHEET_HEADER, width, height - SHEET_HEADER};
+    if (width >= PANE_LEAST && pane.height >= PANE_ROWS) {
+        sheet_layout(view, model, panel_take_columns(&pane, width * 3 / 5).width, height);
+        return pane;
     }
+    if (pane.height < 3 * PANE_ROWS) {
+        sheet_layout(view, model, width, height);
+        return (struct panel){0};
+    }
+    sheet_layout(view, model, width, height - PANE_ROWS);
+    panel_take_rows(&pane, (int)(sheet->lines < sheet->height ? sheet->lines + 1 : sheet->height));
+    return pane;
 }

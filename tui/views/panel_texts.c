@@ -161,6 +161,27 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
     if (area.height >= 2) write_advice(canvas, &area, model);
 }
 
+/* ---- Lines ---- */
+
+void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *title, struct bytes text,
+                      size_t more)
+{
+    struct panel area = panel_inside(panel);
+    int x = panel_draw(canvas, panel, STYLE_TITLE, title);
+    for (const uint8_t *end; text.size > 0 && (end = memchr(text.data, '\n', text.size)) != NULL;) {
+        size_t size = (size_t)(end - text.data);
+        if (area.height > 0)
+            canvas_put(canvas, area.x, panel_take_rows(&area, 1).y, area.width, STYLE_NORMAL,
+                       bytes_of(text.data, size));
+        else
+            more++;
+        text = bytes_of(end + 1, text.size - size - 1);
+    }
+    char remark[48];
+    snprintf(remark, sizeof(remark), "and %zu more", more);
+    if (more > 0) panel_remark(canvas, panel, x, STYLE_DIM, remark);
+}
+
 /* ---- Events ---- */
 
 void panel_draw_event(struct canvas *canvas, struct panel row, const struct model_event *event)
@@ -245,10 +266,8 @@ void panel_draw_space(struct canvas *canvas, struct panel panel, const struct mo
         if (left > 0 && (soonest == 0 || left < soonest)) soonest = left;
         canvas_middle(canvas, area.x, y, NAME - 1, panel_member_style(model, member),
                       bytes_from_string(model_member_label(member).text));
-        int filled = isnan(used) ? 0 : (int)lround(fmin(used, 1) * width + 0.44);
-        bar_draw(canvas, area.x + NAME, y, width, used >= FINDINGS_QUOTA_HIGH ? STYLE_WARNING : STYLE_GRAPH,
-                 used);
-        canvas_fill(canvas, area.x + NAME + filled, y, width - filled, STYLE_BORDER, canvas->glyphs->note);
+        bar_draw_gauge(canvas, area.x + NAME, y, width,
+                       used >= FINDINGS_QUOTA_HIGH ? STYLE_WARNING : STYLE_GRAPH, used);
         canvas_printf(canvas, area.x + NAME + width, y, STYLE_NORMAL, " %5s of %5s", units_bytes(size).text,
                       units_bytes(size / used).text);
     }

@@ -1,4 +1,4 @@
-/* panels: what the overview shows besides its table. Each draws itself, with its frame, into any panel of at
+/* panels: what views show besides their tables. Each draws itself, with its frame, into any panel of at
  * least three rows. */
 #ifndef TUI_VIEWS_PANELS_H
 #define TUI_VIEWS_PANELS_H
@@ -8,7 +8,7 @@
 
 /* ---- panel_charts.c ---- */
 
-/* The most important first. */
+/* Those of the overview come first, in the order of their importance. */
 enum panel_chart {
     CHART_READS,
     CHART_REQUESTS,
@@ -16,19 +16,41 @@ enum panel_chart {
     CHART_FSYNC,
     CHART_COMMIT,
     CHART_PROPOSALS,
+    CHART_LAG,
+    CHART_DB,
+    CHART_IN_USE,
+    CHART_CPU,
+    CHART_MEMORY,
+    CHART_SENT,
+    CHART_WATCHERS,
+    CHART_EVENTS,
+    CHART_LEASES,
+    CHART_GRANTS,
     CHARTS
 };
+
+enum { CHARTS_OF_OVERVIEW = CHART_PROPOSALS + 1 };
 
 /* The member's colour, in its row and in every chart. */
 enum style panel_member_style(const struct model *model, const struct model_member *member);
 /* The line of the member with this serial is drawn over the others. */
 void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
                       enum panel_chart which, uint64_t in_front);
+/* Draws a number that only the view keeps, with one value for each refresh. */
+void panel_draw_history(struct canvas *canvas, struct panel panel, const struct model *model,
+                        const char *title, const struct ring *ring, struct unit_text (*format)(double));
+/* Draws as many of these charts as fit into the area. The list ends with CHARTS. */
+void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
+                       const enum panel_chart *charts, uint64_t in_front);
 /* Whether a sheet that has been written up to here leaves room for charts. */
 bool panel_fits_below(const struct page *page);
-/* Draws the sheet, and as many of these charts as fit into the rows that it leaves free. The list ends with CHARTS. */
+/* Draws the sheet, and as many of these charts as fit into the rows that it leaves free. */
 void panel_draw_sheet(const struct view *view, const struct model *model, struct canvas *canvas,
                       const enum panel_chart *charts, uint64_t in_front);
+
+/* Lays out a sheet with a pane for what belongs to its selected row: at the right of a wide terminal, else below it.
+ * Returns the pane, which may have no rows. */
+struct panel panel_layout_sheet(struct view *view, const struct model *model, int width, int height);
 
 /* ---- panel_links.c ---- */
 
@@ -45,6 +67,9 @@ void panel_draw_events(struct canvas *canvas, struct panel panel, const struct m
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
+/* Each line of the text ends in a newline. `more`: how many further lines there would be. */
+void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *title, struct bytes text,
+                      size_t more);
 /* One row of these panels, for use without a frame. */
 void panel_draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
                         const struct model_finding *finding);

@@ -381,7 +381,7 @@ static const struct binding bindings[] = {
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
-    static const enum panel_chart charts[] = {CHART_PROPOSALS, CHART_FSYNC, CHART_COMMIT, CHARTS};
+    static const enum panel_chart charts[] = {CHART_PROPOSALS, CHART_LAG, CHART_FSYNC, CHART_COMMIT, CHARTS};
     const struct model_member *member = sheet_selected_member((const struct sheet *)view, model);
     panel_draw_sheet(view, model, canvas, charts, member == NULL ? 0 : member->serial);
 }

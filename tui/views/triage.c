@@ -3,6 +3,7 @@
 #include "triage/report.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
+#include "tui/views/panels.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -215,6 +216,15 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     write_events(page, model);
 }
 
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    static const enum panel_chart charts[] = {CHART_READS, CHART_WRITES, CHART_REQUESTS, CHART_FSYNC,
+                                              CHART_LAG,   CHART_CPU,    CHARTS};
+    size_t selected = ((const struct sheet *)view)->selected;
+    panel_draw_sheet(view, model, canvas, charts,
+                     selected < model->finding_count ? model->findings[selected].member : 0);
+}
+
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     (void)sheet;
@@ -289,7 +299,7 @@ const struct view_type view_triage = {
     SHEET_FUNCTIONS,
     .tick = tick,
     .layout = layout,
-    .draw = sheet_draw,
+    .draw = draw,
     .write = write_page,
     .headline = headline,
     .choose = choose,

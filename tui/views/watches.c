@@ -4,6 +4,7 @@
 #include "tui/app/sheet.h"
 #include "tui/data/stream.h"
 #include "tui/screen/sparkline.h"
+#include "tui/views/panels.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -179,6 +180,13 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     page_note(page, STYLE_DIM, "Pending: events not yet handed to watchers. Numbers are from /metrics.");
 }
 
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    static const enum panel_chart charts[] = {CHART_WATCHERS, CHART_EVENTS, CHART_SENT, CHART_REQUESTS,
+                                              CHARTS};
+    panel_draw_sheet(view, model, canvas, charts, 0);
+}
+
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     size_t own = ((const struct watches *)sheet)->streams->count;
@@ -288,7 +296,7 @@ const struct view_type view_watches = {
     SHEET_COLUMNS(columns),
     .init = init,
     .layout = watches_layout,
-    .draw = sheet_draw,
+    .draw = draw,
     .write = write_page,
     .headline = headline,
     .choose = choose,
