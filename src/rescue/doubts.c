@@ -49,6 +49,12 @@ bool doubts_is_untouched(const struct doubts *doubts, struct bytes key)
     return find(doubts, key) == NULL;
 }
 
+bool doubts_is_guessed(const struct doubts *doubts, struct bytes key)
+{
+    const struct doubts_key *marked = find(doubts, key);
+    return marked != NULL && marked->doubt == RESCUE_KEY_GUESSED;
+}
+
 void doubts_add_loss(struct doubts *doubts, enum rescue_loss_kind kind, uint64_t first, uint64_t last)
 {
     ARRAY_ADD(&doubts->outcome->losses, ((struct rescue_loss){kind, first, last}));

@@ -12,6 +12,7 @@ struct doubts {
     int64_t outdated_before; /* keys that were last written before this revision */
     bool follows_gap;        /* entries are lost, so it is unknown which of the later ones were refused */
     bool has_lost_leases;    /* so a lease that is missing may have existed */
+    bool has_true_revisions; /* no row of a key, lease or user is lost, so entries come out as they did */
     struct doubts_key *keys; /* private */
 };
 void doubts_deinit(struct doubts *doubts);
@@ -21,6 +22,7 @@ void doubts_mark(struct doubts *doubts, struct bytes key, enum rescue_doubt doub
 void doubts_settle(struct doubts *doubts, struct bytes key);
 /* Whether nothing was marked or settled, so that its row is an original one. */
 bool doubts_is_untouched(const struct doubts *doubts, struct bytes key);
+bool doubts_is_guessed(const struct doubts *doubts, struct bytes key);
 void doubts_add_loss(struct doubts *doubts, enum rescue_loss_kind kind, uint64_t first, uint64_t last);
 void doubts_note(struct doubts *doubts, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

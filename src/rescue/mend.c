@@ -314,7 +314,11 @@ static void account_for(const struct mending *mending, bool is_located, struct s
             "Something in %s differs from what was written, but its checksum cannot tell what. Any key, "
             "lease or user may be wrong or missing.",
             damaged->path);
-    if (is_incomplete[BUCKET_AUTH] || is_incomplete[BUCKET_AUTH_USERS] || is_incomplete[BUCKET_AUTH_ROLES])
+    bool has_lost_users =
+        is_incomplete[BUCKET_AUTH] || is_incomplete[BUCKET_AUTH_USERS] || is_incomplete[BUCKET_AUTH_ROLES];
+    mending->doubts->has_true_revisions =
+        damaged->holes.count == 0 && !has_lost_users && !mending->doubts->has_lost_leases;
+    if (has_lost_users)
         doubts_note(mending->doubts, "Users and roles are damaged. They may be missing or older ones, and "
                                      "authentication may be off: check them before you let clients in.");
 }

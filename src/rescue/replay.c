@@ -176,8 +176,12 @@ static bool should_waive_guard(const struct run *run, const struct write *write)
 {
     struct mvcc_entry entry;
     if (write->guard == 0 || write->condition != WRITE_ON_SUCCESS) return false;
-    return !mvcc_find(node_store(run->node), write->guard_key, INT64_MAX, &entry) ||
-           entry.modified.main < write->guard || !doubts_is_untouched(run->replay->doubts, write->guard_key);
+    const struct doubts *doubts = run->replay->doubts;
+    bool exists = mvcc_find(node_store(run->node), write->guard_key, INT64_MAX, &entry);
+    if (exists && entry.modified.main < write->guard) return true;
+    if (doubts->has_true_revisions && !doubts->follows_gap)
+        return doubts_is_guessed(doubts, write->guard_key);
+    return !exists || !doubts_is_untouched(doubts, write->guard_key);
 }
 
 static void waive_guard(struct raft_entry *entry)

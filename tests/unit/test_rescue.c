@@ -10,7 +10,7 @@
  *   - the rescued member must serve; each key must be right or listed, and an exact result right in every field;
  *   - a key's last value must be there if a page of the database or a record of the log with it is untouched.
  *     The exception is a key whose last request had a condition that can no longer be decided, because
- *     entries or revisions are lost; these are listed and counted.
+ *     entries, revisions or leases are lost; these are listed and counted.
  *
  * test_rescue COUNT makes so many draws, and test_rescue COUNT FIRST begins with another one.
  */
@@ -480,6 +480,7 @@ struct draw {
     struct files files;
     bool has_backup;
     bool is_database_touched, is_log_touched;
+    bool has_lost_leases;
     bool may_hide_end; /* the log may have lost its end without a trace */
     struct client client;
 };
@@ -743,7 +744,7 @@ static void check_rescued(struct draw *draw, const struct rescue_outcome *outcom
     else
         expect_right_or_listed(draw, outcome, found);
     if (found->revision < last->revision && !draw->may_hide_end) fail("the revision has gone back");
-    expect_nothing_lost(draw, found, outcome->losses.count > 0);
+    expect_nothing_lost(draw, found, outcome->losses.count > 0 || draw->has_lost_leases);
     counts.exact += outcome->is_exact;
 }
 
@@ -870,6 +871,8 @@ static void check_draw(struct draw *draw)
         must(error);
         enum rescue_verdict verdict = rescue_judge(source, &promised);
         counts.verdicts[verdict]++;
+        draw->has_lost_leases =
+            source->database != NULL && source->database->states[0].is_incomplete[BUCKET_LEASE];
         check_parts(draw, source, verdict);
         check_rescue(draw, &promised);
         rescue_source_free(source);
