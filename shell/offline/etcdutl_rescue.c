@@ -147,6 +147,7 @@ struct finding {
     struct rescue_outcome outcome;
     const char *hopeless; /* why there is no outcome, or NULL */
     enum rescue_verdict verdict;
+    const struct rescue_source *better_copy; /* another directory of the same member, or NULL */
 };
 
 struct examination {
@@ -172,12 +173,42 @@ static struct error *try_rescue(const struct examination *examination, struct re
     return NULL;
 }
 
+static bool can_start(const struct finding *finding)
+{
+    return finding->better_copy == NULL &&
+           (finding->verdict == RESCUE_USABLE || finding->verdict == RESCUE_REPAIRABLE);
+}
+
+/* A directory without a log has no id. */
+static bool are_same_member(const struct rescue_source *a, const struct rescue_source *b)
+{
+    if (!a->is_directory || !b->is_directory || a->is_removed || b->is_removed) return false;
+    if (a->log.member_id != 0 && b->log.member_id != 0) return a->log.member_id == b->log.member_id;
+    return a->peer_urls != NULL && b->peer_urls != NULL && strcmp(a->peer_urls, b->peer_urls) == 0;
+}
+
+/* The later copy counts even if it is damaged: on the earlier one, the member would forget what it has acknowledged. */
+static bool is_better_copy(const struct examination *examination, size_t a, size_t b)
+{
+    struct rescue_source *const *sources = examination->sources.items;
+    const struct finding *first = &examination->findings[a], *second = &examination->findings[b];
+    if (!are_same_member(sources[a], sources[b]) || first->better_copy != NULL) return false;
+    if (first->outcome.revision != second->outcome.revision)
+        return first->outcome.revision > second->outcome.revision;
+    if (can_start(first) != can_start(second)) return can_start(first);
+    return rescue_source_is_further(sources[a], sources[b]) ||
+           (a < b && !rescue_source_is_further(sources[b], sources[a]));
+}
+
 static struct error *examine(struct examination *examination)
 {
     const struct sources *sources = &examination->sources;
     struct finding *findings = examination->findings;
     for (size_t i = 0; i < sources->count; i++)
         TRY(try_rescue(examination, &sources->items[i], 1, &findings[i]));
+    for (size_t i = 0; i < sources->count; i++)
+        for (size_t k = 0; k < sources->count; k++)
+            if (is_better_copy(examination, k, i)) findings[i].better_copy = sources->items[k];
     struct finding *overall = &findings[sources->count > 1 ? sources->count : 0];
     examination->overall = overall;
     if (sources->count > 1) TRY(try_rescue(examination, sources->items, sources->count, overall));
@@ -265,11 +296,6 @@ static void say_replace_command(struct buf *out, const struct rescue_source *sou
     buf_append_byte(out, '\n');
 }
 
-static bool can_start(const struct finding *finding)
-{
-    return finding->verdict == RESCUE_USABLE || finding->verdict == RESCUE_REPAIRABLE;
-}
-
 /* Of the voters that the furthest directory knows. Learners, former members and second copies do not count. */
 struct votes {
     size_t all; /* 0: unknown */
@@ -285,12 +311,14 @@ static struct votes count_votes(const struct examination *examination)
     for (size_t i = 0; i < sources->count; i++) {
         if (!sources->items[i]->is_directory) continue;
         if (knowing == NULL || knowing->voters == 0) knowing = sources->items[i];
-        without_log += sources->items[i]->log.member_id == 0;
+        without_log += sources->items[i]->log.member_id == 0 && examination->findings[i].better_copy == NULL;
     }
     for (; knowing != NULL && votes.all < knowing->voters; votes.all++) {
         bool is_there = false, starts = false;
         for (size_t i = 0; i < sources->count; i++) {
-            if (sources->items[i]->log.member_id != knowing->voter_ids[votes.all]) continue;
+            if (sources->items[i]->log.member_id != knowing->voter_ids[votes.all] ||
+                examination->findings[i].better_copy != NULL)
+                continue;
             is_there = true;
             starts = starts || can_start(&examination->findings[i]);
         }
@@ -320,7 +348,8 @@ static void advise_on_original(struct buf *out, const struct examination *examin
 static bool needs_replacing(const struct examination *examination, size_t position)
 {
     const struct rescue_source *source = examination->sources.items[position];
-    return source->is_directory && !source->is_removed && !can_start(&examination->findings[position]);
+    const struct finding *finding = &examination->findings[position];
+    return source->is_directory && !source->is_removed && finding->better_copy == NULL && !can_start(finding);
 }
 
 /* Returns whether the members that can start are a quorum, so that nothing else is needed. */
@@ -334,12 +363,18 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
         directories++;
         starting += can_start(&examination->findings[i]);
         broken += needs_replacing(examination, i);
+        if (examination->findings[i].better_copy != NULL)
+            rescue_report_paragraph(
+                out, "",
+                "Do not start the member on %s: %s is of the same member, and reaches at least as far.",
+                sources->items[i]->path, examination->findings[i].better_copy->path);
         if (sources->items[i]->is_removed)
             rescue_report_paragraph(out, "",
                                     "Do not start the member of %s: it was removed. To join again, a member "
                                     "needs an empty directory and `etcdctl member add`.",
                                     sources->items[i]->path);
-        repairing += examination->findings[i].verdict == RESCUE_REPAIRABLE;
+        repairing +=
+            can_start(&examination->findings[i]) && examination->findings[i].verdict == RESCUE_REPAIRABLE;
     }
     bool has_quorum = votes.all == 0 ? starting > 0 : votes.starting > votes.all / 2;
     bool may_live = votes.all == 0 || votes.all > votes.broken + votes.all / 2;
@@ -363,8 +398,11 @@ static void advise(struct buf *out, const struct examination *examination)
     const struct rescue_source *furthest = furthest_of(sources);
     const struct finding *overall = examination->overall, *best = NULL;
     size_t directories = 0;
+    int64_t reached = 0; /* by a directory alone */
     for (size_t i = 0; i < sources->count; i++) {
         if (sources->items[i] == furthest) best = &examination->findings[i];
+        if (sources->items[i]->is_directory && examination->findings[i].outcome.revision > reached)
+            reached = examination->findings[i].outcome.revision;
         directories += sources->items[i]->is_directory;
     }
     if (furthest != NULL && directories > 1)
@@ -373,8 +411,16 @@ static void advise(struct buf *out, const struct examination *examination)
                                 furthest->path, history_last_index(&furthest->log.history),
                                 history_last_term(&furthest->log.history));
     size_t before = out->size;
-    if (advise_on_members(out, examination)) return;
-    if (best != NULL && can_start(best) && best->outcome.revision >= overall->outcome.revision) {
+    bool has_quorum = advise_on_members(out, examination);
+    if (has_quorum && overall->outcome.revision <= reached) return;
+    if (has_quorum) {
+        rescue_report_paragraph(out, "",
+                                "But that gives only revision %" PRId64
+                                ", and all sources together reach %" PRId64
+                                ". To get that, make a new cluster from them instead:",
+                                reached, overall->outcome.revision);
+        say_rescue_command(out, sources);
+    } else if (best != NULL && can_start(best) && best->outcome.revision >= overall->outcome.revision) {
         rescue_report_paragraph(
             out, "",
             "If a quorum of its cluster is lost for good, start the member of %s once with "

@@ -308,6 +308,16 @@ static struct error *check_pair(const struct examination *examination, const str
     return NULL;
 }
 
+/* etcd notes no origin, but a log without a restore begins with an empty database. Differences in a few rows are
+ * left to the replay, which takes them for damage. */
+static int64_t origin_for_pair(const struct rescue_source *source)
+{
+    enum { FEW_ROWS = 4 };
+    if (source->origin != 0 || source->log.history.restored_index != 0 || source->database == NULL)
+        return source->origin;
+    return source->database->states[0].buckets[BUCKET_KEY].count > FEW_ROWS;
+}
+
 /* Reads the log as a member does. */
 static struct error *check_log(struct examination *examination, struct raft_snapshot *snapshot)
 {
@@ -325,7 +335,7 @@ static struct error *check_log(struct examination *examination, struct raft_snap
                                            .entries = &content.entries,
                                            .wal = &member->wal_options,
                                            .wal_directory = member->directory.wal,
-                                           .origin = source->origin,
+                                           .origin = origin_for_pair(source),
                                            .is_thinned = content.thinned > 0};
     source->has_v2_keys = keep_text(source, membership_check_v2_keys(&log, commit, false)) != NULL;
     examination->mismatch = check_pair(examination, &log);

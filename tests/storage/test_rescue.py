@@ -312,6 +312,31 @@ def test_a_log_that_begins_with_a_restore_accepts_no_foreign_database(sandbox, r
     assert values(restored.start()) == restored.before
 
 
+def test_the_doctor_tells_the_databases_of_two_etcds_with_the_same_ids_apart(sandbox):
+    member = sandbox.member(release=ETCD35)
+    for history in b"first", b"second":
+        shutil.rmtree(member.data, ignore_errors=True)
+        member.start().client.fill((b"%d" % number, history) for number in range(4 * len(history)))
+        member.stop()
+        shutil.move(member.db, sandbox.path(history.decode()))
+    shutil.copy(sandbox.path("first"), member.db)
+    assert "do not belong together" in utl("doctor", member.data, status=1).stderr
+
+
+def test_an_old_copy_of_a_directory_does_not_pass_for_the_way_out(sandbox, member):
+    member.stop()
+    shutil.copytree(member.data, old := sandbox.path("old"), ignore=shutil.ignore_patterns("*.tmp"))
+    member.start().client.put(b"later", b"than the copy")
+    member.ctl("snapshot", "save", backup := sandbox.path("backup.db"))
+    member.stop()
+    assert f"Do not start the member on {old}:" in utl("doctor", old, member.data).stdout
+    shutil.rmtree(member.data / "member/wal")
+    for later, status in (member.data, 2), (backup, 0):
+        said = utl("doctor", old, later, status=status).stdout
+        assert "member replace" not in said
+        assert "Rescued 1 key" in utl(*shlex.split(re.search(r"^    etcdutl (rescue .*)$", said, re.M)[1])).stdout
+
+
 def test_a_member_that_missed_its_removal_is_neither_started_nor_replaced(cluster):
     gone, gone_id = cluster[2], cluster[2].id()
     gone.stop()
