@@ -41,4 +41,4 @@ def test_figure_8_goes_wrong_without_rafts_rule_for_earlier_terms():
     check = built("tests/tui/planted-etcdtop"), "lab", "--check", "--lesson", LESSONS[5]
     run(*check, env={"LC_ALL": "C.UTF-8"})
     planted = run(*check, env={"LC_ALL": "C.UTF-8", "SIM_PLANT": "commit-older-term-by-counting"}, status=2)
-    assert "page 4: this is not as the lesson says: count entry 2 2 = 3 and commit-of = 1" in planted.stderr
+    assert "page 5: this is not as the lesson says: members = 5 and not off and not broken" in planted.stderr
