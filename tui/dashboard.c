@@ -27,6 +27,9 @@
 /* Events of watches may arrive without end. */
 #define STREAM_GATHER (150 * MILLISECOND)
 
+/* A timer that is later shows that this process was stopped. */
+#define TIMER_LATE (1500 * MILLISECOND)
+
 enum { ONCE_WIDTH = 80, ONCE_WIDTH_MAX = 500 };
 
 /* What a terminal and --once both need. */
@@ -48,7 +51,8 @@ struct dashboard {
     struct local *local;       /* NULL for stored data */
     char *stored;              /* their title; NULL: a cluster */
     struct loop_timer round_timer, refresh_timer, frame_timer, route_timer;
-    struct buf route; /* the endpoints that the clients have; empty: nothing may be sent */
+    int64_t patient_until; /* after a stop or a pause: so long, a frame waits for the whole round */
+    struct buf route;      /* the endpoints that the clients have; empty: nothing may be sent */
 };
 
 static struct error *core_open(struct core *core, const struct options *options,
@@ -143,8 +147,21 @@ static void refresh_model(struct dashboard *dashboard)
     route_soon(dashboard);
 }
 
+/* After a stop, all that is known is old, and the members would seem to have been silent. So a new round comes
+ * first, as soon as the requests of the last one have ended. Returns whether that is so. */
+static bool begins_anew(struct dashboard *dashboard, const struct loop_timer *due)
+{
+    int64_t now = clock_monotonic();
+    if (due->at == 0 || now - due->at < TIMER_LATE) return false;
+    loop_timer_clear(dashboard->core.loop, &dashboard->refresh_timer);
+    loop_timer_set(dashboard->core.loop, &dashboard->round_timer, now + FRAME_PATIENCE);
+    dashboard->patient_until = now + TIMER_LATE;
+    return true;
+}
+
 static void refresh(struct dashboard *dashboard)
 {
+    if (begins_anew(dashboard, &dashboard->refresh_timer)) return;
     loop_timer_clear(dashboard->core.loop, &dashboard->refresh_timer);
     refresh_model(dashboard);
     app_tick(dashboard->frontend.app);
@@ -166,9 +183,11 @@ static void on_frame_timer(struct loop *loop, struct loop_timer *timer)
 static void on_round_timer(struct loop *loop, struct loop_timer *timer)
 {
     struct dashboard *dashboard = CONTAINER(timer, struct dashboard, round_timer);
+    if (begins_anew(dashboard, timer)) return;
     int64_t now = clock_monotonic(), interval = dashboard->core.interval;
     loop_timer_set(loop, timer, now + interval);
     int64_t patience = interval / 2 < FRAME_PATIENCE ? interval / 2 : FRAME_PATIENCE;
+    if (patience < dashboard->patient_until - now) patience = dashboard->patient_until - now;
     loop_timer_set(loop, &dashboard->refresh_timer, now + patience);
     if (dashboard->stored == NULL) collector_round(dashboard->core.collector);
 }
@@ -389,6 +408,7 @@ static void edge_pause(void *context, bool paused)
         loop_timer_clear(loop, &dashboard->round_timer);
         loop_timer_clear(loop, &dashboard->refresh_timer);
     } else {
+        dashboard->patient_until = clock_monotonic() + TIMER_LATE;
         loop_timer_set(loop, &dashboard->round_timer, clock_monotonic());
     }
 }

@@ -198,6 +198,13 @@ static void deliver(struct collector *collector, const struct question *question
     answer.now = clock_monotonic();
     answer.wall = clock_wall();
     answer.round_trip = answer.now - question->started;
+    /* A deadline is missed by so much only if this process was stopped, which says nothing about the member. */
+    bool is_timed =
+        answer.kind == ANSWER_STATUS || answer.kind == ANSWER_READ || answer.kind == ANSWER_METRICS;
+    if (is_timed && !collector->model->is_glance &&
+        answer.round_trip > (COLLECT_TIMEOUT_SECONDS + 1) * SECOND && !collector->is_logging_in &&
+        !collector->login_was_slow)
+        return;
     if (collector->handler.on_answer != NULL)
         collector->handler.on_answer(collector->handler.context, &answer);
     answer_apply(&answer, collector->model);

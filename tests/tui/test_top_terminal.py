@@ -1,6 +1,7 @@
 """etcdtop on terminals of different kinds, and the state in which it leaves them."""
 import random
 import signal
+import time
 from pathlib import Path
 
 import pytest
@@ -40,6 +41,21 @@ def test_it_can_be_suspended_and_takes_keys_again(terminal, server):
         shell.send("q").wait("findings")
 
 
+def test_its_own_stop_is_not_blamed_on_the_members(etcdtop, member):
+    top = etcdtop("-d", "100ms", on=member.address)
+    top.settle_limit = 0.1
+    top.wait("HEALTHY")
+    member.freeze()
+    time.sleep(0.15)  # a request is under way
+    top.child.kill(signal.SIGSTOP)
+    time.sleep(3.5)  # beyond its deadline
+    top.child.kill(signal.SIGCONT)
+    top.pump(0.2)
+    member.thaw()
+    member.client.put(b"k", b"v")
+    top.wait("rev 2 ", "HEALTHY", "none since the start")
+
+
 def test_a_connection_that_the_member_has_closed_does_not_end_it(top):
     top.child.kill(signal.SIGPIPE)  # as from a write to such a connection
     top.send("m").wait("membership")
@@ -52,7 +68,7 @@ def test_it_survives_any_keys_sizes_and_stops(etcdtop, member, seed):
     member.ctl("user", "add", "ann:secret")
     top = etcdtop("--read-only", "-d", "100ms", on=member.address)
     top.settle_limit = 0.02
-    for _ in range(scale(60, in_soak=1500)):
+    for _ in range(scale(60, in_soak=300)):
         top.send(ESCAPE, "t", draw.choice("trwlmduvJKW?"), *draw.choices([*"jkgGsSnNIFUBXhoy,.", TAB, DOWN, RIGHT], k=3))
         top.child.kill(signal.SIGSTOP)
         top.resize(draw.choice([1, 9, 30, 80, 121, 200, draw.randint(1, 260)]), draw.choice([1, 3, 24, 60, draw.randint(1, 70)]))

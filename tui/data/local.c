@@ -11,7 +11,8 @@
 #define LOG_PERIOD  (2 * SECOND)
 #define DOWN_PERIOD (4 * SECOND)
 /* A member that was started by hand leaves no trace, so it must be seen while it runs. */
-#define SCAN_PERIOD MINUTE
+#define SCAN_PERIOD  MINUTE
+#define RESCAN_LEAST (10 * SECOND)
 
 struct local {
     struct local_handler handler;
@@ -22,6 +23,7 @@ struct local {
 
     /* These belong to the thread while it runs. */
     struct host host;
+    int64_t scanned;
     char *obstacle;
     struct postmortem_subject subjects[MODEL_MEMBERS_MAX];
     struct buf accounts[MODEL_MEMBERS_MAX];
@@ -64,7 +66,11 @@ static void read_log(struct local *local)
 static void *read_host(void *context)
 {
     struct local *local = context;
-    host_scan(&local->host);
+    /* To follow a log, the members need not be searched each time. */
+    if (local->scanned == 0 || local->down != 0 || clock_monotonic() - local->scanned >= RESCAN_LEAST) {
+        host_scan(&local->host);
+        local->scanned = clock_monotonic();
+    }
     for (size_t i = 0; i < local->count; i++) {
         buf_clear(&local->accounts[i]);
         postmortem_write(&local->host, &local->subjects[i], local->obstacle, &local->accounts[i]);
