@@ -123,7 +123,8 @@ static struct error *add_providers(const json_t *list, struct arena *arena, cons
 struct error *keyring_parse(struct bytes text, struct arena *arena, const struct keyring **keyring)
 {
     json_t *tree = NULL;
-    TRY(tree_from_yaml(text, &tree));
+    bool is_whole;
+    TRY(tree_from_yaml(text, &tree, &is_whole));
     const json_t *resources = json_object_get(tree, "resources");
     struct error *error = NULL;
     const struct keyring *keys = arena_zalloc(arena, sizeof(*keys));

@@ -4,6 +4,16 @@
 #include <ctype.h>
 #include <inttypes.h>
 
+static bool contains(struct bytes text, const char *part)
+{
+    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
+}
+
+bool kubernetes_names_a_version(struct bytes text)
+{
+    return contains(text, "apiVersion");
+}
+
 bool kubernetes_is_object(const json_t *tree)
 {
     return json_is_string(json_object_get(tree, "apiVersion")) &&
@@ -100,15 +110,23 @@ bool kubernetes_is_secret(const json_t *object)
     return is_of(object, "v1", "Secret");
 }
 
-static bool contains(struct bytes text, const char *part)
+static bool has_secret(json_t *tree, bool reads_json);
+
+/* kubectl keeps a copy of each object in an annotation. Its words do not tell a reference to a Secret from a
+ * Secret, but its tree does. JSON within that JSON is not read, which bounds the work. */
+static bool text_has_secret(struct bytes text, bool reads_json)
 {
-    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
+    if (!kubernetes_may_be_secret(text)) return false;
+    json_t *tree = reads_json ? tree_from_json(text, &(struct tree_budget){0}) : NULL;
+    bool has = tree == NULL || has_secret(tree, false);
+    json_decref(tree);
+    return has;
 }
 
-bool kubernetes_contains_secret(json_t *tree)
+static bool has_secret(json_t *tree, bool reads_json)
 {
     const json_t *kind = json_object_get(tree, "kind");
-    if (json_is_string(tree)) return kubernetes_may_be_secret(tree_text(tree));
+    if (json_is_string(tree)) return text_has_secret(tree_text(tree), reads_json);
     if (tree_is(kind, "CustomResourceDefinition")) return false; /* its descriptions have examples */
     if (tree_is(kind, "SecretList")) return true;                /* its items do not say their kind */
     /* A reference to a Secret has no data. They are field 2 if the version is not known. */
@@ -117,10 +135,15 @@ bool kubernetes_contains_secret(json_t *tree)
          json_object_get(tree, "2") != NULL))
         return true;
     for (size_t i = 0; i < json_array_size(tree); i++)
-        if (kubernetes_contains_secret(json_array_get(tree, i))) return true;
+        if (has_secret(json_array_get(tree, i), reads_json)) return true;
     for (void *at = json_object_iter(tree); at != NULL; at = json_object_iter_next(tree, at))
-        if (kubernetes_contains_secret(json_object_iter_value(at))) return true;
+        if (has_secret(json_object_iter_value(at), reads_json)) return true;
     return false;
+}
+
+bool kubernetes_contains_secret(json_t *tree)
+{
+    return has_secret(tree, true);
 }
 
 bool kubernetes_is_key_of_secret(struct bytes key)
@@ -157,7 +180,7 @@ bool kubernetes_may_be_secret(struct bytes value)
     if (bytes_starts_with(value, TREE_CBOR_MAGIC)) return contains(value, "kindFSecret");
     if (bytes_starts_with(value, KUBERNETES_MAGIC))
         return contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END), "\x06Secret");
-    return contains(value, "apiVersion") &&
+    return kubernetes_names_a_version(value) &&
            (has_field(value, "kind", "Secret") || has_field(value, "kind", "SecretList")) &&
            (has_field(value, "data", "") || has_field(value, "stringData", ""));
 }
@@ -175,7 +198,8 @@ static json_t *mask_of(const json_t *content, bool is_base64)
 static bool is_copy(struct bytes name, const json_t *content)
 {
     return contains(name, "applied") || contains(name, "/original") || contains(name, "token-secret.value") ||
-           contains(tree_text(content), "\"data\"") || contains(tree_text(content), "\"stringData\"");
+           contains(tree_text(content), "\"data\"") || contains(tree_text(content), "\"stringData\"") ||
+           kubernetes_may_be_secret(tree_text(content));
 }
 
 enum part { DATA, STRING_DATA, ANNOTATIONS };

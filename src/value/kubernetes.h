@@ -12,6 +12,8 @@
 /* Fields that the table lacks are named by their numbers. Returns NULL if the value is malformed. */
 json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget);
 
+/* A quick look at JSON or YAML. If it returns false, the text has no object in it. */
+bool kubernetes_names_a_version(struct bytes text);
 /* Whether the tree has an apiVersion and a kind. Accepts NULL. */
 bool kubernetes_is_object(const json_t *tree);
 /* Adds and moves what the API server does when it reads: the resourceVersion, unless `revision` is 0, and the

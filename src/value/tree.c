@@ -189,6 +189,19 @@ static bool fits(struct bytes text, struct tree_budget *budget)
     return !budget->is_exceeded;
 }
 
+/* jansson refuses an integer beyond 64 bits. Kubernetes takes it for a real number, so it is written as one. */
+static void widen_integers(struct bytes text, struct buf *out)
+{
+    for (struct bytes token; (token = json_token(&text)).size > 0; buf_append_byte(out, ' ')) {
+        size_t start = out->size;
+        int64_t number;
+        buf_append_bytes(out, token);
+        const char *written = buf_string(out) + start;
+        bool is_integer = strspn(written, "-0123456789") == token.size;
+        if (is_integer && !text_parse_int64(written, 10, &number, NULL)) buf_append_string(out, ".0");
+    }
+}
+
 json_t *tree_from_json(struct bytes text, struct tree_budget *budget)
 {
     enum { FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL };
@@ -196,5 +209,9 @@ json_t *tree_from_json(struct bytes text, struct tree_budget *budget)
     json_error_t error;
     json_t *tree = json_loadb(chars_of(text), text.size, FLAGS, &error);
     if (tree != NULL || json_error_code(&error) != json_error_numeric_overflow) return tree;
-    return json_loadb(chars_of(text), text.size, FLAGS | JSON_DECODE_INT_AS_REAL, NULL);
+    struct buf widened = {0};
+    widen_integers(text, &widened);
+    tree = json_loadb(buf_string(&widened), widened.size, FLAGS, NULL);
+    buf_deinit(&widened);
+    return tree;
 }

@@ -54,8 +54,10 @@ json_t *tree_from_json(struct bytes text, struct tree_budget *budget);
 /* On one line. */
 void tree_write_json(struct buf *out, json_t *tree);
 
-/* Reads the first document, which must have no aliases. */
-struct error *tree_from_yaml(struct bytes text, json_t **tree) __attribute__((warn_unused_result));
+/* Reads the first document, which must have no aliases. `is_whole` tells whether the tree has all that the text
+ * says, which it has not if another document follows or a name is repeated. */
+struct error *tree_from_yaml(struct bytes text, json_t **tree, bool *is_whole)
+    __attribute__((warn_unused_result));
 /* With the order, quotes and line breaks of `kubectl get -o yaml`. It is cut after so many bytes, because the
  * indentation of a deep tree can multiply its size by a hundred. */
 enum { TREE_YAML_MAX = 32 * 1024 * 1024 };

@@ -203,6 +203,7 @@ struct reader {
     yaml_parser_t parser;
     yaml_event_t event; /* the current one */
     struct tree_budget budget;
+    bool is_whole;
 };
 
 static struct error *wrong(const struct reader *reader, const char *what)
@@ -248,7 +249,9 @@ static struct error *read_children(struct reader *reader, json_t *parent)
             tree_string(bytes_of(reader->event.data.scalar.value, reader->event.data.scalar.length));
         struct error *error = advance(reader);
         if (error == NULL) error = read_node(reader, &child);
+        size_t count = json_object_size(parent);
         if (error == NULL) tree_set(parent, tree_text(name), child);
+        if (json_object_size(parent) == count) reader->is_whole = false;
         json_decref(name);
         TRY(error);
     }
@@ -277,15 +280,25 @@ static struct error *read_document(struct reader *reader, json_t **tree)
     TRY(advance(reader));
     if (reader->event.type != YAML_DOCUMENT_START_EVENT) return wrong(reader, "there is no document");
     TRY(advance(reader));
-    return read_node(reader, tree);
+    TRY(read_node(reader, tree));
+    TRY(advance(reader)); /* to the end of the document */
+    TRY(advance(reader));
+    if (reader->event.type != YAML_STREAM_END_EVENT) reader->is_whole = false;
+    return NULL;
 }
 
-struct error *tree_from_yaml(struct bytes text, json_t **tree)
+struct error *tree_from_yaml(struct bytes text, json_t **tree, bool *is_whole)
 {
-    struct reader reader = {.budget = {0}};
+    struct reader reader = {.is_whole = true};
+    json_t *root = NULL;
     if (!yaml_parser_initialize(&reader.parser)) return error_new(ERROR_LIMIT, "no memory for a parser");
     yaml_parser_set_input_string(&reader.parser, text.size == 0 ? (const uint8_t *)"" : text.data, text.size);
-    struct error *error = read_document(&reader, tree);
+    struct error *error = read_document(&reader, &root);
+    if (error == NULL)
+        *tree = root;
+    else
+        json_decref(root);
+    *is_whole = reader.is_whole;
     yaml_event_delete(&reader.event);
     yaml_parser_delete(&reader.parser);
     return error;

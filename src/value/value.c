@@ -92,21 +92,11 @@ static bool is_json(struct bytes text)
            json_skip_blanks(bytes_of(text.data + used, text.size - used)).size == 0;
 }
 
-static bool contains(struct bytes text, const char *part)
-{
-    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
-}
-
-static bool names_a_version(struct bytes text)
-{
-    return contains(text, "apiVersion");
-}
-
 /* A single line such as "note: hello" is rather text. */
-static json_t *yaml_of(struct bytes text)
+static json_t *yaml_of(struct bytes text, bool *is_whole)
 {
     json_t *tree = NULL;
-    if (memchr(text.data, '\n', text.size - 1) != NULL) error_free(tree_from_yaml(text, &tree));
+    if (memchr(text.data, '\n', text.size - 1) != NULL) error_free(tree_from_yaml(text, &tree, is_whole));
     if (json_is_object(tree) || json_is_array(tree)) return tree;
     json_decref(tree);
     return NULL;
@@ -116,14 +106,13 @@ static json_t *yaml_of(struct bytes text)
 static void read_text(struct value *value, struct tree_budget *budget)
 {
     struct bytes text = without_mark(value->content);
-    bool json = is_json(text);
-    json_t *tree = !json                   ? yaml_of(value->content)
-                   : names_a_version(text) ? tree_from_json(text, budget)
-                                           : NULL;
+    bool json = is_json(text), is_whole = json;
+    json_t *tree = !json                              ? yaml_of(value->content, &is_whole)
+                   : kubernetes_names_a_version(text) ? tree_from_json(text, budget)
+                                                      : NULL;
     value->form = json ? VALUE_JSON : tree != NULL ? VALUE_YAML : VALUE_TEXT;
     if (json) value->content = text;
     bool has_metadata = json_is_object(json_object_get(tree, "metadata"));
-    bool is_whole = json || !contains(text, "\n---"); /* the tree has only the first document */
     if ((is_whole && kubernetes_is_secret(tree)) || (json && has_metadata && kubernetes_is_object(tree)))
         value->tree = tree;
     else
@@ -205,7 +194,7 @@ void value_free(struct value *value)
 bool value_is_plain(struct bytes key, struct bytes stored)
 {
     return !bytes_starts_with(stored, BYTES_LITERAL("k8s")) && !bytes_starts_with(stored, GZIP_MAGIC) &&
-           !bytes_starts_with(stored, TREE_CBOR_MAGIC) && !names_a_version(stored) &&
+           !bytes_starts_with(stored, TREE_CBOR_MAGIC) && !kubernetes_names_a_version(stored) &&
            !kubernetes_is_key_of_secret(key);
 }
 

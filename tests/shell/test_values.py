@@ -55,11 +55,20 @@ def test_what_the_table_lacks_is_shown_by_number(server):
 AS_JSON = {"metadata": {"name": "db"}, "stringData": {"password": PASSWORD}, "kind": "Secret", "apiVersion": "v1"}
 AS_YAML = f"apiVersion: v1\nkind: Secret\nstringData:\n  password: {PASSWORD}\n"
 OTHER_YAML = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\n"
+LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+
+
+def annotated(item, name, text):
+    return json.dumps({**item, "metadata": {"annotations": {name: text}}})
+
+
 WITHIN = {"/list": json.dumps({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": [AS_JSON]}),
           "/first": f"{AS_YAML}---\n{OTHER_YAML}", "/second": f"{OTHER_YAML}---\n{AS_YAML}",
           "/api-list": json.dumps({"apiVersion": "v1", "kind": "SecretList", "metadata": {}, "items": [{"stringData": AS_JSON["stringData"]}]}),
           "/config-map": json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}, "data": {"addon.yaml": AS_YAML}}),
-          "/quoted": json.dumps({"manifest": AS_YAML}),
+          "/quoted": json.dumps({"manifest": AS_YAML}), "/lines": json.dumps(AS_JSON) + '\n{"next": 1}\n',
+          "/joined": AS_YAML + AS_YAML.replace("password", "other"), "/source": annotated(AS_JSON, "source", AS_YAML),
+          "/applied": annotated({"apiVersion": "a/v1", "kind": "A"}, LAST_APPLIED, json.dumps({"data": {"addon": AS_YAML}})),
           "/alias": AS_YAML + "a: &a 1\nb: *a\n", "/cut-json": json.dumps(AS_JSON)[:-1]}
 SECRETS = {DB: secret(), "/other/prefix": secret(), "/cut": secret()[:-30], "/gzip": gzip.compress(secret()),
            "/json": json.dumps(AS_JSON).encode(), "/registry/secrets/shop/odd": PASSWORD.encode(),
@@ -94,8 +103,12 @@ def test_a_reference_to_a_secret_is_not_masked_and_no_document_is_dropped(server
     for value in b"\xd9\xd9\xf7" + cbor(gateway), json.dumps(gateway).encode(), b"apiVersion: g/v1\nmetadata:\nkind: Secret\nname: tls\n---\n":
         put(server, "/gateway", value)
         assert "name: tls" in decoded(server, "/gateway")
-    put(server, "/first", SECRETS["/first"])
-    assert decoded(server, "/first", "--show-secrets").strip() == WITHIN["/first"].strip()
+    gateway["values"] = {"data": "1Gi"}
+    put(server, "/applied", annotated(gateway, LAST_APPLIED, json.dumps(gateway)).encode())
+    assert "name: tls" in decoded(server, "/applied")
+    for key in "/first", "/lines", "/joined":
+        put(server, key, SECRETS[key])
+        assert decoded(server, key, "--show-secrets").strip() == WITHIN[key].strip()
 
 
 def test_the_shell_masks_secrets_in_every_format_until_it_is_told(server, shell):

@@ -26,6 +26,8 @@ static void values_are_shown_by_their_form(void **state)
                  VALUE_JSON,
                  "{\n  \"a\": [\n    1,\n    12345678901234567890,\n    {}\n  ],\n  \"b\": \"x{,}\\\"\",\n  "
                  "\"c\": []\n}\n");
+    expect_shown(BYTES_LITERAL("a: 1\n---\na: 2\n"), 80, VALUE_YAML, NULL);
+    expect_shown(BYTES_LITERAL("{\"a\":1}\n{\"a\":2}\n"), 80, VALUE_TEXT, NULL);
     expect_shown(BYTES_LITERAL("{\"a\":"), 80, VALUE_TEXT, "{\"a\":\n");
     expect_shown(BYTES_LITERAL("\x00\x01\xff ABCDEF"), 39, VALUE_BINARY,
                  "0000  00 01 ff 20 41 42 43 44  ... ABCD\n0008  45 46                    EF\n");
@@ -76,6 +78,14 @@ static void yaml_has_the_quotes_and_the_order_of_kubectl(void **state)
                 "B: []\na9: |+\n  a\n\na10: '*'\naa: |+\n  x\n\n");
     buf_deinit(&json);
     buf_deinit(&yaml);
+}
+
+static void an_integer_beyond_64_bits_leaves_the_others_exact(void **state)
+{
+    (void)state;
+    expect_yaml("[18446744073709552000,9007199254740993,-9223372036854775808,-9223372036854775809000,1.5]",
+                "- 1.8446744073709552e+19\n- 9007199254740993\n- -9223372036854775808\n"
+                "- -9.223372036854776e+21\n- 1.5\n");
 }
 
 #define CBOR(literal) BYTES_LITERAL("\xd9\xd9\xf7" literal)
@@ -147,6 +157,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_are_shown_by_their_form),
         cmocka_unit_test(yaml_has_the_quotes_and_the_order_of_kubectl),
+        cmocka_unit_test(an_integer_beyond_64_bits_leaves_the_others_exact),
         cmocka_unit_test(cbor_is_read_whole_or_not_at_all),
         cmocka_unit_test(what_is_too_deep_or_too_large_is_not_decoded),
         cmocka_unit_test(changes_name_their_fields),
