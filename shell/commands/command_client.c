@@ -64,6 +64,12 @@ static int show(struct shell *shell, const struct presentation *presentation, co
     return status == SHELL_OK && survey->failure_count > 0 ? SHELL_FAILED : status;
 }
 
+/* For a message that something was not found. */
+static const char *where_searched(const struct survey *survey)
+{
+    return survey->failure_count > 0 ? " on the members that have answered" : "";
+}
+
 static int needs_words(struct shell *shell, const struct invocation *line, size_t count)
 {
     if (line->words.count == count) return SHELL_OK;
@@ -209,8 +215,8 @@ static int run_get(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     if (sum->n_clients == 0 || *request.id == '\0')
         return shell_fail(shell, SHELL_FAILED,
-                          "no member knows a client with the id \"%s\"; `client list` shows the ids",
-                          request.id);
+                          "there is no client with the id \"%s\"%s; `client list` shows the ids", request.id,
+                          where_searched(&survey));
     sum->n_requests = 0;
     return show(shell, &present_client, sum, &survey);
 }
@@ -252,10 +258,9 @@ static int run_kill(struct shell *shell, const struct invocation *line)
     for (size_t i = 0; i < survey.count; i++) found += connections_at(&survey, i);
     if (found == 0)
         return shell_fail(shell, SHELL_FAILED,
-                          "\"%s\" is not the id or the address of a connected client; `client list "
-                          "--connections` shows them. "
-                          "Names of hosts are not looked up",
-                          request.target);
+                          "\"%s\" is not the id or the address of a connected client%s; "
+                          "`client list --connections` shows them. Names of hosts are not looked up",
+                          request.target, where_searched(&survey));
     if (!confirm_kill(shell, &survey, request.target, found)) return SHELL_FAILED;
     request.dry_run = false;
     for (size_t i = 0; i < survey.count; i++) {

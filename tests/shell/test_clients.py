@@ -159,7 +159,7 @@ def test_wrong_words_and_an_original_etcd_are_explained(sandbox, member):
     assert "--sort takes one of" in member.ctl("client", "list", "--sort=size", status=4).stderr
     assert "one argument" in member.ctl("client", "kill", status=128).stderr
     assert "only running members" in run(OURS.etcdctl, "slowlog", "--from", member.db, status=1).stderr
-    assert "no member knows" in member.ctl("client", "get", "0", status=1).stderr
+    assert 'there is no client with the id "0";' in member.ctl("client", "get", "0", status=1).stderr
     assert "original etcd" in sandbox.member(release=ETCD35).start().ctl("slowlog", status=1).stderr
 
 
@@ -168,6 +168,8 @@ def test_our_members_are_asked_although_the_endpoint_is_an_original_etcd(sandbox
     ours.http("/v3/kv/range", {"key": "YQ=="}, {"User-Agent": "curl/8"})
     done = original.ctl("client", "list", status=1)
     assert "curl/8" in done.stdout and f"{original.endpoint} (this server does not account" in done.stderr
+    for verb in "get", "kill":
+        assert "on the members that have answered" in original.ctl("client", verb, "0", status=1).stderr
 
 
 def test_a_proxy_passes_the_question_on_unless_it_has_a_namespace(sandbox, member):
