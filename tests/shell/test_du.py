@@ -70,6 +70,8 @@ def test_the_largest_comes_first_and_a_compaction_frees_history(member):
     assert lines[1] == ["1.0", "kB", "8.0", "kB", "+1.0", "kB", "1", "61.7%", "/app/", "(the", "rest)"]
     assert lines[2][-1] == "/app/cache/"
     assert member.ctl("du", "/gone").stdout.endswith('"/gone/\\x1b[2J" (deleted)\n')
+    member.client.compact(revision)
+    assert du(member)["total"]["history_bytes"] == len(b"/gone/\x1b[2J")  # the deletion stays until the next one
     member.client.compact(member.client.put(b"k").header.revision)
     assert du(member)["total"]["history_bytes"] == 0
     assert "compacted" in member.ctl("du", f"--since={revision}", status=1).stderr
