@@ -143,6 +143,24 @@ def test_unfinished_homework_is_saved_with_a_warning_and_resumed(lab, terminal, 
     assert re.search(r"passed +2 +\S+ +1/1", run_lab("--grade", tmp_path).stdout)
 
 
+def test_a_limit_that_is_passed_is_said_in_plain_words(lab):
+    pupil = lab("--lesson", "23", width=120)
+    pupil.send("2", ENTER, "g").wait("asks that only these actions are used: timeout,put.")
+    pupil.send(":lesson 26", ENTER, "3", ENTER, "W").wait("asks that no action (rule,wipe) is used.")
+
+
+def test_homework_names_the_actions_that_its_limits_name():
+    limited = 0
+    for path in (SOURCE / "tui/lab/lessons").glob("2*.lesson"):
+        text = path.read_text(encoding="utf-8").replace("\n  ", " ")
+        limits = " ".join(re.findall("^limit: (.*)", text, re.MULTILINE))
+        kinds = ",".join(re.findall(r"actions(?:-except)? ([a-z,]+)", limits)).split(",")
+        for task in re.findall(r"^task(?:\.zh)?: (.*)", text, re.MULTILINE):
+            assert [kind for kind in kinds if kind not in task] == [], path.name
+            limited += 1
+    assert limited == 16
+
+
 def test_own_homework_has_its_question_and_its_task_on_one_page(lab, tmp_path):
     exam, runs = tmp_path / "exam.lesson", tmp_path / "runs"
     exam.write_text("title: Exam\nhomework: yes\ndo: until leader\npage:\nask: Which?\nchoice: this\nchoice: that\nright: 2\n"

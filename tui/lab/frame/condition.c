@@ -456,6 +456,11 @@ static uint64_t seconds(const struct question *question)
     {                                                                                                        \
         name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_NOTHING, SAY_ABOUT_##text, SAY_NOTHING      \
     }
+/* A quantity with words of its own for 0. */
+#define TALLY(name, arguments, measure, text)                                                                \
+    {                                                                                                        \
+        name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_IF_NO_##text, SAY_ABOUT_##text, SAY_NOTHING \
+    }
 
 /* In `arguments`, M and O are a member and another one, T is the rest as text, P a property and R a rule. Lower
  * case: optional. */
@@ -503,8 +508,8 @@ static const struct condition {
     QUANTITY("members", "", members, MEMBERS),
     QUANTITY("term-of", "m", term_of, TERM_OF),
     QUANTITY("commit-of", "m", commit_of, COMMIT_OF),
-    QUANTITY("actions", "t", actions, ACTIONS),
-    QUANTITY("actions-except", "T", other_actions, OTHER_ACTIONS),
+    TALLY("actions", "t", actions, ACTIONS),
+    TALLY("actions-except", "T", other_actions, OTHER_ACTIONS),
     QUANTITY("seconds", "", seconds, SECONDS),
 };
 
@@ -687,8 +692,11 @@ static void say_part(const struct part *part, struct buf *out)
 {
     const struct condition *condition = part->condition;
     bool is_about_any = condition->arguments[0] == 'm' && part->member == NULL;
-    bool is_denied = part->is_negated && part->comparison == NULL;
-    bool is_none = part->counts && part->number == 0 && !part->is_negated && !part->comparison->if_more;
+    bool is_zero =
+        part->comparison != NULL && part->number == 0 && !part->is_negated && !part->comparison->if_more;
+    bool is_none = part->counts && is_zero;
+    bool is_denied = part->comparison == NULL ? part->is_negated
+                                              : is_zero && !part->counts && condition->is_not != SAY_NOTHING;
     bool are_many = part->counts && part->number != 1 && !is_none;
     struct buf amount = {0}, who = {0}, text = {0};
     if (part->comparison != NULL) {
