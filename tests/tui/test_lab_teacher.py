@@ -143,6 +143,12 @@ def test_unfinished_homework_is_saved_with_a_warning_and_resumed(lab, terminal, 
     assert re.search(r"passed +2 +\S+ +1/1", run_lab("--grade", tmp_path).stdout)
 
 
+def test_erasing_a_command_keeps_the_solution(lab):
+    pupil = lab("--lesson", "24")
+    pupil.send("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER).wait("To hand it in")
+    pupil.send("S", "\x7f" * 10, "speed faster", ENTER).wait("0.5 s / s", "To hand it in")
+
+
 def test_a_limit_that_is_passed_is_said_in_plain_words(lab):
     pupil = lab("--lesson", "23", width=120)
     pupil.send("2", ENTER, "g").wait("asks that only these actions are used: timeout,put.")
@@ -159,6 +165,10 @@ def test_homework_names_the_actions_that_its_limits_name():
             assert [kind for kind in kinds if kind not in task] == [], path.name
             limited += 1
     assert limited == 16
+
+
+def test_a_key_for_a_message_says_that_there_is_none(lab):
+    lab().send("x").wait("\n no message is on its way")
 
 
 def test_own_homework_has_its_question_and_its_task_on_one_page(lab, tmp_path):

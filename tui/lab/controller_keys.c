@@ -19,12 +19,16 @@ static void type(struct controller *controller, const char *typed)
 {
     const struct lab_message *message = controller_explained(controller);
     bool folds = controller->is_plain && !controller->shows_heartbeats;
+    if (message == NULL && strstr(typed, "%p") != NULL) {
+        controller_warn(controller, lab_text(SAY_NO_MESSAGE_UNDER_WAY));
+        return;
+    }
     struct buf line = {0};
     for (; *typed != 0; typed++) {
         if (typed[0] == '%' && typed[1] == 'm')
             buf_printf(&line, "S%d", controller->member + 1);
-        else if (typed[0] == '%' && typed[1] == 'p')
-            buf_append_string(&line, LAB_NUMBER(message == NULL ? 0 : message->number));
+        else if (typed[0] == '%' && typed[1] == 'p' && message != NULL)
+            buf_append_string(&line, LAB_NUMBER(message->number));
         else if (typed[0] == '%' && typed[1] == 's')
             buf_append_string(&line, folds ? "next" : "step");
         else if (typed[0] == '%' && typed[1] == 'b')
@@ -42,6 +46,8 @@ static void type(struct controller *controller, const char *typed)
 
 static void handle_prompt(struct controller *controller, uint32_t key)
 {
+    /* Otherwise a Backspace that is held down would leave the prompt and then throw the page's work away. */
+    if (key == INPUT_BACKSPACE && controller->prompt.text.size == 0) return;
     enum prompt_outcome outcome = prompt_key(&controller->prompt, key);
     if (outcome != PROMPT_DONE && outcome != PROMPT_LEFT) return;
     controller->has_prompt = false;
