@@ -218,7 +218,8 @@ def test_a_rule_is_switched_off_and_its_violation_found(lab):
     session = lab()
     session.send("X").wait("one-vote", "Leader Append-Only")
     session.send("1").wait("off: one-vote", "✓ Election Safety")
-    session.send("F").wait("Found, in 2 moves", "✗ Election Safety", "have both become leader of term 2")
+    session.send("F").expect("Searching")
+    session.wait("Found, in 2 moves", "✗ Election Safety", "have both become leader of term 2", absent="Searching")
     session.send("B").wait("branch 3/3", "✓ Election Safety", absent="off: one-vote")
     session.send(":branch 2", ENTER, ":to 0", ENTER, RIGHT, RIGHT).wait("candidate", "✓ Election Safety")
 

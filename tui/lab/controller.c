@@ -41,6 +41,12 @@ void controller_free(struct controller *controller)
     free(controller);
 }
 
+void controller_set_screen(struct controller *controller, void (*draw)(void *context), void *context)
+{
+    controller->draw = draw;
+    controller->draw_context = context;
+}
+
 void controller_tell_list(struct controller *controller, enum lab_text text, const char *const *values)
 {
     struct buf said = {0};
@@ -310,10 +316,20 @@ static struct error *do_on_screen(struct controller *controller, const struct la
     return screen_commands[i].run(controller, &words);
 }
 
+/* The words stay on the screen until it is drawn again, after the search. */
+static void show_searching(struct controller *controller)
+{
+    if (controller->draw == NULL) return;
+    controller->is_searching = true;
+    controller->draw(controller->draw_context);
+    controller->is_searching = false;
+}
+
 struct error *controller_run(struct controller *controller, const char *line)
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
+    if (strcmp(command->name, "find") == 0) show_searching(controller);
     struct error *error = session_do(controller->session, line);
     const struct lab_frame *frame = session_frame(controller->session);
     if (controller->member >= (int)frame->members) controller->member = 0;

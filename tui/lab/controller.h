@@ -16,6 +16,8 @@ struct controller;
 struct controller *controller_new(struct session *session, const struct glyphs *glyphs)
     __attribute__((returns_nonnull, warn_unused_result));
 void controller_free(struct controller *controller); /* Accepts NULL. */
+/* `draw` is called before a command that takes seconds, so that the screen can say so. NULL: there is no screen. */
+void controller_set_screen(struct controller *controller, void (*draw)(void *context), void *context);
 
 /* Runs one line as if the user had entered it. An error is shown on the screen, too. */
 struct error *controller_do(struct controller *controller, const char *line)

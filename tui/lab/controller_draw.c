@@ -246,7 +246,10 @@ static void draw_bottom(struct controller *controller, struct canvas *canvas)
 {
     int y = canvas->height - 1;
     canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
-    if (controller->has_prompt)
+    if (controller->is_searching)
+        canvas_put(canvas, 1, y, canvas->width - 2, STYLE_WARNING,
+                   bytes_from_string(lab_text(SAY_SEARCHING)));
+    else if (controller->has_prompt)
         prompt_draw(&controller->prompt, canvas, y);
     else if (controller->said[0] != 0)
         canvas_put(canvas, 1, y, canvas->width - 2, controller->said_is_bad ? STYLE_BAD : STYLE_GOOD,

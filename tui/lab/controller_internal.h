@@ -30,6 +30,8 @@ struct controller {
     struct session *session;
     const struct glyphs *glyphs;
     bool has_quit;
+    void (*draw)(void *context); /* may be NULL */
+    void *draw_context;
 
     int member;
     uint64_t message; /* 0: the next one to arrive */
@@ -66,6 +68,7 @@ struct controller {
     enum cover cover;
     char said[MESSAGE_SIZE];
     bool said_is_bad;
+    bool is_searching;
 
     struct lab_places places;
     struct button buttons[BUTTONS_MAX];

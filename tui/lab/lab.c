@@ -232,8 +232,9 @@ struct program {
     int status;
 };
 
-static void draw(struct program *program)
+static void draw(void *context)
 {
+    struct program *program = context;
     int width, height;
     screen_size(&width, &height);
     controller_draw(program->controller, &program->canvas, width, height);
@@ -288,8 +289,10 @@ static struct error *run(const struct lab_options *options, struct controller *c
     program.loop = loop_new();
     program.frame_timer.run = on_frame;
     terminal_open(&program.terminal, program.loop, &handler);
+    controller_set_screen(controller, draw, &program);
     on_draw(&program);
     loop_run(program.loop);
+    controller_set_screen(controller, NULL, NULL);
     screen_close();
     loop_timer_clear(program.loop, &program.frame_timer);
     terminal_close(&program.terminal);
