@@ -143,6 +143,20 @@ def test_unfinished_homework_is_saved_with_a_warning_and_resumed(lab, terminal, 
     assert re.search(r"passed +2 +\S+ +1/1", run_lab("--grade", tmp_path).stdout)
 
 
+def test_another_run_is_replaced_only_at_the_second_try(lab, tmp_path):
+    saved = tmp_path / "ada"
+    save = f":save {saved}{ENTER}"
+    pupil = lab("--lesson", "24")
+    pupil.send("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER, save).wait("saved")
+    solved = saved.read_text()
+    for elsewhere in (":back", ":back 3\r:crash S5\r:run 1s", ":lesson 25"):
+        pupil.send(elsewhere, ENTER).wait(absent="holds another run")
+        pupil.send(save).wait("holds another run")
+        assert saved.read_text() == solved
+    pupil.send(save).wait("saved, but")
+    assert "task silent-commit" in saved.read_text()
+
+
 def test_erasing_a_command_keeps_the_solution(lab):
     pupil = lab("--lesson", "24")
     pupil.send("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER).wait("To hand it in")

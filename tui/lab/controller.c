@@ -240,17 +240,25 @@ static struct error *run_rules(struct controller *controller, const struct lab_w
     return NULL;
 }
 
-/* Only an existing session file may be overwritten. */
-static bool may_write(const char *path)
+/* A file may be replaced if the present run goes on from it. Another run is replaced at the second try. */
+static struct error *check_replacement(struct controller *controller, const char *path, const char *typed)
 {
     struct buf text = {0};
-    struct error *error = plain_text_read(path, &text);
-    bool may = error != NULL
-                   ? error_is(error, ERROR_NOT_FOUND)
-                   : text.size == 0 || bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("members "));
-    error_free(error);
+    struct error *unread = plain_text_read(path, &text), *error = NULL;
+    bool is_free = unread != NULL ? error_is(unread, ERROR_NOT_FOUND) : text.size == 0;
+    bool is_repeated = strcmp(path, controller->refused_path) == 0;
+    controller->refused_path[0] = 0;
+    if (!is_free && (unread != NULL || !bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("members ")))) {
+        error = lab_error(ERROR_EXISTS, SAY_NOT_A_SESSION, typed);
+    } else if (!is_free && !is_repeated &&
+               !history_continues(session_history(controller->session),
+                                  session_frame(controller->session)->event, buf_string(&text))) {
+        snprintf(controller->refused_path, sizeof(controller->refused_path), "%s", path);
+        error = lab_error(ERROR_EXISTS, SAY_ANOTHER_RUN);
+    }
+    error_free(unread);
     buf_deinit(&text);
-    return may;
+    return error;
 }
 
 static struct error *run_save(struct controller *controller, const struct lab_words *words)
@@ -258,7 +266,7 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_FILE);
     char path[PATH_MAX];
     expand_home(words->rest, path);
-    if (!may_write(path)) return lab_error(ERROR_EXISTS, SAY_NOT_A_SESSION, words->rest);
+    TRY(check_replacement(controller, path, words->rest));
     struct buf text = {0};
     history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
     struct error *error = replacement_write(path, 0, buf_bytes(&text));
@@ -373,6 +381,7 @@ static struct error *do_line(struct controller *controller, const char *line)
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
     TRY(lab_command_check_words(command, line));
+    if (strcmp(command->name, "save") != 0) controller->refused_path[0] = 0;
     if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
     unsigned rules_off = session_frame(controller->session)->rules_off;
     struct error *error = controller_run(controller, line);

@@ -7,6 +7,8 @@
 #include "tui/lab/session/command.h"
 #include "tui/screen/prompt.h"
 
+#include <limits.h>
+
 enum { MESSAGE_SIZE = 512, BUTTONS_MAX = 32, RECENT_ACTIONS = 3 };
 
 /* A page goes through those that it has, in this order. */
@@ -69,6 +71,7 @@ struct controller {
     char said[MESSAGE_SIZE];
     bool said_is_bad;
     bool is_searching;
+    char refused_path[PATH_MAX]; /* the last command has not saved there, because another run would be lost */
 
     struct lab_places places;
     struct button buttons[BUTTONS_MAX];

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stddef.h>
+#include <stdlib.h>
 
 const char *const journal_logs[] = {
     [LAB_LOG_FULL] = "full", [LAB_LOG_PLAIN] = "plain", [LAB_LOG_PAPER] = "paper", NULL};
@@ -106,4 +107,17 @@ void history_write(const struct history *history, uint64_t event, struct buf *ou
         at = action->event;
     }
     if (event != at) buf_printf(out, "to %" PRIu64 "\n", event);
+}
+
+bool history_continues(const struct history *history, uint64_t event, const char *text)
+{
+    static const char to[] = "\nto ";
+    uint64_t end = 0;
+    for (const char *at = strstr(text, to); at != NULL; at = strstr(at + 1, to))
+        end = strtoull(at + strlen(to), NULL, 10);
+    struct buf own = {0};
+    history_write(history, end, &own);
+    bool continues = end <= event && bytes_starts_with(buf_bytes(&own), bytes_from_string(text));
+    buf_deinit(&own);
+    return continues;
 }

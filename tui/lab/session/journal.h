@@ -74,5 +74,7 @@ void history_branch(struct history *history);
 void history_switch(struct history *history, size_t branch);
 /* Writes the present course up to `event` as text. */
 void history_write(const struct history *history, uint64_t event, struct buf *out);
+/* Whether the present course up to `event` has all of a text that history_write has made. */
+bool history_continues(const struct history *history, uint64_t event, const char *text);
 
 #endif
