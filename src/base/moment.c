@@ -10,7 +10,7 @@
 #include <strings.h>
 #include <time.h>
 
-enum { YEAR_MAX = 2200, TEXT_MAX = 100 };
+enum { YEAR_MAX = 2200, TEXT_MAX = 100, SECONDS_DIGITS = 10 };
 
 /* ---- reading: each function moves *at only if it returns true ---- */
 
@@ -50,21 +50,67 @@ struct reading {
     struct tm parts;
     int64_t fraction;
     bool has_zone;
-    int offset; /* seconds east of UTC */
+    int offset;        /* seconds east of UTC */
+    char zone_name[8]; /* without has_zone: a name of the local zone, or "" */
 };
+
+/* An English name, or its first three letters. Returns its place in the list, or -1. */
+static int take_name(const char **at, const char *const *names)
+{
+    size_t size = 0;
+    while (isalpha((unsigned char)(*at)[size])) size++;
+    for (int i = 0; size >= 3 && names[i] != NULL; i++) {
+        if (strncasecmp(*at, names[i], size) != 0) continue;
+        *at += size;
+        take(at, ",");
+        skip_blanks(at);
+        return i;
+    }
+    return -1;
+}
+
+static bool take_year(const char **text, struct tm *parts)
+{
+    const char *at = *text;
+    int year;
+    skip_blanks(&at);
+    if (!take_number(&at, 4, 4, YEAR_MAX, &year) || year < 1970) return false;
+    parts->tm_year = year - 1900;
+    *text = at;
+    return true;
+}
+
+/* "Jan 2" or "2 Jan". */
+static bool take_month_and_day(const char **text, struct tm *parts)
+{
+    static const char *const months[] = {"January",  "February", "March",  "April",     "May",
+                                         "June",     "July",     "August", "September", "October",
+                                         "November", "December", NULL};
+    const char *at = *text;
+    int month = take_name(&at, months), day;
+    if (!take_number(&at, 1, 2, 31, &day) || isdigit((unsigned char)*at)) return false;
+    take(&at, ",");
+    skip_blanks(&at);
+    if (month < 0) month = take_name(&at, months);
+    if (month < 0) return false;
+    *parts = (struct tm){.tm_mon = month, .tm_mday = day};
+    *text = at;
+    return true;
+}
 
 static bool take_date(const char **text, struct tm *parts)
 {
     const char *at = *text;
-    int year, month, day;
-    if (!take_number(&at, 4, 4, YEAR_MAX, &year) || year < 1970) return false;
+    int month, day;
+    if (!take_year(&at, parts)) return false;
     const char *separator = take(&at, "-") ? "-" : take(&at, "/") ? "/" : "";
     int digits = *separator == '\0' ? 2 : 1;
     if (!take_number(&at, digits, 2, 12, &month) || !take(&at, separator) ||
         !take_number(&at, digits, 2, 31, &day))
         return false;
     if (*separator == '\0' && toupper((unsigned char)*at) != 'T') return false; /* it may be a revision */
-    *parts = (struct tm){.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day};
+    parts->tm_mon = month - 1;
+    parts->tm_mday = day;
     *text = at;
     return true;
 }
@@ -81,6 +127,12 @@ static bool take_clock(const char **text, bool needs_colons, struct reading *rea
         if (!take_number(&at, 2, 2, 59, &second)) return false;
         reading->fraction = take_fraction(&at);
     }
+    skip_blanks(&at);
+    bool is_afternoon = take(&at, "PM");
+    if (is_afternoon || take(&at, "AM")) {
+        if (hour < 1 || hour > 12) return false;
+        hour = hour % 12 + (is_afternoon ? 12 : 0);
+    }
     reading->parts.tm_hour = hour;
     reading->parts.tm_min = minute;
     reading->parts.tm_sec = second;
@@ -88,11 +140,15 @@ static bool take_clock(const char **text, bool needs_colons, struct reading *rea
     return true;
 }
 
-/* `date` and Go print a name after the offset. A name alone is ambiguous, except for UTC. */
+/* Go prints a name after the offset. */
 static void take_zone(const char **text, struct reading *reading)
 {
     skip_blanks(text);
     reading->has_zone = take(text, "Z") || take(text, "UTC") || take(text, "GMT");
+    for (size_t i = 0;
+         !reading->has_zone && i + 1 < sizeof(reading->zone_name) && isupper((unsigned char)**text); i++)
+        reading->zone_name[i] = *(*text)++;
+    if (reading->zone_name[0] != '\0') return;
     const char *at = *text;
     int sign = take(&at, "+") ? 1 : take(&at, "-") ? -1 : 0, hours, minutes = 0;
     if (sign == 0 || !take_number(&at, 1, 2, 14, &hours)) return;
@@ -105,14 +161,22 @@ static void take_zone(const char **text, struct reading *reading)
 }
 
 /* Returns false for the 30th of February, and for an hour that the change to summer time leaves out. */
-static bool time_of(const struct reading *reading, int64_t *time)
+static bool time_in_season(const struct reading *reading, int is_summer, int64_t *time)
 {
     struct tm parts = reading->parts;
-    parts.tm_isdst = -1;
+    parts.tm_isdst = is_summer;
     time_t seconds = reading->has_zone ? timegm(&parts) - reading->offset : mktime(&parts);
     *time = seconds * SECOND + reading->fraction;
     return parts.tm_mday == reading->parts.tm_mday && parts.tm_mon == reading->parts.tm_mon &&
-           parts.tm_hour == reading->parts.tm_hour && *time > 0;
+           parts.tm_hour == reading->parts.tm_hour && *time > 0 &&
+           (reading->zone_name[0] == '\0' || strcmp(parts.tm_zone, reading->zone_name) == 0);
+}
+
+/* Several zones have the same name, so only the local one is known. Its name tells summer from winter. */
+static bool time_of(const struct reading *reading, int64_t *time)
+{
+    if (reading->zone_name[0] == '\0') return time_in_season(reading, -1, time);
+    return time_in_season(reading, 0, time) || time_in_season(reading, 1, time);
 }
 
 static bool time_on_day(struct reading reading, int64_t now, int days_ago, int64_t *time)
@@ -128,14 +192,45 @@ static bool time_on_day(struct reading reading, int64_t now, int days_ago, int64
     return time_of(&reading, time);
 }
 
-static bool parse_date(const char *at, int64_t *time)
+static struct tm local_parts(int64_t time)
 {
-    struct reading reading = {0};
-    if (!take_date(&at, &reading.parts)) return false;
+    time_t seconds = time / SECOND;
+    struct tm parts;
+    localtime_r(&seconds, &parts);
+    return parts;
+}
+
+/* The last year that had this day. Tomorrow is a mistake, or the calendar of another zone: not last year. */
+static int last_year_with(const struct tm *day, int64_t now)
+{
+    struct tm tomorrow = local_parts(now + DAY);
+    bool is_ahead =
+        day->tm_mon != tomorrow.tm_mon ? day->tm_mon > tomorrow.tm_mon : day->tm_mday > tomorrow.tm_mday;
+    return tomorrow.tm_year - is_ahead;
+}
+
+static int weekday_of(struct tm day)
+{
+    timegm(&day);
+    return day.tm_wday;
+}
+
+/* With the name of a month, the year stands after the day, the clock or the zone, or nowhere. */
+static bool parse_date(const char *at, int64_t now, struct reading *reading, int64_t *time)
+{
+    static const char *const weekdays[] = {"Sunday",   "Monday", "Tuesday",  "Wednesday",
+                                           "Thursday", "Friday", "Saturday", NULL};
+    struct tm *parts = &reading->parts;
+    int weekday = take_name(&at, weekdays);
+    bool is_numeric = take_date(&at, parts);
+    if (!is_numeric && !take_month_and_day(&at, parts)) return false;
+    bool has_year = is_numeric || take_year(&at, parts);
     if (!take(&at, "T")) skip_blanks(&at);
-    take_clock(&at, false, &reading);
-    take_zone(&at, &reading);
-    return *at == '\0' && time_of(&reading, time);
+    take_clock(&at, !is_numeric, reading);
+    has_year = has_year || take_year(&at, parts);
+    take_zone(&at, reading);
+    if (!has_year && !take_year(&at, parts)) parts->tm_year = last_year_with(parts, now);
+    return *at == '\0' && (weekday < 0 || weekday == weekday_of(*parts)) && time_of(reading, time);
 }
 
 /* A time of day that is only a little ahead is a mistake, or the clock of another machine: not yesterday. */
@@ -150,11 +245,14 @@ static bool parse_time_of_day(const char *at, int64_t now, int64_t *time)
     return is_today || *time <= now + HOUR || time_on_day(reading, now, 1, time);
 }
 
+/* Without "@" it may be a revision, unless it has a fraction, as in the journal. */
 static bool parse_seconds(const char *at, int64_t *time)
 {
     char *end;
-    if (!take(&at, "@") || !isdigit((unsigned char)*at)) return false;
+    bool is_marked = take(&at, "@");
+    if (!isdigit((unsigned char)*at)) return false;
     long long seconds = strtoll(at, &end, 10);
+    if (!is_marked && (end - at != SECONDS_DIGITS || *end != '.')) return false;
     if (seconds <= 0 || seconds >= INT64_MAX / SECOND) return false;
     at = end;
     *time = seconds * SECOND + take_fraction(&at);
@@ -197,37 +295,39 @@ static bool parse_ago(const char *at, int64_t now, int64_t *time)
     return *at == '\0';
 }
 
+static const char *hint_for(const char *text, const struct reading *date)
+{
+    if (*text != '\0' && text[strspn(text, "0123456789")] == '\0') return "; for a revision there is --rev";
+    if (date->zone_name[0] == '\0' || strcmp(date->zone_name, tzname[0]) == 0 ||
+        strcmp(date->zone_name, tzname[1]) == 0)
+        return "";
+    return "; for a zone other than the local one or UTC, write its offset, such as -05:00";
+}
+
 struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
 {
     char bare[TEXT_MAX] = "";
+    struct reading date = {0};
+    tzset();
     skip_blanks(&text);
     size_t size = strlen(text);
     while (size > 0 && isspace((unsigned char)text[size - 1])) size--;
     if (size < sizeof(bare)) snprintf(bare, sizeof(bare), "%.*s", (int)size, text);
     moment->is_relative = parse_ago(bare, now, &moment->time);
-    if (moment->is_relative || parse_date(bare, &moment->time) ||
+    if (moment->is_relative || parse_date(bare, now, &date, &moment->time) ||
         parse_time_of_day(bare, now, &moment->time) || parse_seconds(bare, &moment->time))
         return NULL;
     struct buf quoted = {0};
     text_go_quote(&quoted, bytes_of(text, size < TEXT_MAX ? size : TEXT_MAX));
-    bool is_number = size > 0 && strspn(bare, "0123456789") == size;
     struct error *error =
         error_new(ERROR_INVALID,
                   "%s is not a time: write 10m, 14:32, \"2026-01-02 14:32:05\" or 2026-01-02T14:32:05Z%s",
-                  buf_string(&quoted), is_number ? "; for a revision there is --rev" : "");
+                  buf_string(&quoted), hint_for(bare, &date));
     buf_deinit(&quoted);
     return error;
 }
 
 /* ---- showing ---- */
-
-static struct tm local_parts(int64_t time)
-{
-    time_t seconds = time / SECOND;
-    struct tm parts;
-    localtime_r(&seconds, &parts);
-    return parts;
-}
 
 struct moment_text moment_text(int64_t time)
 {

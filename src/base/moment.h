@@ -4,6 +4,7 @@
  *     14:32   14:32:05.25   yesterday 14:32     the last time that the local clock showed this
  *     2026-01-02   2026-01-02 14:32:05          local time
  *     2026-01-02T14:32:05Z   ...+01:00   ... UTC   20260102T143205Z   @1767364325
+ *     Fri Jan  2 15:32:05 CET 2026   Jan 02 15:32:05   Fri 2026-01-02 15:32:05 CET    from `date` and the journal
  *
  * Times are nanoseconds since 1970.
  */

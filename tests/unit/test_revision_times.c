@@ -44,6 +44,23 @@ static void times_are_read_as_people_type_them(void **unused)
         {"20260102T143205Z", 0},
         {"@1767364324.5", SECOND / 2},
         {"2025-07-02 16:32:05", 184 * DAY},
+        {"Fri Jan  2 14:32:05 UTC 2026", 0},
+        {"Fri Jan  2 15:32:05 CET 2026\n", 0},
+        {"Fri Jan  2 03:32:05 PM CET 2026", 0},
+        {"Fri Jan  2 12:32:05 AM CET 2026", 15 * HOUR},
+        {"Fri Jan  2 11:32:05 -03 2026", 0},
+        {"Fri 02 Jan 2026 12:32:05 PM CET", 3 * HOUR},
+        {"Fri  2 Jan 15:32:05 CET 2026", 0},
+        {"Fri, 02 Jan 2026 09:32:05 -0500", 0},
+        {"Fri Jan 2 15:32:05 2026 +0100", 0},
+        {"January 2, 2026 3:32 pm", 5 * SECOND},
+        {"Sun Oct 26 02:32:05 CEST 2025", 68 * DAY + 14 * HOUR},
+        {"Sun Oct 26 02:32:05 CET 2025", 68 * DAY + 13 * HOUR},
+        {"Jan 02 15:32:04.750000", 250 * MILLISECOND},
+        {"Dec 31 15:32:05", 2 * DAY},
+        {"Jan 03 15:32:05", -DAY},
+        {"Fri 2026-01-02 15:32:05 CET", 0},
+        {"1767364324.500000", SECOND / 2},
     };
     const char *const wrong[] = {"",
                                  "10",
@@ -57,7 +74,15 @@ static void times_are_read_as_people_type_them(void **unused)
                                  "2026-01-02 15:32 EST",
                                  "999999999w",
                                  "@99999999999999999999",
-                                 "10m later"};
+                                 "10m later",
+                                 "1767364325",
+                                 "14.30",
+                                 "Jan 2026",
+                                 "Feb 30 15:32",
+                                 "Jan 02 15:32 PM",
+                                 "Jan 02 2026 15:32 2025",
+                                 "Sat Jan  2 15:32:05 CET 2026",
+                                 "Fri Jan  2 15:32:05 CEST 2026"};
     struct moment moment;
     (void)unused;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -70,6 +95,7 @@ static void times_are_read_as_people_type_them(void **unused)
     }
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
         must_fail(moment_parse(wrong[i], NOW, &moment), ERROR_INVALID, "is not a time");
+    must_fail(moment_parse("Fri Jan  2 09:32:05 EST 2026", NOW, &moment), ERROR_INVALID, "write its offset");
 }
 
 static Cetcdpb__RevisionTimesResponse *ask(const struct revision_times *times, int64_t time, int64_t now,
