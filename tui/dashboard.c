@@ -435,8 +435,11 @@ static void begin_with_stored(struct dashboard *dashboard, const struct options 
 {
     int64_t oldest, newest;
     source_revisions(options->shell.source, &oldest, &newest);
-    dashboard->stored = mem_printf("%s  revisions %s to %s", endpoint_file(options->client.endpoints[0]),
-                                   units_grouped(oldest).text, units_grouped(newest).text);
+    const char *path = endpoint_file(options->client.endpoints[0]);
+    dashboard->stored = oldest == 0 ? mem_printf("%s  up to revision %s", path, units_grouped(newest).text)
+                                    : mem_printf("%s  revisions %s to %s", path, units_grouped(oldest).text,
+                                                 units_grouped(newest).text);
+    dashboard->core.model->revision = newest;
     app_set_stored(dashboard->frontend.app, dashboard->stored);
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     client_call(dashboard->core.client, CLIENT_LEASE_LEASES, &request.base, &(struct client_call_options){0},

@@ -1,6 +1,7 @@
 """etcdtop on stored data instead of a cluster."""
 from harness.programs import OURS, run
 from harness.terminal import ENTER, like
+from harness.waiting import wait_for
 
 
 def test_a_snapshot_is_browsed_without_its_cluster(sandbox, terminal, member):
@@ -19,3 +20,17 @@ def test_a_snapshot_is_browsed_without_its_cluster(sandbox, terminal, member):
     assert top.send("q", "q", "q").ended() == 0
     assert member.metric("grpc_server_started_total", grpc_method="Status") == asked
     assert "--from cannot be combined" in run(OURS.etcdtop, "--from", sandbox.path("s.db"), "--once", status=2).stderr
+
+
+def test_the_deleted_keys_of_an_archive_are_listed(sandbox, terminal, monkeypatch):
+    member = sandbox.member(f"--backup-dir={sandbox.path('backups')}").start()
+    wait_for("the archive has begun", lambda: list(sandbox.path("backups").glob("archive/*")))
+    member.client.fill([(b"kept", b"1"), (b"lost", b"2")])
+    member.client.delete(b"lost")
+    revision = member.client.revision()
+    member.stop()
+    monkeypatch.chdir(sandbox.folder)
+    top = terminal(OURS.etcdtop, "--from", "backups", width=120)
+    top.wait("kept", f"backups  up to revision {revision}")
+    top.send("X").wait("AT REVISION", like(rf"{revision} +lost"), absent=("bring back",))
+    top.send("q", "w").wait(like(rf"stream .* revision {revision} .*backups"))

@@ -48,8 +48,9 @@ struct view *app_view(struct app *app, const struct view_type *type)
 
 bool app_can_show(const struct app *app, const struct view_type *type)
 {
-    static const struct view_type *const of_stored[] = {&view_keys,    &view_leases, &view_auth, &view_stream,
-                                                        &view_watches, &view_pager,  &view_help};
+    static const struct view_type *const of_stored[] = {&view_keys,   &view_leases,  &view_auth,
+                                                        &view_stream, &view_watches, &view_deleted,
+                                                        &view_pager,  &view_help};
     bool can = app->stored == NULL;
     for (size_t i = 0; i < sizeof(of_stored) / sizeof(of_stored[0]); i++) can |= of_stored[i] == type;
     return can;
