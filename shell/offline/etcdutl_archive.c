@@ -31,13 +31,26 @@ bool etcdutl_names_archive(const struct invocation *line)
     return is_archive;
 }
 
+/* --from is cut at commas, but the name of a directory may have some. Moves *next behind the pieces that it takes. */
+static const char *take_directory(const struct flag_value *from, size_t *next, struct arena *arena)
+{
+    const char *first = from->list[(*next)++], *joined = first;
+    for (size_t i = *next; i < from->list_size; i++) {
+        joined = arena_printf(arena, "%s,%s", joined, from->list[i]);
+        if (!is_directory(joined)) continue;
+        *next = i + 1;
+        return joined;
+    }
+    return first;
+}
+
 static struct archive_place place_of(struct shell *shell, const struct invocation *line)
 {
     const struct flag_value *from = flag_find(&line->flags, "from");
     const char **directories =
         arena_alloc(shell->arena, (from->list_size + line->words.count + 1) * sizeof(char *));
     size_t count = 0;
-    for (size_t i = 0; i < from->list_size; i++) directories[count++] = from->list[i];
+    for (size_t i = 0; i < from->list_size;) directories[count++] = take_directory(from, &i, shell->arena);
     for (size_t i = 0; i < line->words.count; i++) directories[count++] = word_string(&line->words, i);
     return (struct archive_place){fs_real(), directories, count};
 }

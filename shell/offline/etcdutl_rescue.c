@@ -132,8 +132,8 @@ static struct error *print_json(struct shell *shell, json_t *object)
 
 static void say_result(struct buf *out, const char *subject, const struct rescue_outcome *outcome)
 {
-    rescue_report_paragraph(out, "", "%s %" PRIu64 " keys at revision %" PRId64 ". %s", subject,
-                            outcome->key_count, outcome->revision,
+    rescue_report_paragraph(out, "", "%s %" PRIu64 " key%s at revision %" PRId64 ". %s", subject,
+                            outcome->key_count, outcome->key_count == 1 ? "" : "s", outcome->revision,
                             !outcome->is_exact ? "Not all is certain:"
                             : outcome->is_latest
                                 ? "Nothing is lost."

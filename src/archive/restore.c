@@ -252,6 +252,8 @@ static void describe(const struct restore_stock *stock, struct archive_target ta
     restored->revision = plan->at.position.revision;
     restored->time = target.time != 0 && !plan->is_beyond_end ? target.time : plan->at.time;
     restored->base = plan->base->path;
+    restored->series = plan->series != NULL ? plan->series->path : NULL;
+    restored->digest = plan->at.digest;
     if (plan->series != NULL && !plan->series->is_from_api) restored->index = plan->at.position.index;
     if (plan->damage != NULL) add_note(restored, plan->damage);
     restored->is_damaged = restored->is_damaged || plan->damage != NULL;

@@ -47,6 +47,8 @@ struct archive_restored {
     int64_t revision;
     int64_t time;                         /* at which the cluster had this state */
     uint64_t index;                       /* of the raft log; 0: unknown */
+    uint32_t digest;                      /* of the revision (changes.h); 0: unknown */
+    const char *series;                   /* its folder; NULL: it is a full backup */
     bool is_damaged;                      /* the archive; a note says how */
     const char *base;                     /* the snapshot file that it was made from; NULL: none was needed */
     uint64_t entries;                     /* replayed */

@@ -190,7 +190,8 @@ static struct error *try_base(const struct restore_stock *stock, size_t index, s
         .is_beyond_end = !is_reached && target.time != 0,
     };
     struct changes_mark own = {0}; /* without a change of keys, only the base tells its history from others */
-    if (target.revision != 0 && base->path != NULL && base->position.revision == at->position.revision) {
+    if ((target.revision != 0 || target.time != 0) && base->path != NULL &&
+        base->position.revision == at->position.revision) {
         error_free(rows_read_file_mark(stock->fs, base->path, &own)); /* the restore names damage */
         plan->at.digest = own.digest;
     }

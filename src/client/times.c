@@ -68,6 +68,7 @@ static struct error *explain_failure(const struct client_error *failure)
     if (failure->code == GRPC_UNIMPLEMENTED)
         return error_new(ERROR_NOT_FOUND, "this etcd does not know the times of its revisions: use --rev");
     if (failure->code == GRPC_FAILED_PRECONDITION) return error_new(ERROR_NOT_FOUND, "%s", failure->message);
+    if (failure->code == GRPC_INVALID_ARGUMENT) return error_new(ERROR_INVALID, "%s", failure->message);
     struct buf text = {0};
     client_error_format(&text, failure);
     struct error *error = error_new(ERROR_UNAVAILABLE, "%s", buf_string(&text));

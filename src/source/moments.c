@@ -2,7 +2,10 @@
 
 #include "api/message.h"
 #include "archive/restore.h"
+#include "archive/rows.h"
 #include "base/memory.h"
+#include "base/moment.h"
+#include "base/shell_word.h"
 #include "net/loop.h"
 
 #include <errno.h>
@@ -88,9 +91,60 @@ struct error *moments_find(struct moments *moments, int64_t revision, struct mom
 
 /* ---- times ---- */
 
-static struct error *times_of_archive(const struct moments *moments,
-                                      const Cetcdpb__RevisionTimesRequest *request, struct arena *arena,
-                                      Cetcdpb__RevisionTimesResponse *response)
+static bool has_rival(const struct moments *moments, int64_t revision)
+{
+    const struct archive_place place = place_of(moments);
+    struct arena *arena = arena_new();
+    struct archive_restored found;
+    struct error *error =
+        archive_locate(&place, (struct archive_target){.revision = revision}, arena, &found);
+    bool has_one = error_is(error, ERROR_INVALID);
+    error_free(error);
+    arena_free(arena);
+    return has_one;
+}
+
+/* Whether a read at the revision of this moment gives its keys. A client asks for the revision of a time and then
+ * reads that, but after a restore the same revision may stand for other keys. */
+static struct error *is_readable(struct moments *moments, const struct archive_restored *moment, bool *is_it)
+{
+    struct moment_state *state;
+    struct backend_reader reader;
+    uint32_t digest = 0;
+    struct error *error = moments_find(moments, moment->revision, &state);
+    *is_it = error == NULL && moment->revision <= state->newest;
+    if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
+    error_free(error);
+    if (!*is_it) return NULL;
+    /* A compaction may have removed the last row of its own revision. */
+    if (moment->revision == state->oldest) {
+        *is_it = !has_rival(moments, moment->revision);
+        return NULL;
+    }
+    TRY(backend_read_begin(state->stored.backend, &reader));
+    error = rows_read_digest(&reader, moment->revision, &digest);
+    backend_read_end(&reader);
+    *is_it = !changes_digests_differ(digest, moment->digest);
+    return error;
+}
+
+static struct error *check_history(struct moments *moments, const struct archive_restored *moment)
+{
+    bool is_right = false;
+    if (moment->series == NULL) return NULL;
+    TRY(is_readable(moments, moment, &is_right));
+    if (is_right) return NULL;
+    struct buf folder = {0};
+    shell_word_append(&folder, moment->series);
+    struct error *error =
+        error_new(ERROR_INVALID, "%s is not in the history that was opened: for that time, name %s instead",
+                  moment_text(moment->time).text, buf_string(&folder));
+    buf_deinit(&folder);
+    return error;
+}
+
+static struct error *times_of_archive(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
+                                      struct arena *arena, Cetcdpb__RevisionTimesResponse *response)
 {
     const struct archive_place place = place_of(moments);
     struct archive_restored found;
@@ -104,7 +158,7 @@ static struct error *times_of_archive(const struct moments *moments,
     int64_t time = request->time != 0 ? request->time : response->now - request->ago;
     TRY(archive_locate(&place, (struct archive_target){.time = time}, arena, &found));
     response->revision = found.revision;
-    return NULL;
+    return check_history(moments, &found);
 }
 
 static struct error *read_times(const struct moments *moments, struct revision_times *times)
@@ -121,7 +175,7 @@ static struct error *read_times(const struct moments *moments, struct revision_t
     return error == NULL ? NULL : error_wrap(error, "the times of revisions are not known, so use --rev");
 }
 
-struct error *moments_times(const struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
+struct error *moments_times(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
                             struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
 {
     struct revision_times times = {0};

@@ -30,8 +30,9 @@ void moments_close(struct moments *moments);
 struct error *moments_find(struct moments *moments, int64_t revision, struct moment_state **state)
     __attribute__((warn_unused_result));
 
-/* The response lies in `arena`. ERROR_NOT_FOUND says what is known instead. */
-struct error *moments_times(const struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
+/* The response lies in `arena`. ERROR_NOT_FOUND says what is known instead. ERROR_INVALID: the time belongs to
+ * another history than the one in which its revision would be read. */
+struct error *moments_times(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,
                             struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
     __attribute__((warn_unused_result));
 

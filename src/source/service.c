@@ -44,7 +44,8 @@ static void refuse_change(struct grpc_call *call)
 /* Takes the error, which concerns only this call. */
 static void refuse(struct grpc_call *call, struct error *error)
 {
-    grpc_call_fail(call, GRPC_FAILED_PRECONDITION, "%s", error->text);
+    grpc_call_fail(call, error_is(error, ERROR_INVALID) ? GRPC_INVALID_ARGUMENT : GRPC_FAILED_PRECONDITION,
+                   "%s", error->text);
     error_free(error);
 }
 

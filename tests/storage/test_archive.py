@@ -3,6 +3,7 @@ import dataclasses
 import fcntl
 import json
 import random
+import shlex
 import shutil
 import signal
 import time
@@ -255,6 +256,31 @@ def test_a_revision_that_is_the_base_of_a_second_history_is_not_chosen_silently(
         wait_until_archived(member.start(f"--backup-dir={directory}"))
         member.stop()
     assert "two histories" in restore(member, directory, "--rev=2", status=1).stderr
+
+
+def test_a_time_is_never_read_in_another_history(sandbox):
+    directory, times = sandbox.path("backups, old and new"), {}
+    member = sandbox.member(*ALONE, f"--backup-dir={directory}")
+
+    def write(*values):
+        wait_until_archived(member.start())
+        for value in values:
+            member.client.put(b"k", value.encode())
+            times[value] = now()
+        wait_until_archived(member)
+
+    write("shared", "undone", "also undone", "beyond")
+    member.stop()
+    restore(member, directory, "--at", times["shared"])
+    write("new", "newest")
+    for value in "shared", "new":
+        assert run(OURS.etcdctl, "--from", directory, "get", "k", "--at", times[value]).stdout == f"k\n{value}\n"
+    for value in "undone", "beyond":
+        revert = "revert", "k", "--overwrite", "--at", times[value], "--from"
+        run(OURS.etcdctl, "--from", directory, "get", "k", "--at", times[value], status=128)
+        refusal = member.ctl(*revert, directory, status=1).stderr
+        member.ctl(*revert, shlex.split(refusal.partition("for that time, name")[2])[0])
+        assert member.client.get(b"k").kvs[0].value == value.encode()
 
 
 def test_a_full_or_hanging_directory_stops_no_member_and_loses_nothing(sandbox):
