@@ -404,7 +404,8 @@ static struct error *build_placed(struct rebuild *rebuild)
     }
     if (selection->history.commit > outcome->index)
         doubts_add_loss(&rebuild->doubts, RESCUE_LOST_ENTRIES, outcome->index + 1, 0);
-    outcome->is_latest = selection->has_last_entry && outcome->index >= last;
+    /* If a backup is further than the logs, they are old copies, and tell nothing about the end. */
+    outcome->is_latest = selection->has_last_entry && outcome->index == last;
     return NULL;
 }
 

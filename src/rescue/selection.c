@@ -159,6 +159,25 @@ static struct write_span find_newest_put(struct selection *selection, const stru
     return (struct write_span){0};
 }
 
+/* Whether the state's first put after the cluster's beginning is missing in a log that must have it. */
+static bool begins_otherwise(struct selection *selection, const struct state *state)
+{
+    const struct history *history = &selection->history;
+    const struct state_rows *rows = &state->buckets[BUCKET_KEY];
+    int64_t origin = selection->begins_empty ? 1 : selection->leading->origin;
+    if (origin == 0 || history->count == 0 ||
+        history_reach(history, history->restored_index) < history_last_index(history))
+        return false;
+    const struct writes *writes = selection_writes(selection);
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct state_change change = state_row_change(&rows->items[i]);
+        if (change.revision.main > writes->revision) break;
+        if (change.revision.main > origin && !change.is_deletion && change.key_value.key.size > 0)
+            return writes_find_put(writes, change.key_value.key, change.key_value.value).first == 0;
+    }
+    return false;
+}
+
 /* Why the state is not from the history of the leading source; NULL if it is. */
 static const char *find_misfit(struct selection *selection, const struct state *state)
 {
@@ -172,7 +191,17 @@ static const char *find_misfit(struct selection *selection, const struct state *
     if (entry != NULL && state->term != 0 && entry->term != state->term) return "the log has other entries";
     if (is_all_logged && !is_logged && state->buckets[BUCKET_KEY].count > 1)
         return "the log has other entries";
+    /* A restore begins the indexes anew, so a backup from before it seems to be ahead of the log. */
+    if (state->index > history_last_index(history) && state_is_whole(state) &&
+        begins_otherwise(selection, state))
+        return "the log has other entries";
     return is_logged || shares_member(selection, state) ? NULL : "it is from another cluster";
+}
+
+static bool is_ahead_of_restored_log(const struct selection *selection, const struct state *state)
+{
+    return !selection->begins_empty && selection->leading->log.has_sound_end && !state->is_unplaced &&
+           state->index > history_last_index(&selection->history);
 }
 
 static void add_unplaced(struct selection *selection, const struct state *state)
@@ -206,6 +235,11 @@ static void add_file(struct selection *selection, const struct state_file *file,
                         selection->leading->path, misfit);
             return;
         }
+        if (!is_own && i == 0 && is_ahead_of_restored_log(selection, &state))
+            doubts_note(doubts,
+                        "%s is further than the log of %s, whose cluster was once restored. If it is from "
+                        "before that restore, leave it out.",
+                        file->path, selection->leading->path);
         if (state.is_unplaced)
             add_unplaced(selection, &file->states[i]);
         else if (state.index > 0 || state.revision > 1 || !state_is_whole(&state))

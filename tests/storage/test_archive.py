@@ -429,3 +429,37 @@ def test_a_rescue_takes_what_a_client_has_archived(sandbox):
     for sources in [backups], [member.data, backups]:
         account, keys = rescued(spare, *sources)
         assert (account["exact"], keys) == (True, last.keys)
+
+
+def test_a_backup_that_is_further_than_the_log_proves_nothing(sandbox):
+    member = sandbox.member(*ALONE).start()
+    origin, undone, later, old_copy = (sandbox.path(name) for name in ("origin.db", "undone.db", "later.db", "copy"))
+
+    def save(path, value, count):
+        for _ in range(count):
+            member.client.put(b"k", value)
+        member.ctl("snapshot", "save", path)
+        member.stop()
+
+    def rescue(*sources):
+        output = sandbox.path("rescued")
+        shutil.rmtree(output, ignore_errors=True)
+        account = " ".join(run(OURS.etcdutl, "rescue", *sources, "--output", output).stdout.split())
+        return account, run(OURS.etcdctl, "--from", output, "get", "k", "--print-value-only").stdout
+
+    save(origin, b"first", 1)
+    member.start()
+    save(undone, b"undone", 20)
+    shutil.rmtree(member.data)
+    run(OURS.etcdutl, "snapshot", "restore", origin, f"--data-dir={member.data}", f"--name={member}",
+        f"--initial-cluster={member}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}")
+    member.start().client.put(b"k", b"restored")
+    member.stop()
+    shutil.copytree(member.data, old_copy)
+    (old_copy / "member/snap/db").unlink()
+    account, value = rescue(old_copy, undone, origin)
+    assert value == "restored\n" and "undone.db was left out" in account and "Nothing is lost" in account
+    member.start()
+    save(later, b"later", 20)
+    account, value = rescue(old_copy, later)
+    assert value == "later\n" and "Later writes, if there were any" in account and "If it is from before that restore" in account
