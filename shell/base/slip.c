@@ -149,13 +149,14 @@ static bool is_end_of_all(struct bytes word)
 
 const char *slip_in_deletion_end(struct bytes key, struct bytes word)
 {
-    if (key.size == 0 || is_end_of_all(word)) return NULL;
-    if (bytes_compare(word, key) <= 0)
+    if (key.size == 0 || is_end_of_all(word) || bytes_equal(word, key)) return NULL;
+    if (bytes_compare(word, key) < 0)
         return "it comes before the key, so nothing would be deleted. Two keys need a del each.";
     uint8_t start = key.data[0], end = word.data[0];
     struct character first = character_at(word, 0);
-    /* / and 0, a and b */
-    if (start == end || (word.size == 1 && key.size == 1 && end == start + 1)) return NULL;
+    /* One character is a bound, as in "/app/ 0". Behind a key such as /count, it is rather its value. */
+    bool is_bound = word.size == 1 && (start != '/' || key.data[key.size - 1] == '/');
+    if (start == end || is_bound) return NULL;
     bool is_other_kind = start < 0x80 && (ispunct(start) || (first.size > 1 && word.size > first.size));
     return is_other_kind
                ? "it lies far beyond the key. A remark begins with # and a blank, and a key with a blank "

@@ -456,23 +456,25 @@ static int run_role_list(struct shell *shell, const struct invocation *line)
                                &present_role_list, NULL);
 }
 
-/* Reads KEY [END], beginning at the word `first`. */
-static int read_range(struct shell *shell, const struct invocation *line, size_t first, struct bytes *key,
-                      struct bytes *range_end)
+/* KEY [END] begins at the word `first`. */
+static const char *check_range(const struct invocation *line, size_t first)
 {
     bool prefix = flag_bool(&line->flags, "prefix"), from_key = flag_bool(&line->flags, "from-key");
-    bool has_end = line->words.count > first + 1;
-    if (prefix && from_key)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from-key and --prefix flags are mutually exclusive");
-    if (has_end && (prefix || from_key))
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "unexpected endkey argument with --%s flag",
-                          prefix ? "prefix" : "from-key");
+    if (line->words.count <= first) return NULL;
+    if (prefix && from_key) return "--from-key and --prefix flags are mutually exclusive";
+    if (line->words.count == first + 1 || !(prefix || from_key)) return NULL;
+    return prefix ? "unexpected endkey argument with --prefix flag"
+                  : "unexpected endkey argument with --from-key flag";
+}
+
+static void read_range(struct shell *shell, const struct invocation *line, size_t first, struct bytes *key,
+                       struct bytes *range_end)
+{
     *key = line->words.items[first];
-    *range_end = has_end ? line->words.items[first + 1] : BYTES_EMPTY;
-    if (prefix) *range_end = key_prefix_end(*key, shell->arena);
-    if (from_key) *range_end = KEY_OPEN_END;
+    *range_end = line->words.count > first + 1 ? line->words.items[first + 1] : BYTES_EMPTY;
+    if (flag_bool(&line->flags, "prefix")) *range_end = key_prefix_end(*key, shell->arena);
+    if (flag_bool(&line->flags, "from-key")) *range_end = KEY_OPEN_END;
     if (key->size == 0) *key = KEY_OPEN_END;
-    return SHELL_OK;
 }
 
 static bool read_permission_type(const char *name, Authpb__Permission__Type *type)
@@ -485,6 +487,14 @@ static bool read_permission_type(const char *name, Authpb__Permission__Type *typ
     return false;
 }
 
+static const char *check_role_grant(const struct invocation *line)
+{
+    Authpb__Permission__Type type;
+    if (line->words.count >= 3 && !read_permission_type(word_string(&line->words, 1), &type))
+        return arena_printf(line->flags.arena, "invalid permission type: %s", word_string(&line->words, 1));
+    return check_range(line, 2);
+}
+
 static int run_role_grant(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count < 3)
@@ -495,11 +505,8 @@ static int run_role_grant(struct shell *shell, const struct invocation *line)
         ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
     struct bytes key, range_end;
-    if (!read_permission_type(word_string(&line->words, 1), &permission.permtype))
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "invalid permission type: %s",
-                          word_string(&line->words, 1));
-    int status = read_range(shell, line, 2, &key, &range_end);
-    if (status != SHELL_OK) return status;
+    read_permission_type(word_string(&line->words, 1), &permission.permtype);
+    read_range(shell, line, 2, &key, &range_end);
     permission.key = message_binary(key);
     permission.range_end = message_binary(range_end);
     request.name = text_of(line, 0);
@@ -507,6 +514,11 @@ static int run_role_grant(struct shell *shell, const struct invocation *line)
     const struct auth_detail detail = {.role = request.name};
     return shell_call_and_show(shell, line, CLIENT_ROLE_GRANT_PERMISSION, &request.base, SHELL_PATIENT,
                                &present_role_grant_permission, &detail);
+}
+
+static const char *check_role_revoke(const struct invocation *line)
+{
+    return check_range(line, 1);
 }
 
 static int run_role_revoke(struct shell *shell, const struct invocation *line)
@@ -518,8 +530,7 @@ static int run_role_revoke(struct shell *shell, const struct invocation *line)
     Etcdserverpb__AuthRoleRevokePermissionRequest request =
         ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
     struct auth_detail detail = {.role = text_of(line, 0)};
-    int status = read_range(shell, line, 1, &detail.key, &detail.range_end);
-    if (status != SHELL_OK) return status;
+    read_range(shell, line, 1, &detail.key, &detail.range_end);
     request.role = text_of(line, 0);
     request.key = message_binary(detail.key);
     request.range_end = message_binary(detail.range_end);
@@ -551,12 +562,14 @@ static const struct command role_grant = {.name = "grant-permission",
                                               "[options] <role name> <read|write|readwrite> <key> [endkey]",
                                           .summary = "Lets a role read or write a key or a range",
                                           .flags = permission_flags,
+                                          .check = check_role_grant,
                                           .run = run_role_grant,
                                           .takes = {WORD_ROLE, WORD_PERMISSION, WORD_KEY, WORD_KEY}};
 static const struct command role_revoke = {.name = "revoke-permission",
                                            .usage = "<role name> <key> [endkey]",
                                            .summary = "Takes away a role's permission for a key or a range",
                                            .flags = permission_flags,
+                                           .check = check_role_revoke,
                                            .run = run_role_revoke,
                                            .takes = {WORD_ROLE, WORD_KEY, WORD_KEY}};
 static const struct command *const role_children[] = {

@@ -91,6 +91,10 @@ static bool check_dollars(struct check *check, size_t index, struct expansion me
         strstr(word, "\"$") != NULL)
         return refuse(check, SHELL_FAILED, index,
                       "quotes inside a word are text: leave them out, or put them round the whole word");
+    const char *brace = strstr(word, "${");
+    size_t size = brace != NULL ? line_name_size(bytes_from_string(brace + 2)) : 0;
+    if (size > 0 && brace[2 + size] != '}')
+        warn(check, index, "only $NAME and ${NAME} are replaced; this stays text, as it does in '...'");
     if (met.unknown.size == 0 || check->parser->includes) return true;
     const char *unknown = arena_printf(arena, "there is no variable $%s; in '...', a $ is only text",
                                        arena_string(arena, met.unknown));
@@ -192,6 +196,10 @@ static bool parse_command(struct check *check, struct buf *reason)
         return (check->is_unsure && line->flags.unread != NULL) || refuse_flag(check, reason);
     if (outcome == FLAG_PARSED && check->path.depth == 1 && line->words.count > 0)
         return refuse_name(check, check->words.items[0], reason);
+    const struct flag_value *version = flag_find(&line->flags, "version");
+    if (outcome == FLAG_PARSED && check->path.depth == 1 && (version == NULL || !version->changed))
+        return refuse(check, SHELL_FAILED, 0,
+                      "these options have no command; if they belong to the line above, end that with \\");
     if (outcome == FLAG_HELP || check->path.depth == 1) return true;
     if (command_of(&check->path)->run == NULL) {
         struct bytes name = line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY;
@@ -232,6 +240,24 @@ static size_t range_end_of(const struct check *check)
     return end < own ? end : 0;
 }
 
+/* Finds `--prev-kv true`, whose second word is not the option's. */
+static bool check_switches(const struct check *check)
+{
+    for (size_t i = 1; i < check->words.count; i++) {
+        const char *before = word_string(&check->words, i - 1);
+        const struct flag_value *value =
+            strncmp(before, "--", 2) == 0 ? flag_find(&check->line.flags, before + 2) : NULL;
+        if (value != NULL && value->flag->type == FLAG_BOOL && is_bare(check, i) &&
+            advice_is_listed("true false", check->words.items[i], true))
+            return refuse(
+                check, SHELL_BAD_ARGUMENTS, i,
+                arena_printf(check->parser->scratch,
+                             "this word would make a range: write %s=%s, or quote the word if it is a key",
+                             before, word_string(&check->words, i)));
+    }
+    return true;
+}
+
 static bool check_range_end(struct check *check, size_t end)
 {
     const struct invocation *line = &check->line;
@@ -242,14 +268,14 @@ static bool check_range_end(struct check *check, size_t end)
     const char *likely = is_typed_bare ? slip_in_range_end(key, word, &line->flags, arena) : NULL;
     if (likely == NULL && is_typed_bare && line->separated.count == line->words.count - end)
         likely = "a remark begins with # and a blank, not with --.";
-    /* A put that was made into a del may still have its value, with the quotes. */
-    bool may_be_value =
-        is_json(check, index) || (word.size > 0 && word.data[0] < 0x80 && isalnum(word.data[0]));
+    /* Quotes say that a word is meant. But a put that was made into a del may still have its value, whose quotes
+     * are there for its blanks. */
+    bool is_as_typed = bytes_equal(word, check->statement->words.items[index]);
+    bool may_be_value = is_as_typed && (is_json(check, index) || memchr(word.data, ' ', word.size) != NULL);
     /* Of a key with a value that is not known yet, only the beginning is sure. */
     if (check->is_unsure && key.size > 0) key.size = key.data[0] == '/';
-    bool is_as_typed = bytes_equal(word, check->statement->words.items[index]);
     bool is_range = line->words.count == 2 && deletes && !flag_bool(&line->flags, "prefix");
-    if (likely == NULL && is_range && (is_typed_bare || (is_as_typed && may_be_value)))
+    if (likely == NULL && is_range && (is_typed_bare || may_be_value))
         likely = slip_in_deletion_end(key, word);
     return likely == NULL ||
            refuse(check, SHELL_BAD_ARGUMENTS, index,
@@ -276,7 +302,7 @@ static bool check_slips(struct check *check)
                                                               : slip_in_word(word, &line->flags, arena);
         if (slip != NULL) return refuse(check, SHELL_BAD_ARGUMENTS, index, slip);
     }
-    return end == 0 || check_range_end(check, end);
+    return end == 0 || (check_switches(check) && check_range_end(check, end));
 }
 
 /* ---- The number of words, and the request ---- */
@@ -349,6 +375,22 @@ static int build_request(struct check *check, struct buf *reason)
                : SHELL_OK;
 }
 
+/* For the commands whose first word is a number. Their own messages for it are etcd's. */
+static const char *check_number(const struct invocation *line, struct arena *arena)
+{
+    if (line->words.count == 0) return NULL;
+    const char *word = word_string(&line->words, 0);
+    int64_t number = 0;
+    if (strcmp(line->path, "lease grant") == 0 && !kv_parse_ttl(word, &number))
+        return arena_printf(arena, KV_NO_TTL, word);
+    if (line->command->takes[0] == WORD_LEASE && !text_parse_int64(word, 16, &number, NULL))
+        return arena_printf(arena, "bad lease ID \"%s\": it is a hexadecimal number, as lease list shows it",
+                            word);
+    if (line->command == &command_compaction && !text_parse_int64(word, 10, &number, NULL))
+        return arena_printf(arena, "bad revision \"%s\": it is a decimal number", word);
+    return NULL;
+}
+
 static bool check_words(struct check *check, struct buf *reason)
 {
     const struct invocation *line = &check->line;
@@ -376,10 +418,7 @@ static bool check_words(struct check *check, struct buf *reason)
         line->words.count > allowed_words(line->command->usage))
         mistake = arena_printf(parser->scratch, "there is a word too many: %s %s", line->path,
                                line->command->usage[0] != 0 ? line->command->usage : "takes only options");
-    int64_t ttl = 0;
-    if (mistake == NULL && strcmp(line->path, "lease grant") == 0 && line->words.count > 0 &&
-        !check->is_unsure && !kv_parse_ttl(word_string(&line->words, 0), &ttl))
-        mistake = arena_printf(parser->scratch, KV_NO_TTL, word_string(&line->words, 0));
+    if (mistake == NULL && !check->is_unsure) mistake = check_number(line, parser->scratch);
     if (mistake == NULL && check->statement->in_background && line->command != &command_watch)
         mistake = "only watch runs in the background; && and ; join commands";
     if (mistake != NULL) return refuse(check, SHELL_BAD_ARGUMENTS, last, mistake);
@@ -407,6 +446,11 @@ bool script_check_command(struct script_parser *parser, const struct line_statem
 {
     struct check check = {.parser = parser, .statement = statement};
     *line = check.line;
+    if (strncmp(statement->text, "> ", 2) == 0 && slip_is_command(bytes_from_string(statement->text + 2)))
+        return script_refuse(
+            parser, SHELL_FAILED, statement->at,
+            "this > would write a file named %s; remove it if it is a prompt or marks a quotation",
+            statement->output_file);
     if (!replace_variables(&check)) return false;
     if (statement->in_background && (statement->output_file != NULL || statement->input_file != NULL))
         return refuse(&check, SHELL_FAILED, 0,

@@ -141,6 +141,39 @@ static void a_deletion_does_not_reach_far_beyond_its_key(void **state)
     REFUSED("del `cat key`", "only by NAME=$(COMMAND)");
     MEANS("del / 0; del /a z; del /a '\\0' --range; del --range /a 1",
           "<del></><0><del></a><z><del></a><\\0><--range><del><--range></a><1>");
+    REFUSED("del a --prev-kv true", "write --prev-kv=true");
+    REFUSED("del --prev-kv false m", "write --prev-kv=false");
+}
+
+static void deliberate_ranges_of_earlier_releases_still_run(void **state)
+{
+    (void)state;
+    static const char *const ranges[] = {"del a z",
+                                         "del /a/ /b/",
+                                         "del /a/ /a0",
+                                         "del /a/ 0",
+                                         "del /a/ m",
+                                         "del _a b",
+                                         "del k5 k5",
+                                         "del /a \"old\"",
+                                         "del /a/ 'zebra'",
+                                         "del m 'b'",
+                                         "del a true",
+                                         "del --prev-kv a true",
+                                         "del a --prev-kv 'true'"};
+    for (size_t i = 0; i < sizeof(ranges) / sizeof(ranges[0]); i++) check(ranges[i], "<del><", false);
+    MEANS("txn\n\ndel \"/a/\" \"m\"\n\n", "<txn>\n\"del\" \"/a/\" \"m\"\n\n\n");
+}
+
+static void words_that_a_command_would_refuse_are_found(void **state)
+{
+    (void)state;
+    REFUSED("put a 1\ncompaction abc", "line 2, column 12: bad revision");
+    REFUSED("put a 1\nlease revoke xyz", "bad lease ID");
+    REFUSED("put a 1\nrole grant-permission r reed /a", "invalid permission type: reed");
+    REFUSED("put a 1\nrole revoke-permission r /a /b --prefix", "unexpected endkey");
+    MEANS("compaction 5; lease revoke 1f; role grant-permission r READ /a",
+          "<compaction><5><lease><revoke><1f><role><grant-permission><r><READ></a>");
 }
 
 static void a_mistake_in_any_word_is_found_beforehand(void **state)
@@ -225,6 +258,8 @@ int main(void)
         cmocka_unit_test(a_transaction_in_doubt_is_refused),
         cmocka_unit_test(a_slip_is_never_the_end_of_a_range),
         cmocka_unit_test(a_deletion_does_not_reach_far_beyond_its_key),
+        cmocka_unit_test(deliberate_ranges_of_earlier_releases_still_run),
+        cmocka_unit_test(words_that_a_command_would_refuse_are_found),
         cmocka_unit_test(a_mistake_in_any_word_is_found_beforehand),
         cmocka_unit_test(a_command_is_never_a_password),
         cmocka_unit_test(what_was_right_keeps_its_meaning),
