@@ -73,6 +73,17 @@ static bool has_input(struct buf *start)
     return size > 0;
 }
 
+/* Of an option that is given twice, only the last counts. */
+static size_t count_files(const struct words *words)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < words->count; i++) {
+        const char *word = word_string(words, i);
+        count += strcmp(word, "-f") == 0 || strcmp(word, "--file") == 0 || strncmp(word, "--file=", 7) == 0;
+    }
+    return count;
+}
+
 static int run_without_command(struct shell *shell, const struct words *words,
                                const struct plain_start *start)
 {
@@ -80,6 +91,8 @@ static int run_without_command(struct shell *shell, const struct words *words,
         shell_print(shell, "%s", help_version(&command_root, true, shell->arena));
         return SHELL_OK;
     }
+    if (count_files(words) > 1)
+        return shell_fail(shell, SHELL_FAILED, "--file takes one file; in it, \\i FILE runs another");
     struct repl_file file = {.path = start->file, .keeps_going = start->keeps_going, .is_dry = start->is_dry};
     if (start->file[0] != 0) return repl_run_file(shell, words, &file);
     if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) return repl_run(shell, words, start->is_dry);

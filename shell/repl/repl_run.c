@@ -30,6 +30,7 @@ struct run {
 };
 
 static const char *const paste_name = "the paste";
+static const char *const too_deep = "too many files run each other";
 
 /* ---- Reading ---- */
 
@@ -38,14 +39,13 @@ static bool is_named(const struct line_statement *statement, const char *name)
     return strcmp(repl_meta_full_name(word_string(&statement->words, 0)), name) == 0;
 }
 
-enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed, struct arena *arena,
-                             struct script *script)
+static enum line_outcome parse(struct bytes text, const struct script_context *context, struct arena *arena,
+                               struct script *script)
 {
-    const struct script_context context = {is_typed, &repl->variables, repl->shell->logins, repl_meta_check};
-    enum line_outcome outcome = script_parse(text, &context, arena, script);
+    enum line_outcome outcome = script_parse(text, context, arena, script);
     /* Whether a script is a dry run is settled before it begins. */
-    for (size_t i = 0; outcome == LINE_COMPLETE && (!is_typed || script->count > 1) && i < script->count;
-         i++) {
+    for (size_t i = 0;
+         outcome == LINE_COMPLETE && (!context->is_typed || script->count > 1) && i < script->count; i++) {
         if (!is_named(&script->statements[i].line, "\\dry-run")) continue;
         script->mistake = (struct script_remark){
             script->statements[i].line.at,
@@ -54,6 +54,16 @@ enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed
         outcome = LINE_MISTAKE;
     }
     return outcome;
+}
+
+enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed, struct arena *arena,
+                             struct script *script)
+{
+    const struct script_context context = {.is_typed = is_typed,
+                                           .variables = &repl->variables,
+                                           .logins = repl->shell->logins,
+                                           .check_own = repl_meta_check};
+    return parse(text, &context, arena, script);
 }
 
 static void say_remark(struct repl *repl, const struct script *script, const char *name,
@@ -108,60 +118,82 @@ static const char *with_home(const char *path, struct arena *arena)
     return arena_printf(arena, "%s%s", home, path + 1);
 }
 
-/* Finds a file that the script is sure to miss. It must not delete keys and then fail to import their new values. */
-static int check_needed(const struct run *run)
+/* A look at the files that a script needs, before it starts. It must not delete keys and then fail to import their
+ * new values. */
+struct preview {
+    struct repl *repl;
+    bool may_miss;   /* a missing file is no mistake: it may be written first, or failures are handled */
+    bool may_change; /* so the files for \i cannot be checked yet */
+};
+
+static int refuse_statement(struct repl *repl, const struct script *script, const char *name,
+                            struct script_remark mistake)
 {
-    const struct script *script = run->script;
+    struct script refused = *script;
+    refused.mistake = mistake;
+    refused.status = SHELL_FAILED;
+    return repl_refuse(repl, &refused, name);
+}
+
+static int preview_script(struct preview *preview, const struct script *script, const char *name, int depth);
+
+/* With a depth of -1, the file may never run. Then only its text is checked, not the files that it needs. */
+static int preview_file(struct preview *preview, const char *path, int depth, struct arena *arena)
+{
+    struct repl *repl = preview->repl;
+    struct stat file;
+    /* A pipe can be read only once. */
+    if (stat(path, &file) != 0 || !S_ISREG(file.st_mode)) {
+        preview->may_miss = true;
+        return SHELL_OK;
+    }
+    struct bytes text;
+    struct script script;
+    const struct script_context context = {.logins = repl->shell->logins,
+                                           .check_own = repl_meta_check,
+                                           .lacks_variables = true};
+    int status = read_file(repl, path, BYTES_EMPTY, arena, &text);
+    if (status != SHELL_OK) return status;
+    if (parse(text, &context, arena, &script) != LINE_COMPLETE) return repl_refuse(repl, &script, path);
+    if (depth >= 0) return preview_script(preview, &script, path, depth);
+    preview->may_miss = true;
+    return SHELL_OK;
+}
+
+/* `depth` counts the files that lead to this script with \i. */
+static int preview_script(struct preview *preview, const struct script *script, const char *name, int depth)
+{
     struct arena *arena = arena_new();
     int status = SHELL_OK;
-    for (size_t i = 0; i < script->count && status == SHELL_OK; i++) {
+    bool is_sure = true; /* that the script gets this far, unless it fails */
+    for (size_t i = 0; i < script->count && status == SHELL_OK && !preview->may_change; i++) {
         const struct line_statement *statement = &script->statements[i].line;
         const struct command *command = command_in(&statement->words, arena);
         bool includes = is_named(statement, "\\i");
-        const char *path =
-            with_home(includes && statement->words.count == 2 ? word_string(&statement->words, 1)
-                                                              : script->statements[i].needs,
-                      arena);
-        bool is_conditional = statement->link != LINE_ALWAYS ||
-                              (i + 1 < script->count && script->statements[i + 1].line.link != LINE_ALWAYS);
-        if (i > 0 && path != NULL && !is_conditional && strchr(path, '$') == NULL &&
-            access(path, R_OK) != 0) {
-            struct script refused = *script;
-            refused.mistake =
-                (struct script_remark){statement->at, arena_printf(arena, "%s: %s", path, strerror(errno))};
-            refused.status = SHELL_FAILED;
-            status = repl_refuse(run->repl, &refused, run->name);
-        }
-        /* Any of these may write the file. */
-        if (statement->output_file != NULL || statement->program != NULL || includes ||
-            (command != NULL && (command->properties & COMMAND_RUNS_DRY) == 0))
-            break;
+        const char *path = with_home(includes ? word_string(&statement->words, statement->words.count - 1)
+                                              : script->statements[i].needs,
+                                     arena);
+        if (path != NULL && strchr(path, '$') != NULL) path = NULL;
+        bool is_plain = statement->link == LINE_ALWAYS && (!includes || statement->words.count == 2) &&
+                        (i + 1 == script->count || script->statements[i + 1].line.link == LINE_ALWAYS);
+        const char *mistake = NULL;
+        if (path != NULL && is_plain && !preview->may_miss && (i > 0 || depth > 0) && access(path, R_OK) != 0)
+            mistake = strerror(errno);
+        else if (path != NULL && includes && is_plain && is_sure && depth == REPL_SCRIPTS_MAX)
+            mistake = too_deep;
+        if (statement->output_file != NULL || statement->program != NULL) preview->may_change = true;
+        if (mistake != NULL)
+            status = refuse_statement(preview->repl, script, name,
+                                      (struct script_remark){statement->at,
+                                                             arena_printf(arena, "%s: %s", path, mistake)});
+        else if (includes && path != NULL && !preview->may_change)
+            status = preview_file(preview, path, is_plain && is_sure ? depth + 1 : -1, arena);
+        else if (includes || (command != NULL && (command->properties & COMMAND_RUNS_DRY) == 0))
+            preview->may_miss = true;
+        is_sure = is_sure && !is_named(statement, "\\q");
         arena_reset(arena);
     }
     arena_free(arena);
-    return status;
-}
-
-/* Checks the files that the script runs with \i, as far as they can be known before it starts. */
-static int check_included(struct repl *repl, const struct script *script)
-{
-    int status = SHELL_OK;
-    for (size_t i = 0; i < script->count && script->count > 1 && status == SHELL_OK; i++) {
-        const struct line_statement *statement = &script->statements[i].line;
-        if (statement->output_file != NULL || statement->program != NULL) break; /* it may write them */
-        const char *path = word_string(&statement->words, statement->words.count - 1);
-        struct stat file;
-        if (!is_named(statement, "\\i") || stat(path, &file) != 0 || !S_ISREG(file.st_mode)) continue;
-        struct arena *arena = arena_new();
-        struct bytes text;
-        struct script included;
-        status = read_file(repl, path, BYTES_EMPTY, arena, &text);
-        /* Its variables may be set by then. */
-        if (status == SHELL_OK && memchr(text.data, '$', text.size) == NULL &&
-            repl_parse(repl, text, false, arena, &included) != LINE_COMPLETE)
-            status = repl_refuse(repl, &included, path);
-        arena_free(arena);
-    }
     return status;
 }
 
@@ -430,8 +462,8 @@ static int run_script(struct run *run, bool is_dry)
 {
     struct repl *repl = run->repl;
     const struct script *script = run->script;
-    int status = run->keeps_going ? SHELL_OK : check_needed(run);
-    if (status == SHELL_OK) status = check_included(repl, script);
+    struct preview preview = {.repl = repl, .may_miss = run->keeps_going};
+    int status = script->count > 1 ? preview_script(&preview, script, run->name, 0) : SHELL_OK;
     if (status != SHELL_OK) return status;
     for (size_t i = 0; i < script->warning_count; i++)
         say_remark(repl, script, run->name, &script->warnings[i]);
@@ -494,8 +526,7 @@ static int run_file(struct run *run, bool is_dry)
 
 int repl_source(struct repl *repl, const struct repl_file *file)
 {
-    if (repl->depth == REPL_SCRIPTS_MAX)
-        return repl_fail(repl, "%s: too many files run each other", file->path);
+    if (repl->depth == REPL_SCRIPTS_MAX) return repl_fail(repl, "%s: %s", file->path, too_deep);
     struct arena *arena = arena_new();
     struct bytes text;
     struct script script;

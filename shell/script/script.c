@@ -298,6 +298,12 @@ static bool begin(struct script_parser *parser, struct bytes text)
         (struct script){.text = without_carriage_returns(fits ? text : BYTES_EMPTY, parser->arena)};
     parser->scratch = arena_new();
     if (parser->context->variables != NULL) variables_copy(&parser->variables, parser->context->variables);
+    parser->includes = parser->context->lacks_variables;
+    size_t end = parser->script->text.size;
+    while (end > 0 && parser->script->text.data[end - 1] == 0) end--;
+    if (parser->script->text.size - end > 1)
+        return script_refuse(parser, SHELL_FAILED, end,
+                             "it ends in zero bytes, like a file that was not written to its end");
     return fits ||
            script_refuse(parser, SHELL_FAILED, 0, "it is larger than 256 MiB: split it, or use import");
 }

@@ -55,6 +55,7 @@ struct script_context {
     const struct shell_login *logins; /* whose passwords are known */
     /* Checks a command of the interactive shell itself. Returns NULL, or what is wrong. May be NULL. */
     const char *(*check_own)(const struct words *words, struct arena *arena);
+    bool lacks_variables; /* the text is checked ahead of its time, so any variable may be set when it runs */
 };
 
 /* After a mistake, the statements up to it are there, but must not run. */

@@ -58,6 +58,32 @@ def test_a_mistake_in_an_included_file_or_a_transactions_file_is_found(server, s
     assert keys(server) == []
 
 
+def test_files_that_run_files_are_checked_to_the_last(server, sandbox):
+    outer, inner = sandbox.path("outer"), sandbox.path("inner")
+    outer.write_text(f"v=1\nput a 1\n\\i {inner}\n")
+    for text, cause in ((f"\\i {outer}", "run each other"), ("import none", "No such file"), ("dell $v", "did you mean del")):
+        inner.write_text(text + "\n")
+        assert cause in server.ctl(input=f"put b 1\n\\i {outer}\n", status=1).stderr
+        assert keys(server) == []
+    # A file may run itself until a condition holds.
+    for text in (f"txn if version(c) < 3 then put c $v end && \\i {inner}", f"txn if version(c) < 5 then put c $v end || exit\n\\i {inner}"):
+        inner.write_text(text + "\n")
+        server.ctl("-f", outer)
+    assert server.client.get(b"c").kvs[0].version == 5
+
+
+def test_a_file_that_ends_in_zero_bytes_is_not_run(shared_member):
+    done = shared_member.ctl(input="put refused 1\nget a\0\0\0", status=1)
+    assert (done.stdout, "ends in zero bytes" in done.stderr) == ("", True)
+
+
+def test_a_second_file_does_not_replace_the_first(server, sandbox):
+    path = sandbox.path("lines")
+    path.write_text("put a 1\n")
+    assert "one file" in server.ctl("-f", path, "-f", path, status=1).stderr
+    assert keys(server) == []
+
+
 def test_a_transaction_without_its_last_blank_line_is_told_so(server):
     assert "lacks its last blank line" in server.ctl("txn", input="\nget a\n\nget b\n", status=3).stderr
 
@@ -120,6 +146,7 @@ def test_exit_sets_the_status_and_ends_only_its_file(shell, server, sandbox):
     ("use prod", "\\endpoints"), ("move a b", "mv does"),
     ("echo $a", "\\set lists"), ("\\udno", "did you mean \\undo"), ("\\get a", "no backslash"), ("ls -l", "no options"),
     ("\\timing of", "on off"), ("\\history", "takes KEY"), ("\\dry-run on", "typed by itself"),
+    ("--dry-run", "have no command"), ("> del b", "marks a quotation"),
     ("import none.json", "No such file"), ("put b < none", "No such file"), ("\\i none", "No such file")])
 def test_a_script_is_refused_whole_with_advice(shared_member, line, advice):
     done = shared_member.ctl(input=f"put refused 1\n{line}\n", status=1)
@@ -127,7 +154,7 @@ def test_a_script_is_refused_whole_with_advice(shared_member, line, advice):
 
 
 def test_what_sh_would_replace_gets_a_warning(server):
-    for line in "put /app/$ENV 1", 'put a "$(date)"', 'v=1; put a {"n": "$v"}', "put a 1\u00a0":
+    for line in "put /app/$ENV 1", 'put a "$(date)"', 'v=1; put a {"n": "$v"}', "put a 1\u00a0", "get ${a:-b}":
         assert "Warning" in server.ctl(input=line).stderr
     assert server.ctl(input="put a '$HOME'; put b pa$word; put c 5$").stderr == ""
 
