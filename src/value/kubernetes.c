@@ -9,9 +9,16 @@ static bool contains(struct bytes text, const char *part)
     return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
 }
 
+/* PowerShell writes manifests in UTF-16. This fits both orders of its bytes. */
+static bool names_a_version_in_utf16(struct bytes text)
+{
+    const struct bytes name = BYTES_LITERAL("a\0p\0i\0V\0e\0r\0s\0i\0o\0n");
+    return text.size > 0 && memmem(text.data, text.size, name.data, name.size) != NULL;
+}
+
 bool kubernetes_names_a_version(struct bytes text)
 {
-    return contains(text, "apiVersion");
+    return contains(text, "apiVersion") || names_a_version_in_utf16(text);
 }
 
 bool kubernetes_is_object(const json_t *tree)
@@ -174,15 +181,26 @@ static bool has_field(struct bytes text, const char *name, const char *word)
     return false;
 }
 
+static bool has_fields_of_secret(struct bytes text)
+{
+    return kubernetes_names_a_version(text) &&
+           (has_field(text, "kind", "Secret") || has_field(text, "kind", "SecretList")) &&
+           (has_field(text, "data", "") || has_field(text, "stringData", ""));
+}
+
 bool kubernetes_may_be_secret(struct bytes value)
 {
     enum { TYPE_END = 64 }; /* protobuf has the kind at its beginning */
     if (bytes_starts_with(value, TREE_CBOR_MAGIC)) return contains(value, "kindFSecret");
     if (bytes_starts_with(value, KUBERNETES_MAGIC))
         return contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END), "\x06Secret");
-    return kubernetes_names_a_version(value) &&
-           (has_field(value, "kind", "Secret") || has_field(value, "kind", "SecretList")) &&
-           (has_field(value, "data", "") || has_field(value, "stringData", ""));
+    if (!names_a_version_in_utf16(value)) return has_fields_of_secret(value);
+    struct buf ascii = {0};
+    for (size_t i = 0; i < value.size; i++)
+        if (value.data[i] != 0) buf_append_byte(&ascii, value.data[i]);
+    bool may_be = has_fields_of_secret(buf_bytes(&ascii));
+    buf_deinit(&ascii);
+    return may_be;
 }
 
 static json_t *mask_of(const json_t *content, bool is_base64)

@@ -50,7 +50,8 @@ static bool decrypt(struct value *value, struct bytes key, const struct sealed *
     return false;
 }
 
-static void gunzip(struct value *value)
+/* Returns false if the value stays as it is. */
+static bool gunzip(struct value *value)
 {
     enum { CHUNK = 64 * 1024, ONLY_GZIP = 16 };
     struct buf plain = {0};
@@ -67,11 +68,21 @@ static void gunzip(struct value *value)
     inflateEnd(&stream);
     if (status != Z_STREAM_END || plain.size > VALUE_UNPACKED_MAX) {
         value->remark = plain.size > VALUE_UNPACKED_MAX ? "gzip of more than 16 MiB" : "damaged gzip";
+        value->has_packed_secret = kubernetes_may_be_secret(buf_bytes(&plain));
         buf_deinit(&plain);
-        return;
+        return false;
     }
     buf_append_string(&value->layers, "gzip");
     replace_content(value, &plain);
+    return true;
+}
+
+static void gunzip_layers(struct value *value)
+{
+    for (int layers = 0; bytes_starts_with(value->content, GZIP_MAGIC); layers++) {
+        if (layers == VALUE_GZIP_LAYERS_MAX) value->remark = "too many layers of gzip";
+        if (layers == VALUE_GZIP_LAYERS_MAX || !gunzip(value)) return;
+    }
 }
 
 /* ---- text ---- */
@@ -144,7 +155,7 @@ static void read_content(struct value *value)
 
 static bool contains_secret(const struct value *value, struct bytes key)
 {
-    if (kubernetes_is_key_of_secret(key)) return true;
+    if (value->has_packed_secret || kubernetes_is_key_of_secret(key)) return true;
     return value->form == VALUE_KUBERNETES ? kubernetes_contains_secret(value->tree)
                                            : kubernetes_may_be_secret(value->content);
 }
@@ -173,7 +184,7 @@ struct value *value_decode(struct bytes key, struct bytes stored, int64_t revisi
         value->form = VALUE_ENCRYPTED;
         return value;
     }
-    if (bytes_starts_with(value->content, GZIP_MAGIC)) gunzip(value);
+    gunzip_layers(value);
     read_content(value);
     if (value->form == VALUE_KUBERNETES) kubernetes_complete(value->tree, revision);
     hide(value, key, options);

@@ -18,6 +18,7 @@
 enum {
     VALUE_HEX_MAX = 256 * 1024,            /* bytes that are shown in hex */
     VALUE_UNPACKED_MAX = 16 * 1024 * 1024, /* what gzip may give */
+    VALUE_GZIP_LAYERS_MAX = 4,
 };
 
 enum value_form {

@@ -91,6 +91,29 @@ def test_secrets_are_masked_wherever_values_are_decoded(server):
         {"change": "changed", "key": DB, "before_masked": True, "after_masked": True}]
 
 
+def gzipped(data, times):
+    return data if times == 0 else gzip.compress(gzipped(data, times - 1))
+
+
+def test_a_secret_is_masked_however_it_is_packed_or_encoded(server):
+    def packings(text):
+        return {"twice": gzipped(text.encode(), 2), "four times": gzipped(text.encode(), 4),
+                "cut": gzipped(text.encode(), 1)[:-4], "newline": gzipped(text.encode(), 1) + b"\n",
+                "large": gzipped(text.encode() + bytes(17 << 20), 1), "utf-16": text.encode("utf-16"),
+                "utf-16-be": text.encode("utf-16-be"), "gzip of utf-16": gzipped(text.encode("utf-16"), 1)}
+    for text in AS_YAML, OTHER_YAML:
+        for name, value in packings(text).items():
+            put(server, "/packed", value)
+            assert ("masked" in decoded(server, "/packed")) == (text == AS_YAML), name
+            answer = json.loads(server.ctl("get", "/packed", "--decode", "-wjson").stdout)["kvs"][0]
+            assert (answer["decoded"] is None or "(masked" in str(answer["decoded"])) == (text == AS_YAML), name
+            assert text == OTHER_YAML or not {"value", "value_base64"} & set(answer), name
+    put(server, "/packed", gzipped(AS_YAML.encode(), 2))
+    assert decoded(server, "/packed", "--show-secrets") == f"# gzip, gzip, Secret v1\n{AS_YAML}"
+    put(server, "/packed", gzipped(b"a", 5))
+    assert "(too many layers of gzip)" in decoded(server, "/packed")
+
+
 def cbor(item):
     """Of short texts and small maps, as Kubernetes writes them."""
     if isinstance(item, str):
