@@ -55,10 +55,25 @@ static size_t size_before_digit(struct bytes key)
 struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end)
 {
     size_t levels, shared = shared_size(key, range_end);
-    key.size = shared < KIND_PREFIX_MAX ? shared : KIND_PREFIX_MAX;
-    size_t size = size_of_levels(key, LEVELS_MAX, &levels);
-    if (levels == 0) size = size_before_digit(key);
-    return (struct kind){.method = method, .has_keys = true, .prefix = bytes_of(key.data, size)};
+    struct bytes start = bytes_of(key.data, shared < KIND_PREFIX_MAX ? shared : KIND_PREFIX_MAX);
+    size_t size = size_of_levels(start, LEVELS_MAX, &levels);
+    if (levels == 0) size = size_before_digit(start);
+    return (struct kind){.method = method,
+                         .has_keys = true,
+                         .prefix = bytes_of(key.data, size),
+                         .has_single_keys = range_end.size == 0,
+                         .has_exact_key = range_end.size == 0 && size == key.size};
+}
+
+struct kind kind_of_both(const struct kind *first, const struct kind *second)
+{
+    struct bytes a = first->prefix, b = second->prefix;
+    size_t shared = 0;
+    while (shared < a.size && shared < b.size && a.data[shared] == b.data[shared]) shared++;
+    struct kind both = kind_of_keys(first->method, bytes_of(a.data, shared), BYTES_EMPTY);
+    both.has_single_keys = first->has_single_keys && second->has_single_keys;
+    both.has_exact_key = first->has_exact_key && second->has_exact_key && bytes_equal(a, b);
+    return both;
 }
 
 static size_t levels_of(struct bytes prefix)
@@ -72,6 +87,7 @@ static struct kind parent_of(struct kind kind)
 {
     size_t levels;
     kind.prefix.size = size_of_levels(kind.prefix, levels_of(kind.prefix) - 1, &levels);
+    kind.has_exact_key = false;
     return kind;
 }
 
@@ -114,7 +130,11 @@ static struct kind_row *nearest_row(struct kinds *kinds, struct kind kind, size_
         struct name name;
         name_of(&kind, &name);
         HASH_FIND_BYHASHVALUE(hh, kinds->rows, name.bytes, name.size, name.hash, row);
-        if (row != NULL) return row;
+        if (row != NULL) {
+            row->kind.has_single_keys &= kind.has_single_keys;
+            row->kind.has_exact_key &= kind.has_exact_key;
+            return row;
+        }
         if (has_room(kinds, &kind, limit)) return add_row(kinds, &kind, &name);
         kinds->has_refused = kinds->is_approximate = true;
     }
@@ -189,6 +209,8 @@ Cetcdpb__RequestKind **kinds_to_messages(const struct kinds *kinds, size_t limit
         messages[i]->method = arena_string(arena, bytes_from_string(api_method(row->kind.method)->name));
         messages[i]->prefix = caller_printable(row->kind.prefix, arena);
         messages[i]->has_keys = row->kind.has_keys;
+        messages[i]->single_keys = row->kind.has_single_keys;
+        messages[i]->exact_key = row->kind.has_exact_key;
         messages[i]->load = load_to_message(&load, arena);
     }
     free(ranked);

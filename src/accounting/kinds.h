@@ -18,11 +18,16 @@ struct kind {
     enum api_method_id method;
     bool has_keys;
     struct bytes prefix;
+    /* These do not tell rows apart. A row has them as long as all its requests have had them. */
+    bool has_single_keys; /* no range */
+    bool has_exact_key;   /* the only key is the prefix itself */
 };
 
 /* The kind of a request for these keys (api/keys.h). The prefix points into `key`. A key without levels is cut
  * off before its first digit. */
 struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end);
+/* The kind that has the keys of both. The prefix points into that of `first`. */
+struct kind kind_of_both(const struct kind *first, const struct kind *second);
 
 struct kind_row {
     struct kind kind;
@@ -45,9 +50,13 @@ static inline size_t kinds_count(const struct kinds *kinds)
 {
     return HASH_COUNT(kinds->rows);
 }
-static inline bool kind_equals(const struct kind *a, const struct kind *b)
+/* Whether the row is that of this kind, and stays as it is if the kind counts in it. */
+static inline bool kind_row_fits(const struct kind_row *row, const struct kind *kind)
 {
-    return a->method == b->method && a->has_keys == b->has_keys && bytes_equal(a->prefix, b->prefix);
+    const struct kind *own = &row->kind;
+    return own->method == kind->method && own->has_keys == kind->has_keys &&
+           own->has_single_keys <= kind->has_single_keys && own->has_exact_key <= kind->has_exact_key &&
+           bytes_equal(own->prefix, kind->prefix);
 }
 
 /* The row under which this kind counts; valid until the generation changes. Beyond `limit` rows, only the empty

@@ -201,7 +201,7 @@ void ledger_count(struct ledger *ledger, struct ledger_connection *connection, c
 {
     struct ledger_client *client = connection->client;
     if (connection->row == NULL || connection->generation != client->kinds.generation ||
-        !kind_equals(&connection->row->kind, kind)) {
+        !kind_row_fits(connection->row, kind)) {
         connection->row = ledger_row(ledger, client, kind);
         connection->generation = client->kinds.generation;
     }
@@ -278,19 +278,14 @@ void ledger_stream_close(struct ledger *ledger, struct ledger_stream *stream)
 
 void ledger_stream_watches(struct ledger *ledger, struct ledger_stream *stream, const struct kind *kind)
 {
-    struct bytes *prefix = &stream->kind.prefix;
-    size_t shared = 0;
     if (!stream->kind.has_keys) {
         if (kind->prefix.size > 0) memcpy(stream->prefix, kind->prefix.data, kind->prefix.size);
-        prefix->size = kind->prefix.size;
-        stream->kind.has_keys = true;
+        stream->kind = *kind;
+        stream->kind.prefix.data = stream->prefix;
     }
-    while (shared < prefix->size && shared < kind->prefix.size &&
-           prefix->data[shared] == kind->prefix.data[shared])
-        shared++;
-    if (shared == prefix->size) return;
-    meter_stream(ledger, stream);
-    stream->kind = kind_of_keys(API_METHOD_WATCH, bytes_of(stream->prefix, shared), BYTES_EMPTY);
+    struct kind both = kind_of_both(&stream->kind, kind);
+    if (both.prefix.size < stream->kind.prefix.size) meter_stream(ledger, stream);
+    stream->kind = both;
 }
 
 void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, size_t bytes)

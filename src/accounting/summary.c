@@ -73,10 +73,13 @@ static Cetcdpb__RequestKind **sum_kinds(Cetcdpb__RequestKind **kinds, size_t *co
 {
     struct list list = {.arena = arena};
     bool is_new;
-    for (size_t i = 0; i < *count; i++)
-        list_add(&list,
-                 arena_printf(arena, "%s %d %s", kinds[i]->method, kinds[i]->has_keys, kinds[i]->prefix),
-                 &kinds[i]->base, kinds[i]->load, &is_new);
+    for (size_t i = 0; i < *count; i++) {
+        const Cetcdpb__RequestKind *kind = kinds[i];
+        const char *name = arena_printf(arena, "%s %d %s", kind->method, kind->has_keys, kind->prefix);
+        Cetcdpb__RequestKind *sum = list_add(&list, name, &kind->base, kind->load, &is_new)->message;
+        sum->single_keys = sum->single_keys && kind->single_keys;
+        sum->exact_key = sum->exact_key && kind->exact_key;
+    }
     return list_finish(&list, offsetof(Cetcdpb__RequestKind, load), all, count);
 }
 
@@ -191,11 +194,17 @@ bool summary_write_author(struct buf *out, Cetcdpb__AuthorsResponse *const *answ
 
 void summary_write_kind(struct buf *out, const Cetcdpb__RequestKind *kind, const char *ellipsis)
 {
+    /* A put is always for a single key, and of a transaction only the first operation is known. */
+    bool tells_single =
+        kind->single_keys && strcmp(kind->method, "Put") != 0 && strcmp(kind->method, "Txn") != 0;
     buf_append_string(out, kind->method);
-    if (kind->has_keys && *kind->prefix == '\0')
-        buf_append_string(out, " (any key)");
-    else if (kind->has_keys)
-        buf_printf(out, " %s%s", kind->prefix, ellipsis);
+    if (!kind->has_keys) return;
+    if (*kind->prefix == '\0')
+        buf_append_string(out, tells_single ? " (single keys)" : " (any key)");
+    else if (kind->exact_key)
+        buf_printf(out, " %s", kind->prefix);
+    else
+        buf_printf(out, " %s%s%s", kind->prefix, ellipsis, tells_single ? " (single keys)" : "");
 }
 
 void summary_write_keys(struct buf *out, const char *key, const char *range_end, const char *ellipsis)

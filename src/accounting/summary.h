@@ -27,7 +27,8 @@ void summary_write_caller(struct buf *out, const Cetcdpb__Caller *caller);
 /* The same for who has made a revision, or "the expiry of its lease". Returns false if no answer knows it. */
 bool summary_write_author(struct buf *out, Cetcdpb__AuthorsResponse *const *answers, size_t count,
                           int64_t revision);
-/* "Range /registry/pods/…" with `ellipsis` after the prefix, "Range (any key)", "LeaseGrant". */
+/* "Range /registry/pods/…" with `ellipsis` after the prefix, "Range /registry/pods/… (single keys)",
+ * "Watch /key", "Range (any key)", "LeaseGrant". */
 void summary_write_kind(struct buf *out, const Cetcdpb__RequestKind *kind, const char *ellipsis);
 /* "/a", "/a/…" for a prefix, "/a to /b", "from /a", "(all keys)". */
 void summary_write_keys(struct buf *out, const char *key, const char *range_end, const char *ellipsis);

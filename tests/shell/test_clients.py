@@ -56,6 +56,30 @@ def test_a_client_has_its_calls_bytes_watchers_and_leases(member):
     wait_for("the watcher is gone", lambda: "watchers" not in details(member, shown))
 
 
+def test_requests_for_single_keys_are_told_from_those_for_prefixes(member):
+    def requests():
+        return set(re.findall(r"  ((?:Range|Put|Watch) /.*)", member.ctl("client", "requests").stdout))
+
+    def watch(*keys):
+        stream = client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=key)) for key in keys])
+        assert all(next(stream).created for _ in keys)
+        return stream
+    client = member.connect()
+    streams = [watch(b"/q"), watch(b"/two", b"/twice")]
+    for key in b"/flag", b"/job", b"/job7", b"/pods/a":
+        client.put(key, b"v")
+        client.get(key)
+    always = {"Watch /q", "Watch /two", "Watch /twice", "Watch /tw* (single keys)", "Put /flag", "Put /job*", "Put /pods/*",
+              "Range /job* (single keys)"}
+    assert requests() == always | {"Range /flag", "Range /pods/* (single keys)"}
+    client.get(b"/pods/", range_end=b"/pods0")
+    client.get(b"/pods/a")
+    member.ctl("get", "--prefix", "/flag")  # another client
+    assert requests() == always | {"Range /flag*", "Range /pods/*"}
+    for stream in streams:
+        stream.cancel()
+
+
 def test_the_gateway_locks_snapshots_and_bad_requests_count_for_their_callers(member):
     name = base64.b64encode(b"/locks/a").decode()
     lease = member.client.grant(100).ID
