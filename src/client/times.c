@@ -66,7 +66,8 @@ static void ask_others(struct inquiry *inquiry)
 static struct error *explain_failure(const struct client_error *failure)
 {
     if (failure->code == GRPC_UNIMPLEMENTED)
-        return error_new(ERROR_NOT_FOUND, "this etcd does not know the times of its revisions: use --rev");
+        return error_new(ERROR_NOT_FOUND,
+                         "this etcd does not know the times of its revisions: give a revision instead");
     if (failure->code == GRPC_FAILED_PRECONDITION) return error_new(ERROR_NOT_FOUND, "%s", failure->message);
     if (failure->code == GRPC_INVALID_ARGUMENT) return error_new(ERROR_INVALID, "%s", failure->message);
     struct buf text = {0};
@@ -80,7 +81,7 @@ static struct error *explain_doubt(const Cetcdpb__RevisionTimesResponse *best, i
 {
     const Cetcdpb__Period *doubt = best->doubt;
     if (doubt == NULL)
-        return error_new(ERROR_NOT_FOUND, "the revision at %s is not known: use --rev",
+        return error_new(ERROR_NOT_FOUND, "the revision at %s is not known: give a revision instead",
                          moment_text(time).text);
     if (best->revision == 0)
         return error_new(ERROR_NOT_FOUND,
@@ -89,12 +90,12 @@ static struct error *explain_doubt(const Cetcdpb__RevisionTimesResponse *best, i
     if (best->revision_after_doubt == 0)
         return error_new(ERROR_NOT_FOUND,
                          "the revision at %s is not known: no member that answers has had a leader since %s, "
-                         "when the revision was %" PRId64 "; use --rev",
+                         "when the revision was %" PRId64 "; give a revision instead",
                          moment_text(time).text, moment_text(doubt->earliest).text, best->revision);
     return error_new(
         ERROR_NOT_FOUND,
         "the revision at %s is not known: no member that answers was following the cluster then. It "
-        "was %" PRId64 " at %s and %" PRId64 " at %s; use --rev",
+        "was %" PRId64 " at %s and %" PRId64 " at %s; give a revision instead",
         moment_text(time).text, best->revision, moment_text(doubt->earliest).text, best->revision_after_doubt,
         moment_text(doubt->latest).text);
 }

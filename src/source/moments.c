@@ -165,14 +165,16 @@ static struct error *read_times(const struct moments *moments, struct revision_t
 {
     const char *member = moments->states[0].stored.member_folder;
     if (member == NULL)
-        return error_new(ERROR_NOT_FOUND, "a snapshot does not know the times of its revisions: use --rev");
+        return error_new(ERROR_NOT_FOUND,
+                         "a snapshot does not know the times of its revisions: give a revision instead");
     struct buf file = {0};
     char *path = mem_printf("%s/" REVISION_TIMES_FILE, member);
     struct error *error = fs_read_file(fs_real(), path, TIMES_FILE_MAX, &file);
     if (error == NULL) revision_times_read(times, 0, buf_bytes(&file));
     free(path);
     buf_deinit(&file);
-    return error == NULL ? NULL : error_wrap(error, "the times of revisions are not known, so use --rev");
+    return error == NULL ? NULL
+                         : error_wrap(error, "the times of revisions are not known, so give a revision");
 }
 
 struct error *moments_times(struct moments *moments, const Cetcdpb__RevisionTimesRequest *request,

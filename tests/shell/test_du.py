@@ -83,6 +83,16 @@ def test_growth_is_counted_from_a_time(member):
     assert (report["since"], report["total"]["growth"]) == (revision, 0)
 
 
+def test_a_snapshot_takes_a_revision_for_the_growth_and_says_so(server):
+    since = server.client.put(b"/a/1", b"v").header.revision
+    server.client.put(b"/a/2", b"vv")
+    path = server.sandbox.path("growth.db")
+    server.ctl("snapshot", "save", path)
+    refusal = run(OURS.etcdctl, "du", "--from", path, "--since=1h", status=1).stderr
+    assert "--since: " in refusal and "give a revision instead" in refusal
+    assert sums(json.loads(run(OURS.etcdctl, "du", "--from", path, f"--since={since}", "-wjson").stdout), "growth") == {"/a/": 6}
+
+
 def test_other_separators_and_wrong_flags(server):
     server.client.fill([(b"user:1:name", b"x"), (b"user:2:name", b"x"), (b"job:1", b"")])
     assert sums(du(server, "--separator=:", "--depth=1")) == {"user:": 24, "job:": 5}

@@ -135,7 +135,7 @@ def test_a_member_that_was_down_does_not_guess(sandbox):
 
 
 def test_an_original_etcd_says_that_it_has_no_times(sandbox):
-    assert "use --rev" in sandbox.member(release=ETCD35).start().ctl("get", "k", "--at=1s", status=1).stderr
+    assert "give a revision" in sandbox.member(release=ETCD35).start().ctl("get", "k", "--at=1s", status=1).stderr
 
 
 # ---- the archive of members ----
