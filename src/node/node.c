@@ -164,6 +164,7 @@ struct error *node_run(struct node *node)
     do {
         while (raft_has_ready(node->raft)) node_take_ready(node);
         TRY(node_apply_some(node));
+        node_repeat_late_proposals(node);
         /* Confirm reads that need no message now instead of in the next run. */
         node_read_advance(node);
     } while (!node->run_is_long && raft_has_ready(node->raft));

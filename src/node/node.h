@@ -180,6 +180,7 @@ struct node_request {
         uint64_t batch;      /* the request waits until this many batches are committed; 0: not set yet */
         uint64_t member;     /* MemberAdd: the chosen id */
         uint64_t term;       /* writes: in which raft took the proposal; 0: it has not yet */
+        uint64_t epoch;      /* writes: in which epoch of that term */
         struct blob *entry;  /* writes: the proposal, if it can enter the log only with that term */
         uint64_t round;      /* reads: any round from this one on confirms it */
         int64_t asked_at;    /* reads: when its round began */

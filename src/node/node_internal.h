@@ -249,6 +249,7 @@ struct node {
         struct node_request *request; /* NULL: the node's own */
     } * proposals;                    /* collected for the next node_run, in order of their ids */
     size_t proposal_count, proposal_capacity;
+    uint64_t oldest_epoch; /* no bound proposal of this term that still waits is of an earlier one */
     int64_t doubts_end; /* when writes that may have been lost with a former leader fail; 0: there are none */
     struct node_request *waiters;             /* hash table by node.id */
     struct node_request_queue proposed;       /* all waiters with a timeout, oldest first */
@@ -408,6 +409,8 @@ void node_expire_proposals(struct node *node);
 /* The first entry of a later term was applied, so proposals that were bound to earlier ones are lost. Proposes them
  * again. */
 void node_repeat_proposals(struct node *node);
+/* The same for those of earlier epochs, once the log is applied up to the beginning of the present one. */
+void node_repeat_late_proposals(struct node *node);
 /* Entries were skipped, so any proposal may have been applied. */
 void node_doubt_proposals(struct node *node);
 

@@ -84,6 +84,7 @@ void node_peer_active(struct node *node, uint64_t id, int64_t since)
 {
     struct node_peer *peer = node_find_or_add_peer(node, id);
     if (peer == NULL) return;
+    if (peer->is_lost && since != 0) raft_report_reconnected(node->raft, id);
     peer->active_since = since;
     peer->is_lost = since == 0;
     if (peer->is_lost)

@@ -7,8 +7,8 @@
  * client has given up cannot replace newer ones. Once raft has it, the client gets an error, but the entry
  * may still be applied.
  *
- * A proposal that is bound to a term (raft/shortcuts.c) is repeated if a later term begins without it. Any other one
- * may still be on its way to the new leader. Its client is told of the doubt after an election timeout.
+ * A proposal that is bound to a term (raft/shortcuts.c) is repeated if a later term or epoch begins without it. Any
+ * other one may still be on its way to the new leader. Its client is told of the doubt after an election timeout.
  *
  * etcd drops the ranges in a transaction's own two lists unless it has to answer it. So no entry may be refused
  * for such a range alone: etcd would apply it, in a mixed cluster or when it replays this log. A transaction
@@ -360,9 +360,14 @@ void node_flush_proposals(struct node *node)
     free(entries);
     uint64_t term = raft_status(node->raft).hard_state.term;
     bool is_bound = result == RAFT_OK && node->config.shortcuts && raft_binds_proposals(node->raft);
+    uint64_t epoch = raft_epoch(node->raft).number;
+    if (epoch < node->oldest_epoch) node->oldest_epoch = epoch;
     for (size_t i = 0; i < count; i++) {
         struct node_request *request = node->proposals[i].request;
-        if (request != NULL) request->node.term = term;
+        if (request != NULL) {
+            request->node.term = term;
+            request->node.epoch = epoch;
+        }
         if (request != NULL && is_bound)
             request->node.entry = node->proposals[i].entry;
         else
@@ -383,19 +388,30 @@ static bool is_of_earlier_term(const struct node *node, const struct node_reques
     return request->node.term != 0 && request->node.term < node->applied_term;
 }
 
+static void repeat(struct node *node, struct node_request *request)
+{
+    gather(node, request->node.id, request->node.entry, request);
+    request->node.entry = NULL;
+    request->node.term = 0;
+    node->more = true; /* this run has already passed its proposals to raft */
+}
+
+static void end_repeating(struct node *node)
+{
+    if (node->proposal_count > 1)
+        qsort(node->proposals, node->proposal_count, sizeof(*node->proposals), by_id);
+    node->publishing = false; /* that entry may be lost, too, and may be repeated */
+}
+
 static void repeat_or_doubt(struct node *node, struct node_request_queue *queue)
 {
     struct node_request *request;
     TAILQ_FOREACH (request, queue, node.link) {
         if (!is_of_earlier_term(node, request)) continue;
-        if (request->node.entry == NULL) {
+        if (request->node.entry == NULL)
             node->doubts_end = node->now + node->config.tick * node->config.election_ticks;
-            continue;
-        }
-        gather(node, request->node.id, request->node.entry, request);
-        request->node.entry = NULL;
-        request->node.term = 0;
-        node->more = true; /* this run has already passed its proposals to raft */
+        else
+            repeat(node, request);
     }
 }
 
@@ -403,9 +419,21 @@ void node_repeat_proposals(struct node *node)
 {
     repeat_or_doubt(node, &node->proposed);
     repeat_or_doubt(node, &node->member_changes);
-    if (node->proposal_count > 1)
-        qsort(node->proposals, node->proposal_count, sizeof(*node->proposals), by_id);
-    node->publishing = false; /* that entry may be lost, too, and may be repeated */
+    end_repeating(node);
+}
+
+void node_repeat_late_proposals(struct node *node)
+{
+    struct raft_epoch epoch = raft_epoch(node->raft);
+    if (epoch.number <= node->oldest_epoch || node->applied < epoch.after) return;
+    node->oldest_epoch = epoch.number;
+    uint64_t term = raft_status(node->raft).hard_state.term;
+    struct node_request *request;
+    TAILQ_FOREACH (request, &node->proposed, node.link) {
+        bool is_late = request->node.term == term && request->node.epoch < epoch.number;
+        if (is_late && request->node.entry != NULL) repeat(node, request);
+    }
+    end_repeating(node);
 }
 
 void node_doubt_proposals(struct node *node)

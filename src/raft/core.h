@@ -39,6 +39,7 @@ struct raft_shortcuts {
     bool are_offered;          /* follower: by its leader */
     bool gives_way;            /* it has granted a pre-vote since its last turn to campaign */
     uint64_t leader_has;       /* the highest index that the leader has announced */
+    struct raft_epoch epoch;   /* follower: the latest that it has heard of */
     uint64_t awaited;          /* leader: the last entry from a bound proposal */
     struct raft_messages held; /* leader: the proposals of others that came during a transfer */
     uint64_t held_bytes;
@@ -160,14 +161,18 @@ bool raft_shortcuts_confirm(const struct raft *raft, const struct raft_message *
 uint64_t raft_shortcuts_read_index(const struct raft *raft);
 /* Leader: it has appended this proposal, or received this request for a read index. */
 void raft_shortcuts_taken(struct raft *raft, const struct raft_message *message);
+/* Leader: adds the offer and the member's epoch to a heartbeat. */
+void raft_shortcuts_offer(struct raft *raft, struct raft_progress *progress, struct raft_message *heartbeat);
+/* Leader: whether this proposal is of an epoch that has ended, and must be dropped. */
+bool raft_shortcuts_is_late(struct raft *raft, const struct raft_message *proposal);
 /* Leader: keeps a proposal that comes during a transfer of leadership. Returns false if it must be dropped. */
 bool raft_shortcuts_hold(struct raft *raft, const struct raft_message *proposal);
 /* Leader: it keeps its place after all, and appends what it has held. */
 void raft_shortcuts_release(struct raft *raft);
 /* Leader: its own disk has the log up to `stored`. */
 void raft_shortcuts_announce(struct raft *raft, uint64_t stored);
-/* Whether this proposal or request for a read index is sent with the term. */
-bool raft_shortcuts_bind(const struct raft *raft, const struct raft_message *message);
+/* Adds the term to this proposal or request for a read index, if it can be bound. */
+void raft_shortcuts_bind(const struct raft *raft, struct raft_message *message);
 /* Follower: returns true if the heartbeat is an announcement, which needs nothing else. */
 bool raft_shortcuts_hear(struct raft *raft, const struct raft_message *heartbeat);
 /* This member has granted a pre-vote. */

@@ -23,8 +23,11 @@ struct raft_progress {
     bool app_flow_paused;      /* PROBE: a RAFT_APP is unanswered; REPLICATE: the window is full */
     bool probed_in_tick;       /* PROBE: a heartbeat response has caused a RAFT_APP since the last tick */
     bool is_learner;
-    bool takes_shortcuts;   /* it has sent a bound message in this term (shortcuts.c) */
-    uint64_t read_position; /* highest position of a read that it has confirmed */
+    bool takes_shortcuts;    /* it has sent a bound message in this term (shortcuts.c) */
+    uint64_t read_position;  /* highest position of a read that it has confirmed */
+    struct raft_epoch epoch; /* of its bound proposals (shortcuts.c) */
+    uint32_t epoch_pause;    /* ticks until another one may begin */
+    bool has_reconnected;    /* since the epoch began */
     struct raft_inflights inflights;
 };
 

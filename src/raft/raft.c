@@ -32,7 +32,10 @@ void raft_send(struct raft *raft, struct raft_message message)
         assert(message.term == 0);
         /* These two may be forwarded from member to member, so they carry no term unless they are bound. */
         bool is_forwarded = message.type == RAFT_PROP || message.type == RAFT_READ_INDEX;
-        if (!is_forwarded || raft_shortcuts_bind(raft, &message)) message.term = raft->term;
+        if (is_forwarded)
+            raft_shortcuts_bind(raft, &message);
+        else
+            message.term = raft->term;
     }
     if (is_promise(message.type)) {
         /* "Each server persists its state before responding to RPCs" (Raft paper, figure 2). This also holds
@@ -174,7 +177,11 @@ static void tick_election(struct raft *raft)
 
 static void tick_heartbeat(struct raft *raft)
 {
-    for (size_t i = 0; i < raft->members.count; i++) raft->members.items[i].probed_in_tick = false;
+    for (size_t i = 0; i < raft->members.count; i++) {
+        struct raft_progress *progress = &raft->members.items[i];
+        progress->probed_in_tick = false;
+        if (progress->epoch_pause > 0) progress->epoch_pause--;
+    }
     raft->heartbeat_elapsed++;
     raft->election_elapsed++;
     if (raft->election_elapsed >= raft->config.election_tick) {

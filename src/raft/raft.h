@@ -248,8 +248,8 @@ struct raft_message {
     uint64_t log_term; /* term of the entry at `index` */
     uint64_t index;
     uint64_t commit;
-    uint64_t vote;        /* RAFT_STORAGE_APPEND only */
-    uint64_t reject_hint; /* RAFT_APP_RESP only: where the leader should continue */
+    uint64_t vote;        /* RAFT_STORAGE_APPEND; for heartbeats see shortcuts.c */
+    uint64_t reject_hint; /* RAFT_APP_RESP: where the leader should continue; for heartbeats as above */
     struct raft_entries entries;
     struct raft_snapshot *snapshot; /* owned; NULL: none */
     struct blob *context;           /* counted reference; NULL: none */
@@ -418,6 +418,14 @@ enum raft_result raft_propose(struct raft *raft, struct blob *const *data, size_
 /* Whether what raft_propose takes now can enter the log only with the present term. Otherwise it may be passed on
  * to any later leader. */
 bool raft_binds_proposals(const struct raft *raft);
+/* Bound proposals also belong to an epoch of their term. Those of earlier epochs are in the log up to `after`, or never
+ * will be. */
+struct raft_epoch {
+    uint64_t number;
+    uint64_t after;
+};
+/* The epoch of what raft_propose takes now. */
+struct raft_epoch raft_epoch(const struct raft *raft);
 enum raft_result raft_propose_conf_change(struct raft *raft, const struct raft_conf_change *change);
 enum raft_result raft_propose_conf_change_v2(struct raft *raft, const struct raft_conf_change_v2 *change);
 /* Every member must call this when it applies a conf change entry. If the application refuses the change, do
@@ -434,6 +442,8 @@ enum raft_result raft_step_from_peer(struct raft *raft, const struct raft_messag
 enum raft_result raft_step(struct raft *raft, const struct raft_message *message);
 
 void raft_report_unreachable(struct raft *raft, uint64_t id);
+/* A connection to this member was lost, perhaps with proposals in it, and there is one again. */
+void raft_report_reconnected(struct raft *raft, uint64_t id);
 /* The caller must report the outcome of every RAFT_SNAP that it was given to send. */
 void raft_report_snapshot(struct raft *raft, uint64_t id, bool success);
 void raft_transfer_leader(struct raft *raft, uint64_t transferee);

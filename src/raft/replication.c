@@ -101,11 +101,12 @@ void raft_broadcast_heartbeat(struct raft *raft)
         if (progress->id == raft->id) continue;
         /* Never send a commit index that is beyond the entries the peer is known to have. */
         uint64_t commit = progress->match < raft->log.committed ? progress->match : raft->log.committed;
-        raft_send(raft, (struct raft_message){.to = progress->id,
-                                              .type = RAFT_HEARTBEAT,
-                                              .commit = commit,
-                                              .log_term = raft->config.shortcuts ? raft->term : 0,
-                                              .context = blob_ref(context)});
+        struct raft_message heartbeat = {.to = progress->id,
+                                         .type = RAFT_HEARTBEAT,
+                                         .commit = commit,
+                                         .context = blob_ref(context)};
+        raft_shortcuts_offer(raft, progress, &heartbeat);
+        raft_send(raft, heartbeat);
         raft_progress_sent_commit(progress, commit);
     }
     blob_unref(context);

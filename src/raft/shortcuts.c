@@ -8,6 +8,12 @@
  * even if that leader has been restarted as an etcd. A bound proposal therefore enters the log with that term or not at
  * all. Terms never decrease along the log, so its fate is known once an entry of a later term is committed.
  *
+ * Epochs. A proposal may also be lost with a connection while the term goes on. So the leader counts epochs for each
+ * follower, and begins a new one when the connection is back. Its heartbeats carry the number in `reject_hint`, and in
+ * `vote` the last index of its log when that epoch began. A bound proposal carries the number plus one in `index`, and
+ * is appended only in that epoch. So its fate is known once the log is committed up to the beginning of a later one.
+ * Earlier releases send 0 in all three fields, and repeat nothing within a term.
+ *
  * With at most three voters, the leader and one follower are a majority. Then two round trips become one:
  *
  * Reads. A bound request says what the answer to a heartbeat would say: at a time after the read began, the follower
@@ -34,6 +40,34 @@ static bool is_majority_with(const struct raft *raft, uint64_t follower)
 }
 
 /* ---- the leader ---- */
+
+void raft_report_reconnected(struct raft *raft, uint64_t id)
+{
+    struct raft_progress *progress = raft_members_find(&raft->members, id);
+    if (raft->role == RAFT_LEADER && progress != NULL) progress->has_reconnected = true;
+}
+
+void raft_shortcuts_offer(struct raft *raft, struct raft_progress *progress, struct raft_message *heartbeat)
+{
+    if (!raft->config.shortcuts) return;
+    /* Without the pause, a connection that keeps breaking could make every proposal late. */
+    if (progress->has_reconnected && progress->epoch_pause == 0) {
+        progress->epoch.number++;
+        progress->epoch.after = raft_log_last_index(&raft->log);
+        progress->epoch_pause = raft->config.election_tick;
+        progress->has_reconnected = false;
+    }
+    heartbeat->log_term = raft->term;
+    heartbeat->reject_hint = progress->epoch.number;
+    heartbeat->vote = progress->epoch.after;
+}
+
+bool raft_shortcuts_is_late(struct raft *raft, const struct raft_message *proposal)
+{
+    if (proposal->term == 0 || proposal->index == 0) return false;
+    const struct raft_progress *progress = raft_members_find(&raft->members, proposal->from);
+    return progress == NULL || proposal->index != progress->epoch.number + 1;
+}
 
 bool raft_shortcuts_confirm(const struct raft *raft, const struct raft_message *request)
 {
@@ -96,17 +130,22 @@ void raft_shortcuts_release(struct raft *raft)
 
 /* ---- a follower ---- */
 
-bool raft_shortcuts_bind(const struct raft *raft, const struct raft_message *message)
+void raft_shortcuts_bind(const struct raft *raft, struct raft_message *message)
 {
     bool is_own = message->from == raft->id && message->entries.count > 0;
     /* Nobody would propose a change of members again. */
-    return raft->shortcuts.are_offered && is_own && message->entries.items[0].type == RAFT_ENTRY_NORMAL;
+    if (!raft->shortcuts.are_offered || !is_own || message->entries.items[0].type != RAFT_ENTRY_NORMAL)
+        return;
+    message->term = raft->term;
+    if (message->type == RAFT_PROP) message->index = raft->shortcuts.epoch.number + 1;
 }
 
 bool raft_shortcuts_hear(struct raft *raft, const struct raft_message *heartbeat)
 {
     if (!raft->config.shortcuts || heartbeat->log_term != raft->term) return false;
     raft->shortcuts.are_offered = true;
+    if (heartbeat->reject_hint > raft->shortcuts.epoch.number)
+        raft->shortcuts.epoch = (struct raft_epoch){heartbeat->reject_hint, heartbeat->vote};
     if (heartbeat->index == 0) return false;
     if (heartbeat->index > raft->shortcuts.leader_has) raft->shortcuts.leader_has = heartbeat->index;
     raft_shortcuts_commit(raft);
@@ -123,6 +162,11 @@ void raft_shortcuts_commit(struct raft *raft)
 bool raft_binds_proposals(const struct raft *raft)
 {
     return raft->role == RAFT_LEADER || raft->shortcuts.are_offered;
+}
+
+struct raft_epoch raft_epoch(const struct raft *raft)
+{
+    return raft->shortcuts.epoch;
 }
 
 /* ---- elections ----

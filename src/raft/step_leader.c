@@ -85,6 +85,7 @@ static enum raft_result handle_proposal(struct raft *raft, const struct raft_mes
     if (message->entries.count == 0) return raft_refuse_message(raft, message, "it has no entries");
     /* A removed member may still be leading. */
     if (raft_members_find(&raft->members, raft->id) == NULL) return RAFT_PROPOSAL_DROPPED;
+    if (raft_shortcuts_is_late(raft, message)) return RAFT_PROPOSAL_DROPPED;
     if (raft->lead_transferee != RAFT_NONE) {
         if (raft_shortcuts_hold(raft, message)) return RAFT_OK;
         note_debug(raft->logger,

@@ -125,10 +125,25 @@ static void on_watch(void *context, struct watch_message *message)
     place->cluster->options.on_watch(place->cluster->options.context, place->number, message);
 }
 
+static bool takes_reports(const struct place *told)
+{
+    if (!told->cluster->options.shortcuts || !sim_member_is_up(told->member) || told->paused) return false;
+    return !sim_member_is_busy(told->member); /* the stand-in takes none */
+}
+
+static void maybe_reconnect(struct place *told, const struct place *other)
+{
+    struct sim_cluster *cluster = told->cluster;
+    uint64_t one_in = cluster->options.reconnects_one_in, id = sim_member_id(other->member);
+    if (one_in == 0 || !takes_reports(told) || !rng_chance(&cluster->rng, 1, one_in)) return;
+    node_peer_active(sim_member_node(told->member), id, 0);
+    node_peer_active(sim_member_node(told->member), id, 1);
+    sim_member_wake(told->member);
+}
+
 static void report_gone(struct place *told, const struct place *gone)
 {
-    if (!told->cluster->options.shortcuts || !sim_member_is_up(told->member) || told->paused) return;
-    if (sim_member_is_busy(told->member)) return; /* the stand-in takes no such report */
+    if (!takes_reports(told)) return;
     node_peer_gone(sim_member_node(told->member), sim_member_id(gone->member));
     sim_member_wake(told->member);
 }
@@ -145,6 +160,7 @@ static void on_peer_message(void *context, const struct raft_message *message)
         return;
     }
     happen_between(place, to, SIM_EVENT_SEND, message);
+    if (message->type == RAFT_PROP) maybe_reconnect(&cluster->places[to], place);
     if (sim_network_send(cluster->network, place->number, to, message, cluster->now) == SIM_SENT) return;
     node_peer_unreachable(node, message->to);
     report_gone(place, &cluster->places[to]); /* falsely, as behind a firewall that rejects */

@@ -79,6 +79,8 @@ struct sim_cluster_options {
     uint64_t long_one_in;   /* see sim_member_options */
     uint64_t plain_one_in;  /* the same */
     bool shortcuts;         /* the same; members are then also told when a connection is refused */
+    uint64_t
+        reconnects_one_in; /* of so many proposals, one is under way when its connection is replaced; 0: none */
     const struct logger *logger;
     /* As in struct sim_member_options, with the number of the member. */
     void (*on_reply)(void *context, size_t member, struct node_request *request);

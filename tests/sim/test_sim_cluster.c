@@ -160,6 +160,7 @@ int main(int argc, char **argv)
     if (jobs < 1 || jobs > JOBS_MAX) jobs = 1;
     int status = run_many(first, count, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_SHORTCUTS, DEFAULT_SEEDS, jobs);
+    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_RECONNECTS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_OLD_ROWS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;

@@ -171,6 +171,81 @@ static void tell_connection(const struct distant *distant, size_t other, int64_t
     sim_member_wake(sim_cluster_member(distant->story->cluster, distant->leader));
 }
 
+static void reconnect_follower(const struct distant *distant)
+{
+    tell_connection(distant, distant->follower, 0);
+    tell_connection(distant, distant->follower, now(distant));
+}
+
+static void assert_one_write_since(const struct distant *distant, int64_t revision)
+{
+    story_run(distant->story, 3 * SECOND);
+    assert_int_equal(story_status(distant->story, distant->third).revision, revision + 1);
+}
+
+static void a_write_outlives_its_connection(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    struct story *story = distant.story;
+    const Etcdserverpb__PutRequest put = put_request();
+    for (int i = 0; i < 3; i++) {
+        int64_t began = now(&distant), revision = story_status(story, distant.follower).revision;
+        story_submit(story, distant.follower, NODE_PUT, &put.base);
+        story_run(story, ROUND_TRIP / 4);
+        sim_network_lose(sim_cluster_network(story->cluster), distant.follower);
+        reconnect_follower(&distant);
+        assert_non_null(story_answer(story));
+        assert_in_range(now(&distant) - began, ROUND_TRIP, 200 * MILLISECOND);
+        assert_one_write_since(&distant, revision);
+    }
+    story_free(story);
+}
+
+/* It reaches the leader before the new epoch, when the follower cannot see it in the log yet, or after it. */
+static void a_write_that_an_old_connection_still_delivers_takes_effect_once(void **state)
+{
+    (void)state;
+    for (int64_t delay = ROUND_TRIP / 2; delay < 300 * MILLISECOND; delay += ROUND_TRIP) {
+        struct distant distant = distant_new(1, 3);
+        struct story *story = distant.story;
+        struct sim_link *link =
+            sim_network_link(sim_cluster_network(story->cluster), distant.follower, distant.leader);
+        const Etcdserverpb__PutRequest put = put_request();
+        int64_t revision = story_status(story, distant.follower).revision;
+        link->delay = delay;
+        loses_entries = true;
+        story_submit(story, distant.follower, NODE_PUT, &put.base);
+        story_run(story, ROUND_TRIP);
+        link->delay = ROUND_TRIP / 2;
+        reconnect_follower(&distant);
+        story_run(story, 400 * MILLISECOND);
+        loses_entries = false;
+        assert_non_null(story_answer(story));
+        assert_one_write_since(&distant, revision);
+        story_free(story);
+    }
+}
+
+static void a_connection_that_keeps_breaking_does_not_keep_writes_out(void **state)
+{
+    (void)state;
+    struct distant distant = distant_new(1, 3);
+    struct story *story = distant.story;
+    const Etcdserverpb__PutRequest put = put_request();
+    int64_t revision = story_status(story, distant.follower).revision;
+    sim_network_link(sim_cluster_network(story->cluster), distant.follower, distant.leader)->delay =
+        200 * MILLISECOND;
+    story_submit(story, distant.follower, NODE_PUT, &put.base);
+    for (int i = 0; i < 50; i++) {
+        reconnect_follower(&distant);
+        story_run(story, ROUND_TRIP);
+    }
+    assert_true(story->answered);
+    assert_one_write_since(&distant, revision);
+    story_free(story);
+}
+
 static void hand_over_to_the_paused_third(const struct distant *distant)
 {
     tell_connection(distant, distant->third, 1);
@@ -324,6 +399,9 @@ int main(void)
         cmocka_unit_test(a_read_does_not_wait_for_the_round_before_it),
         cmocka_unit_test(a_write_outlives_its_leader_and_takes_effect_once),
         cmocka_unit_test(a_write_that_reaches_a_former_leader_takes_effect_once),
+        cmocka_unit_test(a_write_outlives_its_connection),
+        cmocka_unit_test(a_write_that_an_old_connection_still_delivers_takes_effect_once),
+        cmocka_unit_test(a_connection_that_keeps_breaking_does_not_keep_writes_out),
         cmocka_unit_test(a_write_at_a_follower_outlives_a_transfer_that_fails),
         cmocka_unit_test(an_ordered_transfer_fails_as_soon_as_its_target_has_gone),
         cmocka_unit_test(a_leader_hands_over_to_another_when_its_choice_has_gone),

@@ -269,6 +269,7 @@ static void set_up(struct world *world, struct plan *plan)
         .long_one_in = plan->seed % 4 == 2 ? 200 : 0,
         .shortcuts = plan->seed >= PLAN_SEED_SHORTCUTS,
         .plain_one_in = 8,
+        .reconnects_one_in = plan->seed >= PLAN_SEED_RECONNECTS ? 8 : 0,
         .logger = &log_discard,
         .on_reply = on_reply,
         .on_watch = on_watch,
