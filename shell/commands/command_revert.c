@@ -1,6 +1,7 @@
 /* revert: puts keys back as they were, from the cluster's history or from stored data, by a plan
  * (transfer/plan.h). */
 #include "api/keys.h"
+#include "api/message.h"
 #include "base/duration.h"
 #include "client/times.h"
 #include "shell/base/at.h"
@@ -9,8 +10,12 @@
 #include "shell/transfer/keys.h"
 #include "source/source.h"
 
+#include "rpc.pb-c.h"
+
 #include <termios.h>
 #include <unistd.h>
+
+enum { WITNESSES_MAX = 16 };
 
 static const struct flag revert_flags[] = {
     {"prefix", 0, FLAG_BOOL, "false", "all keys that start with the given one", NULL},
@@ -30,8 +35,67 @@ struct revert {
     struct bytes key, range_end;
     int64_t revision; /* 0: the newest one of the stored data */
     struct records then;
-    size_t changed, added; /* since then, and left as they are */
+    size_t changed, moved, added; /* since then, and left as they are; moved: to another lease */
 };
+
+/* ---- Whether stored data is of the cluster's history ---- */
+
+static bool is_same_write(const struct record *a, const struct record *b)
+{
+    return bytes_equal(a->key, b->key) && a->mod_revision == b->mod_revision && plan_is_same(a, b);
+}
+
+static struct error *read_range(struct paced paced, Etcdserverpb__RangeRequest request, struct arena *arena,
+                                Etcdserverpb__RangeResponse **response)
+{
+    return paced_error(paced_range(paced, &request, arena, response));
+}
+
+/* Histories that have parted do not meet again. So a key that both have from the same write, at the revision or
+ * later, shows that they agree up to there. */
+static struct error *find_witnesses(const struct revert *revert, struct paced stored, bool *agree)
+{
+    struct shell *shell = revert->plan.shell;
+    Etcdserverpb__RangeRequest one = ETCDSERVERPB__RANGE_REQUEST__INIT, all = one;
+    Etcdserverpb__RangeResponse *witnesses = NULL, *found = NULL;
+    one.key = all.key = all.range_end = message_binary(KEY_OPEN_END);
+    TRY(read_range(stored, one, shell->arena, &found));
+    all.min_mod_revision = revert->revision;
+    all.max_mod_revision = found->header->revision;
+    all.limit = WITNESSES_MAX;
+    TRY(read_range(plan_paced(shell), all, shell->arena, &witnesses));
+    for (size_t i = 0; i < witnesses->n_kvs; i++) {
+        one.key = witnesses->kvs[i]->key;
+        TRY(read_range(stored, one, shell->arena, &found));
+        if (found->n_kvs == 0) return NULL;
+        const struct record live = paced_record(witnesses->kvs[i]), kept = paced_record(found->kvs[0]);
+        if (!is_same_write(&live, &kept)) return NULL;
+    }
+    *agree = witnesses->n_kvs > 0;
+    return NULL;
+}
+
+/* In another cluster, or before a restore, the same revision stands for another moment. */
+static struct error *check_history(const struct revert *revert, struct paced stored)
+{
+    struct shell *shell = revert->plan.shell;
+    struct records live = {0};
+    struct error *unread = keys_read_range(plan_paced(shell), revert->key, revert->range_end,
+                                           revert->revision, SIZE_MAX, shell->arena, &live);
+    bool agree = unread == NULL && live.count == revert->then.count;
+    for (size_t i = 0; agree && i < live.count; i++)
+        agree = is_same_write(&live.items[i], &revert->then.items[i]);
+    if (unread != NULL) error_free(find_witnesses(revert, stored, &agree));
+    const char *advice = unread == NULL ? "but with other keys: this is from another cluster, or from before "
+                                          "a restore. Leave out --from, or use --rev"
+                                        : "but no key shows that this has the same history. Use that --rev, "
+                                          "unless this is from another cluster "
+                                          "or from before a restore";
+    error_free(unread);
+    if (agree) return NULL;
+    return error_new(ERROR_NOT_FOUND, "it does not know that time. The cluster had revision %lld then, %s",
+                     (long long)revert->revision, advice);
+}
 
 /* ---- The keys as they were ---- */
 
@@ -43,7 +107,8 @@ static struct error *read_then(struct revert *revert, struct paced paced)
     struct error *error =
         at[0] != 0 ? times_revision_at(paced.client, at, paced.timeout, &revert->revision) : NULL;
     /* A snapshot has no times, but the cluster that it is from may still know them. */
-    if (error_is(error, ERROR_NOT_FOUND) && paced.client != shell->client) {
+    bool asks_cluster = error_is(error, ERROR_NOT_FOUND) && paced.client != shell->client;
+    if (asks_cluster) {
         struct error *again = times_revision_at(shell->client, at, shell->command_timeout, &revert->revision);
         error_free(again != NULL ? again : error);
         if (again == NULL) error = NULL;
@@ -51,14 +116,15 @@ static struct error *read_then(struct revert *revert, struct paced paced)
     if (error != NULL) return error;
     error = keys_read_range(paced, revert->key, revert->range_end, revert->revision, SIZE_MAX, shell->arena,
                             &revert->then);
-    if (error != NULL && paced.client != shell->client &&
+    if (error == NULL) return asks_cluster ? check_history(revert, paced) : NULL;
+    if (paced.client != shell->client &&
         strstr(error->text, api_error_text(API_ERROR_FUTURE_REVISION)) != NULL) {
         error_free(error);
         return error_new(ERROR_NOT_FOUND,
                          "it ends before revision %lld; without --at and --rev you get its newest state",
                          (long long)revert->revision);
     }
-    if (error == NULL || strstr(error->text, api_error_text(API_ERROR_COMPACTED)) == NULL) return error;
+    if (strstr(error->text, api_error_text(API_ERROR_COMPACTED)) == NULL) return error;
     error_free(error);
     return error_new(ERROR_NOT_FOUND, "revision %lld has been compacted%s", (long long)revert->revision,
                      paced.client == shell->client
@@ -82,6 +148,24 @@ static struct error *read_stored(struct revert *revert, const char *path)
 
 /* ---- The plan ---- */
 
+/* A key that differs only in its lease goes back to the former one, unless that has ended: its owner has probably
+ * taken a new lease, and without one the key would never expire. */
+static void sort_out_moved(struct revert *revert, bool overwrites)
+{
+    struct plan *plan = &revert->plan;
+    size_t kept = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct plan_change change = plan->changes[i];
+        bool has_moved = change.before != NULL && change.after != NULL &&
+                         bytes_equal(change.before->value, change.after->value);
+        if (!has_moved || (overwrites && !change.loses_lease))
+            plan->changes[kept++] = change;
+        else if (!change.loses_lease)
+            revert->moved++;
+    }
+    plan->count = kept;
+}
+
 static struct error *make_plan(struct revert *revert)
 {
     struct plan *plan = &revert->plan;
@@ -96,8 +180,8 @@ static struct error *make_plan(struct revert *revert)
     TRY(plan_read(plan, revert->key, revert->range_end, &now));
     for (size_t i = 0; i < revert->then.count; i++) {
         const struct record *then = &revert->then.items[i], *present = records_find(&now, then->key);
-        if (present != NULL && bytes_equal(present->value, then->value)) continue;
-        if (present == NULL || overwrites)
+        if (present != NULL && plan_is_same(present, then)) continue;
+        if (present == NULL || overwrites || bytes_equal(present->value, then->value))
             plan_add(plan, then->key, present, then);
         else
             revert->changed++;
@@ -109,7 +193,9 @@ static struct error *make_plan(struct revert *revert)
         else
             revert->added++;
     }
-    return plan_check_leases(plan);
+    TRY(plan_check_leases(plan));
+    sort_out_moved(revert, overwrites);
+    return NULL;
 }
 
 /* A one-shot command has nobody to ask, unless it runs on a terminal. */
@@ -166,6 +252,9 @@ static int run_revert(struct shell *shell, const struct invocation *line)
     if (revert.changed > 0)
         shell_print(shell, "Keys with another value now: %zu. They stay, unless --overwrite is given.\n",
                     revert.changed);
+    if (revert.moved > 0)
+        shell_print(shell, "Keys with another lease now: %zu. They stay, unless --overwrite is given.\n",
+                    revert.moved);
     if (revert.added > 0)
         shell_print(shell, "Keys that are new since: %zu. They stay, unless --prune is given.\n",
                     revert.added);

@@ -1,6 +1,7 @@
 """revert: keys come back from the history or from a backup, byte for byte."""
 import re
 import time
+from datetime import datetime, timezone
 from pathlib import Path
 
 import pytest
@@ -59,6 +60,49 @@ def test_a_backup_reaches_past_a_compaction(member, sandbox):
     assert member.client.get(b"secret").kvs[0].value == b"\xff"
     assert "--at or --rev names an earlier one" in member.ctl("revert", "secret", "--from", backup).stderr
     assert "it ends before revision" in member.ctl("revert", "secret", "--from", backup, "--at=now", status=1).stderr
+
+
+def test_a_key_goes_back_to_its_former_lease_unless_that_has_ended(server):
+    client = server.client
+    living, ended, new = (client.grant(600).ID for _ in range(3))
+    for key, lease in (b"k/plain", 0), (b"k/leased", living), (b"k/renewed", ended):
+        revision = client.put(key, b"same", lease=lease).header.revision
+    for key, lease in (b"k/plain", new), (b"k/leased", 0), (b"k/renewed", new):
+        client.put(key, b"same", lease=lease)
+    client.revoke(ended)
+    words = "revert", "--prefix", "k/", f"--rev={revision}"
+    assert "Keys with another lease now: 2." in server.ctl(*words).stdout
+    assert "0 created, 2 changed" in server.ctl(*words, "--overwrite").stdout
+    assert {kv.key: kv.lease for kv in client.everything().kvs} == {b"k/plain": 0, b"k/leased": living, b"k/renewed": new}
+    assert server.ctl(*words, "--overwrite").stdout == "nothing to put back\n"
+
+
+@pytest.mark.timed
+def test_the_times_of_the_cluster_count_only_for_a_snapshot_of_its_history(sandbox):
+    """Both members have the same revisions, as after a restore."""
+    other, member = sandbox.member().start(), sandbox.member().start()
+    for each, value in (other, b"foreign"), (member, b"own"):
+        revision = each.client.put(b"k", value).header.revision
+    time.sleep(1)
+    moment = datetime.now(timezone.utc).isoformat()
+    time.sleep(1)
+    for each, name in (other, "foreign"), (member, "own"):
+        each.client.put(b"witness", name.encode())
+        each.client.delete(b"k")
+        each.ctl("snapshot", "save", sandbox.path(name))
+
+    def revert(name, status):
+        return member.ctl("revert", "k", "--dry-run", f"--at={moment}", "--from", sandbox.path(name), status=status)
+
+    assert "but with other keys" in revert("foreign", 1).stderr
+    assert "+ k" in revert("own", 0).stdout
+    member.client.compact(member.client.put(b"later").header.revision)
+    assert "no key shows" in revert("foreign", 1).stderr
+    assert "+ k" in revert("own", 0).stdout
+    member.client.delete(b"witness")
+    assert f"had revision {revision} then, but no key shows" in revert("own", 1).stderr
+    member.ctl("revert", "k", f"--rev={revision}", "--from", sandbox.path("own"))
+    assert contents(member)[b"k"] == b"own"
 
 
 @pytest.mark.timed
