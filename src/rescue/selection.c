@@ -42,9 +42,14 @@ static struct error *check_cluster(const struct rescue_source *leading, const st
 {
     uint64_t id = leading->log.cluster_id, other_id = other->log.cluster_id;
     if (id == 0 || other_id == 0 || id == other_id) return NULL;
+    bool is_any_restored = leading->log.history.restored_index > 0 || other->log.history.restored_index > 0;
     return error_new(ERROR_INVALID,
-                     "%s is from cluster %" PRIx64 ", but %s from cluster %" PRIx64 ": leave one out",
-                     leading->path, id, other->path, other_id);
+                     "%s is from cluster %" PRIx64 ", but %s from cluster %" PRIx64 ": leave one out%s",
+                     leading->path, id, other->path, other_id,
+                     is_any_restored
+                         ? ". If one was rescued from the other, repeat that rescue into a new directory, "
+                           "and give its member/snap/db in place of the older one"
+                         : "");
 }
 
 static bool has_whole_end(const struct rescue_source *source)

@@ -449,6 +449,20 @@ static struct error *read_directory(struct examination *examination)
     return examination->mismatch;
 }
 
+/* The data directory in whose folder "snap" or "wal" the source lies, or NULL. */
+static const char *find_directory_around(const struct examination *examination)
+{
+    struct rescue_source *source = examination->source;
+    struct datadir directory = {0};
+    char *folder = fs_parent(source->path);
+    bool is_inside = !source->is_directory && datadir_find(&directory, examination->fs, folder, NULL) &&
+                     (strcmp(folder, directory.snap) == 0 || strcmp(folder, directory.wal) == 0);
+    const char *root = is_inside ? arena_printf(source->arena, "%s", directory.root) : NULL;
+    datadir_deinit(&directory);
+    free(folder);
+    return root;
+}
+
 static struct error *read_source(struct examination *examination, const char *wal)
 {
     struct rescue_source *source = examination->source;
@@ -480,8 +494,16 @@ struct error *rescue_source_open(struct fs *fs, const char *path, const char *wa
     source->path = arena_string(source->arena, bytes_from_string(path));
     struct error *error = read_source(&examination, wal_directory);
     datadir_deinit(&examination.member.directory);
-    if (error == NULL && !holds_anything(source) && source->parts.count > 0 &&
-        source->parts.items[0].kind == RESCUE_ARCHIVE)
+    const char *around = error == NULL ? find_directory_around(&examination) : NULL;
+    if (around != NULL && !holds_anything(source))
+        error = error_new(ERROR_NOT_FOUND, "%s is only one file of a member: give its data directory, %s",
+                          path, around);
+    else if (around != NULL && source->parts.count > 0 && source->parts.items[0].detail == NULL)
+        source->parts.items[0].detail =
+            arena_printf(source->arena,
+                         "the member's log may have more: to read that too, give the directory %s", around);
+    else if (error == NULL && !holds_anything(source) && source->parts.count > 0 &&
+             source->parts.items[0].kind == RESCUE_ARCHIVE)
         error = error_new(ERROR_NOT_FOUND, "the archive in %s cannot be used: %s", path,
                           source->parts.items[0].detail);
     else if (error == NULL && !holds_anything(source))

@@ -254,6 +254,29 @@ def test_a_backup_of_another_cluster_is_left_out(sandbox, restored):
     assert "leave one out" in utl("doctor", restored.data, other.data, status=1).stderr
 
 
+@pytest.mark.parametrize("options", [[], ["--bump-revision=1000"]], ids=["exact", "raised"])
+def test_a_rescued_member_that_loses_its_database_is_rescued_with_its_former_directory(sandbox, member, options):
+    member.client.fill([(b"old", b"1"), (b"deleted", b"1")])
+    member.stop()
+    former = member.data
+    rescue(member, former, *options)
+    member.start().client.put(b"new", b"2")
+    member.client.delete(b"deleted")
+    member.stop()
+    member.db.unlink()
+    assert "repeat that rescue" in utl("doctor", member.data, former, status=1).stderr
+    utl("rescue", former, *options, "--output", sandbox.path("again"))
+    rescue(member, member.data, sandbox.path("again") / "member/snap/db")
+    assert values(member.start()) == {b"old": b"1", b"new": b"2"}
+
+
+def test_one_file_of_a_member_leads_to_its_directory(member):
+    member.client.put(b"key")
+    member.stop()
+    assert f"give its data directory, {member.data}\n" in utl("doctor", segments(member)[0], status=1).stderr
+    assert f"give the directory {member.data} " in " ".join(utl("doctor", member.db).stdout.split())
+
+
 @pytest.mark.parametrize("is_restored", [False, True], ids=["founded", "restored"])
 def test_a_rescued_member_never_applies_its_old_log_again(sandbox, member, is_restored):
     log = sandbox.path("log")
