@@ -435,14 +435,6 @@ static struct error *open_audit_log(struct server *server)
     return audit_open(&audit, server->logger, &server->metrics.audit);
 }
 
-static struct error *open_data(struct server *server)
-{
-    struct error *error = open_member(server);
-    if (error == NULL) error = make_peers(server);
-    if (error != NULL) vitals_fail_to_start(server, error);
-    return error;
-}
-
 static struct error *make_clock(struct server *server)
 {
     const struct revision_clock_config config = {
@@ -577,7 +569,8 @@ static struct error *start(struct server *server)
     TRY(token_provider_init(&server->tokens, server->options->auth_token, server->logger));
     server->helpers = helper_pool_new(choose_helpers(), HELPER_QUEUE_MAX);
     TRY(open_audit_log(server));
-    TRY(open_data(server));
+    TRY(open_member(server));
+    TRY(make_peers(server));
     TRY(make_clock(server));
     connect_metrics(server);
     trace_calls(server);
@@ -609,7 +602,10 @@ struct error *server_run(const struct options *options, const struct logger *log
     struct error *error = start(server);
     *failure =
         error == NULL ? "the member has failed" : startup_name_failure(error, server->is_bootstrapping);
-    if (error != NULL) return error; /* the process ends, and the operating system cleans up */
+    if (error != NULL) {
+        vitals_fail_to_start(server, error);
+        return error; /* the process ends, and the operating system cleans up */
+    }
     events_catch_signals(server);
     upkeep_start(server);
     server->compactor = compactor_new(&(const struct compactor_config){

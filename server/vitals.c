@@ -86,6 +86,14 @@ static void looked_at_disks(uv_work_t *work, int status)
 
 /* ---- The report ---- */
 
+static void add_setting(Cetcdpb__Report *report, const char *name, char *value, struct arena *arena)
+{
+    Cetcdpb__Setting *setting = (Cetcdpb__Setting *)message_new(&cetcdpb__setting__descriptor, arena);
+    setting->name = arena_printf(arena, "%s", name);
+    setting->value = value;
+    report->settings[report->n_settings++] = setting;
+}
+
 static void report_settings(const struct options *options, Cetcdpb__Report *report, struct arena *arena)
 {
     const struct {
@@ -102,19 +110,15 @@ static void report_settings(const struct options *options, Cetcdpb__Report *repo
         {"max-client-bytes-per-second", options->max_client_bytes_per_second},
     };
     const size_t count = sizeof(rows) / sizeof(rows[0]);
-    report->settings = arena_alloc(arena, (count + 2) * sizeof(Cetcdpb__Setting *));
-    for (size_t i = 0; i < count + 2; i++) {
-        Cetcdpb__Setting *setting = (Cetcdpb__Setting *)message_new(&cetcdpb__setting__descriptor, arena);
-        const char *token = options->auth_token; /* its kind, without the names of files */
-        setting->name = arena_printf(arena, "%s",
-                                     i < count    ? rows[i].name
-                                     : i == count ? "pre-vote"
-                                                  : "auth-token");
-        setting->value = i < count    ? arena_printf(arena, "%" PRIu64, rows[i].value)
-                         : i == count ? arena_printf(arena, "%s", options->pre_vote ? "true" : "false")
-                                      : arena_printf(arena, "%.*s", (int)strcspn(token, ","), token);
-        report->settings[report->n_settings++] = setting;
-    }
+    const char *token = options->auth_token; /* only its kind is told, without the names of files */
+    report->settings = arena_alloc(arena, (count + 3) * sizeof(Cetcdpb__Setting *));
+    for (size_t i = 0; i < count; i++)
+        add_setting(report, rows[i].name, arena_printf(arena, "%" PRIu64, rows[i].value), arena);
+    add_setting(report, "pre-vote", arena_printf(arena, "%s", options->pre_vote ? "true" : "false"), arena);
+    add_setting(report, "auth-token", arena_printf(arena, "%.*s", (int)strcspn(token, ","), token), arena);
+    /* The others lack this one, so it does not count as a difference. */
+    if (options->force_new_cluster)
+        add_setting(report, "force-new-cluster", arena_printf(arena, "true"), arena);
 }
 
 /* Reports the limit instead, if the process is closer to it. */
@@ -209,38 +213,46 @@ void vitals_start(struct server *server)
     loop_timer_set(server->control, &vitals->pulse, vitals->pulse_due);
 }
 
+/* A member that has not yet met the others knows them only from --initial-cluster. */
+static void tell_others(const struct server *server, uint64_t cluster_id, bool has_failed)
+{
+    struct arena *arena = arena_new();
+    struct cluster_initial initial = {0};
+    struct buf urls = {0};
+    buf_append_string(&urls, conditions_listeners(arena));
+    if (urls.size == 0 && has_failed)
+        error_free(cluster_initial_parse(server->options->initial_cluster, &initial));
+    for (size_t i = 0; i < initial.count; i++) {
+        const struct cluster_initial_member *other = &initial.items[i];
+        if (strcmp(other->name, server->options->name) != 0 && other->peer_urls.count > 0)
+            buf_printf(&urls, "%s%s", urls.size > 0 ? "," : "", other->peer_urls.items[0]);
+    }
+    peers_tell_last_words(buf_string(&urls), tls_security(server->security.dial), cluster_id);
+    buf_deinit(&urls);
+    cluster_initial_deinit(&initial);
+    arena_free(arena);
+}
+
 void vitals_stop(struct server *server)
 {
     loop_timer_clear(server->control, &server->vitals.pulse);
+    tell_others(server, server->member.cluster_id, false);
     while (server->vitals.is_at_disks) loop_run_once(server->control, 10 * MILLISECOND);
     runs_end(&server->vitals.runs, NULL);
 }
 
 void vitals_fail(struct server *server, const struct error *error)
 {
-    struct arena *arena = arena_new();
     conditions_set_last_words(error->text);
-    peers_tell_last_words(conditions_listeners(arena), tls_security(server->security.dial),
-                          server->member.cluster_id);
+    tell_others(server, server->member.cluster_id, true);
     runs_end(&server->vitals.runs, error->text);
-    arena_free(arena);
 }
 
 void vitals_fail_to_start(struct server *server, const struct error *error)
 {
-    struct cluster_initial initial = {0};
-    struct buf urls = {0};
     Cetcdpb__Report report = CETCDPB__REPORT__INIT;
     report.name = (char *)(uintptr_t)server->options->name;
     conditions_set_vitals(&report);
     conditions_set_last_words(error->text);
-    error_free(cluster_initial_parse(server->options->initial_cluster, &initial));
-    for (size_t i = 0; i < initial.count; i++) {
-        const struct cluster_initial_member *other = &initial.items[i];
-        if (strcmp(other->name, report.name) != 0 && other->peer_urls.count > 0)
-            buf_printf(&urls, "%s%s", urls.size > 0 ? "," : "", other->peer_urls.items[0]);
-    }
-    peers_tell_last_words(buf_string(&urls), tls_security(server->security.dial), 0);
-    buf_deinit(&urls);
-    cluster_initial_deinit(&initial);
+    tell_others(server, 0, true);
 }

@@ -27,11 +27,11 @@ struct vitals {
 void vitals_start(struct server *server);
 /* Measures at once, since the member has begun to serve clients, or to stop. */
 void vitals_measure(struct server *server);
-/* After an orderly stop. Waits for the pool. */
+/* After an orderly stop: tells the other members and the next run. Waits for the pool. */
 void vitals_stop(struct server *server);
 /* The process is about to end on this error: tells the other members and the next run. Any thread. */
 void vitals_fail(struct server *server, const struct error *error);
-/* The same if the member cannot open its data, and so knows the others only from --initial-cluster. */
+/* Tells the other members why this one does not start. */
 void vitals_fail_to_start(struct server *server, const struct error *error);
 
 #endif

@@ -163,42 +163,51 @@ static bool has_descriptors(void)
     return count == 8;
 }
 
-/* The failure may be on the peer loop's thread, so this has a loop of its own. The process ends, so it frees
- * nothing: a lookup that hangs must not delay that. */
+/* A failure may be on the peer loop's thread, so this has a loop of its own. If it runs out of time after a
+ * failure, it does not free that loop: a lookup that hangs must not delay the end. */
 void peers_tell_last_words(const char *urls, const struct transport_security *security, uint64_t cluster_id)
 {
     static const struct http1_client_handler handler = {.on_done = on_last_words_told};
     if (*urls == '\0' || !has_descriptors()) return;
+    struct http1_client *clients[CLUSTER_MEMBERS_MAX];
     struct loop *loop = loop_new();
-    struct buf report = {0};
-    char cluster[PEER_ID_SIZE], *rest = mem_strdup(urls);
-    size_t waiting = 0;
+    struct arena *arena = arena_new();
+    const Cetcdpb__Report *report = conditions_report(arena);
+    struct buf packed = {0};
+    char cluster[PEER_ID_SIZE], *rest = arena_printf(arena, "%s", urls);
+    size_t count = 0, waiting = 0;
     int64_t deadline = clock_monotonic() + LAST_WORDS_TIME;
     snprintf(cluster, sizeof(cluster), "%" PRIx64, cluster_id);
-    message_pack(&report, &conditions_report(arena_new())->base);
-    while (rest != NULL) {
-        struct http1_client *client = peer_client_for(loop, strsep(&rest, ","), security, LAST_WORDS_TIME);
-        if (client == NULL) continue;
+    message_pack(&packed, &report->base);
+    while (rest != NULL && count < CLUSTER_MEMBERS_MAX) {
+        clients[count] = peer_client_for(loop, strsep(&rest, ","), security, LAST_WORDS_TIME);
+        if (clients[count] == NULL) continue;
         waiting++;
-        post_report(client, cluster, buf_bytes(&report), deadline, &handler, &waiting);
+        post_report(clients[count++], cluster, buf_bytes(&packed), deadline, &handler, &waiting);
     }
     while (waiting > 0 && clock_monotonic() < deadline) loop_run_once(loop, 10 * MILLISECOND);
+    while (count > 0) http1_client_free(clients[--count]);
+    if (report->last_words[0] == 0 || clock_monotonic() < deadline) loop_free(loop);
+    buf_deinit(&packed);
+    arena_free(arena);
 }
 
 /* ---- Hearing ---- */
 
-/* A member that cannot open its data knows no ids, only its name. */
+/* A member that cannot open its data knows no ids, and one that runs on another's data has the wrong one. So last
+ * words go by the name, unless the id agrees with it. */
 static uint64_t sender_of(const struct peers *peers, const Cetcdpb__Report *report, struct bytes cluster_id)
 {
-    if (report->member_id != 0)
-        return bytes_equal(cluster_id, bytes_from_string(peers->cluster_id_text)) ? report->member_id : 0;
-    for (size_t i = 0; peers->cluster != NULL && i < cluster_member_count(peers->cluster); i++) {
+    uint64_t sender = report->member_id;
+    if (sender != 0 && !bytes_equal(cluster_id, bytes_from_string(peers->cluster_id_text))) return 0;
+    if (report->last_words[0] == 0 || peers->cluster == NULL) return sender;
+    for (size_t i = 0; i < cluster_member_count(peers->cluster); i++) {
         const struct cluster_member *member = cluster_member_at(peers->cluster, i);
-        if (report->last_words[0] != 0 && cluster_member_has_started(member) &&
-            strcmp(member->name, report->name) == 0)
-            return member->id;
+        if (!cluster_member_has_started(member) || strcmp(member->name, report->name) != 0) continue;
+        sender = member->id;
+        if (sender == report->member_id) break;
     }
-    return 0;
+    return sender;
 }
 
 static void serve_report(struct http_exchange *exchange)
