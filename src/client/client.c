@@ -507,7 +507,7 @@ static void prefer_connection(struct client *client, const struct connection *co
 static void on_login(void *context, struct client_reply *reply)
 {
     struct client *client = (struct client *)context;
-    prefer_connection(client, client->login->operation.used);
+    if (reply->error == NULL) prefer_connection(client, client->login->operation.used);
     client->login = NULL;
     const struct client_error *error = reply->error;
     if (error == NULL) {
