@@ -14,7 +14,7 @@
 #define EPISODE_KEPT  (3 * MINUTE) /* after a finding was last seen */
 #define EPISODE_SHOWN MINUTE
 
-enum { EPISODES_MANY = 3, PATIENCE_SOME = 3, PATIENCE_MOST = 8 };
+enum { EPISODES_MANY = 3, PATIENCE_SOME = 3, PATIENCE_LOAD = 5, PATIENCE_MOST = 8 };
 
 /* Sorted by importance within one severity. A cause must come before the rules that would report its effects: a
  * process without CPU also has a slow disk and silent links. The columns are the id, the function, the resource
@@ -30,6 +30,7 @@ static const struct {
     {"member-removed", rule_member_removed, RESOURCE(SETTINGS), true},
     {"local-member", rule_local_member, RESOURCE(PROCESS), true},
     {"login-needed", rule_login_needed, RESOURCE(UNSPECIFIED), false},
+    {"login-blocked", rule_login_blocked, RESOURCE(UNSPECIFIED), true},
     {"login-slow", rule_login_slow, RESOURCE(UNSPECIFIED), false},
     {"certificate-expired", rule_certificate_expired, RESOURCE(CERTIFICATES), false},
     {"certificate-refused", rule_certificate_refused, RESOURCE(CERTIFICATES), false},
@@ -59,7 +60,9 @@ static const struct {
     {"member-unreachable", rule_member_unreachable, RESOURCE(LINK), true},
     {"member-hangs", rule_member_hangs, RESOURCE(UNSPECIFIED), true},
     {"member-down", rule_member_down, RESOURCE(PROCESS), true},
+    {"timers-short", rule_timers_short, RESOURCE(SETTINGS), true},
     {"no-leader", rule_no_leader, RESOURCE(UNSPECIFIED), true},
+    {"left-out", rule_left_out, RESOURCE(SETTINGS), false},
     {"endpoint-dead", rule_endpoint_dead, RESOURCE(SETTINGS), false},
     {"settings-differ", rule_settings_differ, RESOURCE(SETTINGS), true},
     {"disk-full", rule_disk_full, RESOURCE(DISK), false},
@@ -69,6 +72,7 @@ static const struct {
     {"hot-key", rule_hot_key, RESOURCE(CLIENTS), true},
     {"reads-everything", rule_reads_everything, RESOURCE(CLIENTS), true},
     {"slow-watchers", rule_slow_watchers, RESOURCE(CLIENTS), false},
+    {"watch-leak", rule_watch_leak, RESOURCE(CLIENTS), false},
     {"lease-storm", rule_lease_storm, RESOURCE(CLIENTS), true},
     {"slow-requests", rule_slow_requests, RESOURCE(CLIENTS), true},
     {"calls-refused", rule_calls_refused, RESOURCE(CLIENTS), true},
@@ -166,13 +170,15 @@ Cetcdpb__Resource triage_resource_of(const char *error)
         const char *part;
         Cetcdpb__Resource resource;
     } signs[] = {
-        {"cluster ID mismatch", RESOURCE(DATA)}, {"status 412", RESOURCE(DATA)},
-        {"x509", RESOURCE(CERTIFICATES)},        {"tls", RESOURCE(CERTIFICATES)},
-        {"certificate", RESOURCE(CERTIFICATES)}, {"lookup ", RESOURCE(NAMES)},
-        {"no such host", RESOURCE(NAMES)},       {"no space", RESOURCE(DISK)},
-        {"input/output error", RESOURCE(DISK)},  {"read-only file", RESOURCE(DISK)},
-        {"quota exceeded", RESOURCE(DISK)},      {"too many open files", RESOURCE(DESCRIPTORS)},
-        {"allocate memory", RESOURCE(MEMORY)},   {"file too large", RESOURCE(DISK)},
+        {"cluster ID mismatch", RESOURCE(DATA)},   {"status 412", RESOURCE(DATA)},
+        {"x509", RESOURCE(CERTIFICATES)},          {"tls", RESOURCE(CERTIFICATES)},
+        {"certificate", RESOURCE(CERTIFICATES)},   {"lookup ", RESOURCE(NAMES)},
+        {"no such host", RESOURCE(NAMES)},         {"no space", RESOURCE(DISK)},
+        {"input/output error", RESOURCE(DISK)},    {"read-only file", RESOURCE(DISK)},
+        {"quota exceeded", RESOURCE(DISK)},        {"too many open files", RESOURCE(DESCRIPTORS)},
+        {"allocate memory", RESOURCE(MEMORY)},     {"file too large", RESOURCE(DISK)},
+        {"already in use", RESOURCE(SETTINGS)},    {"assign requested address", RESOURCE(SETTINGS)},
+        {"permission denied", RESOURCE(SETTINGS)},
     };
     /* The address that follows may contain any of the words. */
     if (strncmp(error, "dial ", 5) == 0 && strstr(error, "lookup ") == NULL &&
@@ -366,7 +372,8 @@ static unsigned patience_with(const struct model *model, const struct model_memb
     /* etcd itself keeps no memory for us, so a fault that comes and goes, or a restart, has to be seen. */
     bool is_original = model_member_is_original(member);
     bool may_restart = is_original && uptime < 10 && oldest > uptime + 3 && member->start_count < 2;
-    if (member->experience.is_doubtful || is_filling(model, member) || is_connecting || may_restart)
+    if (member->experience.is_doubtful || is_filling(model, member) || is_connecting || may_restart ||
+        triage_watchers_grow(member) > 0)
         return PATIENCE_MOST;
     if (is_original && model->voters > 2) return LINKS_WATCH_SECONDS;
     return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ? PATIENCE_SOME
@@ -375,7 +382,8 @@ static unsigned patience_with(const struct model *model, const struct model_memb
 
 unsigned findings_patience(const struct model *model)
 {
-    unsigned most = 1;
+    /* A load that has just begun takes seconds to show in rates, and to fill the buffers of a watcher. */
+    unsigned most = triage_has_backlog(model) ? PATIENCE_MOST : triage_has_load(model) ? PATIENCE_LOAD : 1;
     for (size_t i = 0; i < model->member_count; i++) {
         unsigned patience = patience_with(model, model->members[i]);
         if (patience > most) most = patience;

@@ -78,8 +78,8 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
 
 /* ---- From metrics ---- */
 
-/* Whether `member` has received messages from the other one lately. */
-static enum model_answer hears(const struct model_member *member, uint64_t other)
+/* Whether `member` has received messages from the other one within the span. */
+static enum model_answer hears(const struct model_member *member, uint64_t other, int64_t span)
 {
     const struct scrape *now = model_scrape(member, 0);
     const struct scrape_peer *last = other == 0 ? NULL : scrape_peer(now, other);
@@ -87,7 +87,7 @@ static enum model_answer hears(const struct model_member *member, uint64_t other
         const struct scrape *scrape = model_scrape(member, age);
         const struct scrape_peer *before = scrape_peer(scrape, other);
         if (before != NULL && before->received < last->received) return MODEL_YES;
-        if (now->at - scrape->at >= SILENCE / 2) return last->received > 0 ? MODEL_NO : MODEL_NOT_KNOWN;
+        if (now->at - scrape->at >= span) return last->received > 0 ? MODEL_NO : MODEL_NOT_KNOWN;
     }
     return MODEL_NOT_KNOWN;
 }
@@ -128,11 +128,15 @@ static enum link_state scraped_state(const struct model *model, const struct mod
                              *first = scrape_peer(model_scrape(from, from->scrape_count - 1), to->id);
     if (peer == NULL || isnan(peer->active)) return LINK_UNKNOWN;
     if (peer->active == 0) return LINK_CUT;
-    enum model_answer heard = hears(from, to->id);
+    enum model_answer heard = hears(from, to->id, SILENCE / 2);
     bool has_leader = from->id == model->leader || to->id == model->leader;
     bool is_settled = model->wall - model->leader_since >= SILENCE || !model->leader_since_is_known;
     if (has_leader && is_settled && heard == MODEL_NO) return LINK_CUT;
-    if (from->is_isolated && heard != MODEL_YES && hears(from, model->leader) != MODEL_YES) return LINK_CUT;
+    if (from->is_isolated && heard != MODEL_YES && hears(from, model->leader, SILENCE / 2) != MODEL_YES)
+        return LINK_CUT;
+    if (to->is_up && to->leader == 0 && !to->is_learner && model->leader == 0 &&
+        hears(from, to->id, SILENCE) == MODEL_NO)
+        return LINK_CUT;
     if (!has_leader && misses_keepalives(model, from) && misses_keepalives(model, to)) return LINK_UNKNOWN;
     bool has_restarted =
         !(model_uptime(model, to) > (double)MODEL_WINDOW * (double)model->interval / 1e9 + 5);

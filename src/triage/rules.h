@@ -62,6 +62,14 @@ void triage_name(struct triage_names *names, const struct model_member *member);
 /* What the text of an error from a member or from the system is about. */
 Cetcdpb__Resource triage_resource_of(const char *error);
 bool triage_lacks_memory(const Cetcdpb__Report *report);
+/* A flag's value in the member's report; NULL: unknown. */
+const char *triage_setting(const struct model_member *member, const char *name);
+/* Whether the member has logged a message with these words in the last seconds. */
+bool triage_has_logged(const struct model_member *member, const char *words, double seconds);
+/* In how many of its last scrapes in a row the member has had many more watchers than before. */
+size_t triage_watchers_grow(const struct model_member *member);
+/* Whether the member's metrics say so. */
+bool triage_knows_no_leader(const struct model_member *member);
 /* Whether clients suffer at any member. */
 bool triage_has_symptoms(const struct model *model);
 
@@ -83,24 +91,29 @@ bool triage_blame(struct triage *triage, struct model_finding *finding, enum mea
 struct model_finding *triage_find_reader(struct triage *triage);
 struct model_finding *triage_find_slow_watcher(struct triage *triage);
 struct model_finding *triage_find_lease_storm(struct triage *triage);
+/* Whether events wait for a client that is not yet known to be too slow for them. */
+bool triage_has_backlog(const struct model *model);
+/* Whether clients have done so much since the last refresh that their rates may become a finding. */
+bool triage_has_load(const struct model *model);
 
 /* rules_reach.c: which members answer us. */
-rule_fn rule_two_clusters, rule_local_member, rule_login_needed, rule_login_slow, rule_certificate_expired,
-    rule_certificate_refused, rule_quorum_lost, rule_nothing_reachable, rule_client_url_wrong, rule_no_leader,
-    rule_member_joining, rule_member_unstarted, rule_client_path, rule_member_down, rule_member_hangs,
-    rule_member_unreachable, rule_endpoint_dead;
+rule_fn rule_two_clusters, rule_local_member, rule_login_needed, rule_login_blocked, rule_login_slow,
+    rule_certificate_expired, rule_certificate_refused, rule_quorum_lost, rule_nothing_reachable,
+    rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted, rule_client_path,
+    rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out, rule_endpoint_dead;
 /* rules_links.c: which members reach each other. One analysis serves all of its rows. */
 rule_fn rule_other_cluster, rule_peer_certificate, rule_peer_name, rule_peer_url_wrong, rule_partition,
     rule_link_lossy, rule_link_slow;
 /* rules_process.c: what a member's process lacks, and what it says about itself. */
 rule_fn rule_member_failed, rule_restarts, rule_descriptors_short, rule_memory_short, rule_processor_short,
-    rule_settings_differ, rule_errors_reported;
+    rule_timers_short, rule_settings_differ, rule_errors_reported;
 /* rules_data.c: space, history, and whether all members have the same data. */
 rule_fn rule_corrupt, rule_hashes_differ, rule_no_space, rule_alarm_left, rule_quota_high, rule_disk_full,
     rule_fragmented, rule_no_compaction, rule_backup_late, rule_archive_late, rule_archive_gap;
 /* rules_load.c: disks, speed, and the clients that cause load. */
 rule_fn rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_leader_flaps, rule_clock_off,
-    rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers, rule_lease_storm;
+    rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers, rule_watch_leak,
+    rule_lease_storm;
 /* rules_shape.c: members, versions and certificates. */
 rule_fn rule_two_leaders, rule_member_removed, rule_learner_ready, rule_even_voters, rule_versions_mixed,
     rule_version_held_back, rule_certificate_expires, rule_metrics_unread, rule_members_dropped;

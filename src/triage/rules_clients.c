@@ -8,6 +8,7 @@
 #define READ_HIGH    5e6   /* bytes per second to one client */
 #define READ_BUSY    0.2   /* of a node's time */
 #define READ_LARGE   200e3 /* bytes of an answer */
+#define BACKLOG_SOME 16384 /* bytes of events */
 #define GRANTS_HIGH  30    /* leases per second for one client */
 
 /* NULL: no client has any of it. */
@@ -126,6 +127,26 @@ static bool is_losing(const struct model_clients *clients, const Cetcdpb__Client
                    client->load->backlog_revisions >= before->load->backlog_revisions;
     }
     return false;
+}
+
+bool triage_has_backlog(const struct model *model)
+{
+    const Cetcdpb__ClientListResponse *sum = model->clients.now;
+    for (size_t i = 0; sum != NULL && i < sum->n_clients; i++) {
+        const Cetcdpb__Load *load = sum->clients[i]->load;
+        bool waits = load->slow_watchers > 0 || load->backlog_bytes >= BACKLOG_SOME;
+        if (waits && !is_losing(&model->clients, sum->clients[i])) return true;
+    }
+    return false;
+}
+
+bool triage_has_load(const struct model *model)
+{
+    const Cetcdpb__ClientListResponse *now = model->clients.now, *before = model->clients.before;
+    if (now == NULL || before == NULL) return false;
+    const Cetcdpb__Cost *last = now->load->total, *first = before->load->total;
+    return (double)last->bytes_out - (double)first->bytes_out > READ_HIGH / 4 ||
+           (double)last->lease_grants - (double)first->lease_grants > GRANTS_HIGH / 4.0;
 }
 
 struct model_finding *triage_find_slow_watcher(struct triage *triage)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define QUOTA_FULL       0.95
-#define QUOTA_HAS_ROOM   0.90 /* below this the quota no longer justifies a NOSPACE alarm */
+#define REQUEST_LARGEST  (1.5 * 1024 * 1024)
 #define FREE_LEAST       0.30 /* of the file, to be worth a finding */
 #define FREE_WORTH       0.10 /* of the file, for defragmenting to help before compaction */
 #define FREE_SOME        0.01 /* of the file: it has not been defragmented since its last write */
@@ -149,6 +149,17 @@ static double free_part(const struct model_member *member)
                : 1 - (double)member->db_in_use / (double)member->db_size;
 }
 
+static double quota_of(const struct model_member *member)
+{
+    return (double)member->db_size / member->quota_used;
+}
+
+/* The share of its quota below which the member no longer justifies a NOSPACE alarm. One request must still fit. */
+static double share_with_room(const struct model_member *member)
+{
+    return fmax(0.75, fmin(0.9, 1 - REQUEST_LARGEST / quota_of(member)));
+}
+
 static const char *while_defragmenting(const struct model *model)
 {
     for (size_t i = 0; i < model->member_count; i++)
@@ -182,17 +193,25 @@ static void show_largest(const struct model *model, struct model_finding *findin
         show_share(finding, "the key ", &usage->key, &usage->total);
 }
 
-/* Advises the step that frees space right now: defragment if there are free pages, else compact, else the
- * user must decide. */
-static void advise_space(struct triage *triage, struct model_finding *finding,
-                         const struct model_member *member)
+/* A member with a larger quota, which has room; NULL: there is none. */
+static const struct model_member *roomier_member(const struct model *model, const struct model_member *member,
+                                                 double goal)
 {
-    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        if (other->quota_used > 0 && (double)member->db_size < goal * quota_of(other) &&
+            quota_of(other) > 1.1 * quota_of(member))
+            return other;
+    }
+    return NULL;
+}
+
+static void show_space(const struct model *model, struct model_finding *finding,
+                       const struct model_member *member)
+{
     double kept = history_of(model);
-    bool has_history = kept > model->keys;
     triage_show(finding, "%s: %s of %s, %s of it free pages", LABEL(member),
-                units_bytes((double)member->db_size).text,
-                units_bytes((double)member->db_size / member->quota_used).text,
+                units_bytes((double)member->db_size).text, units_bytes(quota_of(member)).text,
                 units_percent(free_part(member)).text);
     if (kept == 0)
         triage_show(finding, "the history is compacted: only the values of %s keys are left",
@@ -201,32 +220,63 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
         triage_show(finding, "revisions since the last compaction: %s; keys: %s", units_count(kept).text,
                     units_count(model->keys).text);
     show_largest(model, finding);
-    SAY(finding, cause, "%s",
-        kept > HISTORY_MANY * model->keys ? "old revisions that are never compacted"
-        : has_history                     ? "old revisions, and maybe more data than the quota was sized for"
-                                          : "more data than the quota was sized for");
-    /* Pages freed by a compaction count as free only after the next write, and that write may be refused. */
-    if (free_part(member) >= (has_history ? FREE_WORTH : FREE_SOME)) {
+}
+
+/* Advises the first step that gets the member below the share `goal` of its quota: defragment, else compact, else
+ * the user must decide. Our members tell what their keys and their history take; of etcd, that is guessed. */
+static void advise_space(struct triage *triage, struct model_finding *finding,
+                         const struct model_member *member, double goal)
+{
+    const struct model *model = triage->model;
+    const struct model_member *roomier = roomier_member(model, member, goal);
+    const struct usage *usage = &model->usage.total;
+    double kept = history_of(model), room = goal * quota_of(member),
+           in_use = (1 - free_part(member)) * (double)member->db_size;
+    double size = (double)usage_size(usage);
+    bool compaction_helps =
+        size > 0 ? usage->history_bytes > usage->bytes / 10 && in_use * (double)usage->bytes / size < room
+                 : kept > model->keys;
+    /* Pages that a compaction has freed count as free only after the next write, and that may be refused. */
+    bool may_be_free =
+        !compaction_helps && (size > 0 ? size < room / 2 : kept < 1 && free_part(member) >= FREE_SOME);
+    show_space(model, finding, member);
+    triage->space_is_said = true;
+    if (roomier != NULL) {
+        finding->member = member->serial;
+        finding->resource = RESOURCE(SETTINGS);
+        SAY(finding, cause, "the quota of %s is %s, and that of %s is %s", LABEL(member),
+            units_bytes(quota_of(member)).text, LABEL(roomier), units_bytes(quota_of(roomier)).text);
+        SAY(finding, advice, "restart %s with --quota-backend-bytes=%.0f", LABEL(member), quota_of(roomier));
+        triage_command(triage, finding, "endpoint status --cluster -w table");
+    } else if (in_use < room && free_part(member) >= FREE_WORTH) {
         SAY(finding, cause, "free pages: they count until the database is defragmented");
         SAY(finding, advice, "defragment to return the free pages to the file system; %s",
             while_defragmenting(model));
         triage_command(triage, finding, "defrag --cluster");
-    } else if (has_history) {
+    } else if (compaction_helps && kept > 0) {
+        SAY(finding, cause, "%s",
+            size > 0 || kept > HISTORY_MANY * model->keys
+                ? "old revisions that are never compacted"
+                : "old revisions, and maybe more data than the quota was sized for");
         SAY(finding, advice,
             "compact the history, then defragment. Watchers that are behind must read again. Set "
             "--auto-compaction-retention so that this does not happen again");
         triage_command(triage, finding, "compaction %" PRId64, model->revision);
     } else {
+        SAY(finding, cause, "more data than the quota was sized for");
         SAY(finding, advice,
             "restart the members one by one with a higher --quota-backend-bytes; or delete keys that nobody "
-            "needs, then compact and defragment");
-        /* One revision can delete many keys, and only a compaction frees their space. */
-        if (kept > 0)
+            "needs, then compact and defragment%s",
+            may_be_free ? ". If you have just compacted, defragment now: freed pages are counted late" : "");
+        if (may_be_free)
+            triage_command(triage, finding, "defrag --cluster");
+        else if (size > 0)
+            triage_command(triage, finding, "du");
+        else if (kept > 0) /* one revision can delete many keys, and only a compaction frees their space */
             triage_command(triage, finding, "compaction %" PRId64, model->revision);
         else
             triage_command(triage, finding, "endpoint status --cluster -w table");
     }
-    triage->space_is_said = true;
 }
 
 void rule_alarm_left(struct triage *triage)
@@ -234,7 +284,7 @@ void rule_alarm_left(struct triage *triage)
     const struct model *model = triage->model;
     const struct model_member *raised_by = NULL, *most = fullest_member(model);
     if (!has_alarm(model, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &raised_by)) return;
-    if (most == NULL || most->quota_used >= QUOTA_HAS_ROOM) return;
+    if (most == NULL || most->quota_used >= share_with_room(most)) return;
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0,
                    "there is space again, but the alarm NOSPACE still refuses writes");
@@ -255,8 +305,8 @@ void rule_no_space(struct triage *triage)
     if (triage->space_is_said || !has_alarm(model, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &raised_by)) return;
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "the quota is used up: writes are refused (alarm NOSPACE)");
-    if (most != NULL) advise_space(triage, finding, most);
-    SAY(finding, check, "less than 90%% of the quota is used; then disarm the alarm");
+    if (most != NULL) advise_space(triage, finding, most, share_with_room(most));
+    SAY(finding, check, "there is room in the quota again; then run alarm disarm");
     triage->space_is_said = true;
 }
 
@@ -264,7 +314,7 @@ int64_t findings_quota_full_in(const struct model *model, const struct model_mem
 {
     (void)model;
     if (!(member->growth > 0) || !(member->quota_used > 0)) return 0;
-    double room = (double)member->db_size / member->quota_used - (double)member->db_size;
+    double room = quota_of(member) - (double)member->db_size;
     double left = room / member->growth * 1e9;
     return left < HORIZON * (double)member->growth_span ? (int64_t)left : 0;
 }
@@ -296,7 +346,8 @@ void rule_quota_high(struct triage *triage)
         SAY(finding, text, "%s uses %s of its quota, which is full in about %s", LABEL(most),
             units_percent(most->quota_used).text, units_age(left).text);
     if (is_soon) show_busiest_prefix(&triage->model->traffic, finding);
-    advise_space(triage, finding, most);
+    /* While it grows towards the quota, a step helps only if it frees a good part of the database. */
+    advise_space(triage, finding, most, is_soon ? most->quota_used / 2 : FINDINGS_QUOTA_HIGH);
     SAY(finding, check, "less than 80%% of the quota is used");
 }
 

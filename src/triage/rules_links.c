@@ -20,11 +20,11 @@ static const struct {
         {"it runs on the data directory of another cluster or member, or another etcd has its address",
          "compare its --data-dir, --initial-cluster and --initial-cluster-token with the others', and "
          "start it on its own directory. Keep the other directory: it may be another cluster's only copy"},
-    [CERTIFICATE] =
-        {"a peer certificate has expired, lacks the address or is from another authority, or only one side "
-         "uses TLS",
-         "compare --peer-cert-file and --peer-trusted-ca-file on both sides: openssl x509 -noout -dates "
-         "-issuer -ext subjectAltName -in FILE"},
+    [CERTIFICATE] = {"a peer certificate has expired, lacks the address, is from another authority or has a "
+                     "name that is not allowed; or only one side uses TLS",
+                     "compare the scheme of --listen-peer-urls, --peer-cert-allowed-cn, --peer-cert-file and "
+                     "--peer-trusted-ca-file on both sides: openssl x509 -noout -dates -subject -issuer -ext "
+                     "subjectAltName -in FILE"},
     [NAME] = {"the name in a peer URL is not in DNS or /etc/hosts there, or the name server does not answer",
               "run getent hosts NAME on the host that reports the error"},
     [CUT] = {"a firewall or a routing problem between the peer URLs",
@@ -55,9 +55,22 @@ static enum fault fault_of_error(const char *error)
     }
 }
 
+/* A member without a leader cannot check a new login, so it may serve us only its metrics. */
+static bool answers(const struct model_member *member)
+{
+    return member->is_up || triage_knows_no_leader(member);
+}
+
 static bool runs(const struct model_member *member)
 {
-    return member->is_up || member->report != NULL;
+    return answers(member) || member->report != NULL;
+}
+
+/* A member that does not accept the handshake may just close the connection. Only it knows why. */
+static bool hangs_up_for_tls(struct link link, const struct model_member *to)
+{
+    return link.error[0] != 0 && triage_resource_of(link.error) == RESOURCE(UNSPECIFIED) &&
+           triage_has_logged(to, "rejected connection on peer", CONNECTING);
 }
 
 /* That a member which does not run is not reached says nothing about the link. A refusal shows that it runs. */
@@ -68,6 +81,7 @@ static enum fault fault_of(const struct model *model, const struct model_member 
     enum fault told = fault_of_error(there.error), told_back = fault_of_error(back.error);
     if (told_back < told) told = told_back;
     if (told < NAME) return told;
+    if (hangs_up_for_tls(there, b) || hangs_up_for_tls(back, a)) return CERTIFICATE;
     if (!runs(a) || !runs(b) || model_uptime(model, a) < CONNECTING || model_uptime(model, b) < CONNECTING)
         return NO_FAULT;
     if (told != NO_FAULT) return told;
@@ -75,8 +89,8 @@ static enum fault fault_of(const struct model *model, const struct model_member 
     bool is_mutual = !link_carries(there.state) && !link_carries(back.state);
     bool is_lossy = there.state == LINK_LOSSY || back.state == LINK_LOSSY;
     /* The report of a process that has just ended or stopped is still current. Its host answers for it. */
-    if (worst == LINK_CUT && (!a->is_up || !b->is_up) &&
-        (a->is_up ? there : back).host_is_silent != MODEL_YES)
+    if (worst == LINK_CUT && (!answers(a) || !answers(b)) &&
+        (answers(a) ? there : back).host_is_silent != MODEL_YES)
         return NO_FAULT;
     if (worst == LINK_CUT && is_lossy) return LOSSY;
     if (worst == LINK_CUT)
@@ -155,7 +169,7 @@ static void report(struct triage *triage, size_t at, enum fault fault)
     const struct model_member *member = model->members[at];
     uint64_t links = faulty_links(triage, at, fault);
     struct triage_names others = {.count = 0};
-    bool is_dialed = true, is_refused = false;
+    bool is_dialed = true, is_refused = false, is_told = member->report != NULL;
     /* A distance is a choice, as long as clients are served. */
     enum model_severity severity = fault == SLOW ? MODEL_NOTE
                                    : model->leader == 0 || (model->verdict.spare == 0 && fault <= CUT)
@@ -168,6 +182,7 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         if ((links >> i & 1) == 0) continue;
         triage_name(&others, model->members[i]);
         is_dialed &= link_of(model, model->members[i], member).state < LINK_ONE_WAY;
+        is_told |= model->members[i]->report != NULL;
         is_refused |= strstr(link_of(model, model->members[i], member).error, "refused") != NULL;
         show_link(model, finding, model->members[i], member);
         show_link(model, finding, member, model->members[i]);
@@ -180,7 +195,14 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         SAY(finding, cause,
             "its host answers, but nothing listens at that URL; or a firewall rejects connections to it");
     }
-    if (member->report == NULL && member->is_up && fault >= CUT) {
+    if (fault == OTHER_CLUSTER && member->name[0] == 0) {
+        SAY(finding, cause,
+            "it was added, but has founded a cluster of its own, or runs on an old data directory");
+        SAY(finding, advice,
+            "stop it, move its data directory away, and start it with --initial-cluster-state=existing and "
+            "the --initial-cluster that member add printed");
+    }
+    if (!is_told && member->is_up && fault >= CUT) {
         finding->resource = RESOURCE(UNSPECIFIED);
         SAY(finding, cause, "%s; or names or peer certificates. Which one, etcd says only in its log",
             words[fault].cause);

@@ -19,16 +19,30 @@
 #define SENT_HIGH          20e6  /* bytes per second to clients */
 #define ANSWER_LARGE       500e3 /* bytes */
 #define SLOW_WATCHERS_MANY 100
-#define GRANTS_MANY        100 /* leases per second */
+#define WATCHERS_MANY      2000
+#define WATCHERS_GAINED    50   /* per second */
+#define COMMIT_SLOW        0.25 /* seconds; median commit of the database */
+#define GRANTS_MANY        100  /* leases per second */
 
 /* ---- Disks ---- */
 
 struct disks {
     size_t known, slow;
     double best, worst;
-    const struct model_member *worst_member;
-    struct triage_names names;
+    size_t worst_at; /* in model->members */
 };
+
+/* The typical time of a write, in seconds; NAN: unknown. The database may be on another disk than the log, and its
+ * commits take longer anyway, so they count only if they are very slow. */
+static double write_time(const struct model_member *member)
+{
+    if (!member->has_metrics || member->scrape_count < 2) return member->fsync_typical;
+    const struct histogram *first = &model_scrape(member, member->scrape_count - 1)->commit,
+                           *now = &model_scrape(member, 0)->commit;
+    double commit = histogram_observed(first, now) >= 2 ? histogram_quantile(first, now, 0.5) : NAN;
+    return commit > COMMIT_SLOW && !(member->fsync_typical > FINDINGS_FSYNC_SLOW) ? commit
+                                                                                  : member->fsync_typical;
+}
 
 /* A process that stands still takes long for a sync, too. */
 static void look_at_disks(const struct triage *triage, struct disks *disks)
@@ -37,16 +51,15 @@ static void look_at_disks(const struct triage *triage, struct disks *disks)
     *disks = (struct disks){.best = NAN, .worst = NAN};
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!member->is_up || isnan(member->fsync_typical) || triage_is_explained(triage, i)) continue;
+        double time = write_time(member);
+        if (!member->is_up || isnan(time) || triage_is_explained(triage, i)) continue;
         disks->known++;
-        disks->best = fmin(disks->best, member->fsync_typical);
-        if (!(member->fsync_typical > FINDINGS_FSYNC_SLOW)) continue;
+        disks->best = fmin(disks->best, time);
+        if (!(time > FINDINGS_FSYNC_SLOW)) continue;
         disks->slow++;
-        triage_name(&disks->names, member);
-        if (!(member->fsync_typical <= disks->worst)) {
-            disks->worst = member->fsync_typical;
-            disks->worst_member = member;
-        }
+        if (time <= disks->worst) continue;
+        disks->worst = time;
+        disks->worst_at = i;
     }
 }
 
@@ -55,8 +68,9 @@ static void show_disks(const struct model *model, struct model_finding *finding)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (member->is_up && !isnan(member->fsync))
-            triage_show(finding, "%s: WAL fsync typically %s, p99 %s", LABEL(member),
-                        units_seconds(member->fsync_typical).text, units_seconds(member->fsync).text);
+            triage_show(finding, "%s: WAL fsync typically %s, p99 %s; commit of the database p99 %s",
+                        LABEL(member), units_seconds(member->fsync_typical).text,
+                        units_seconds(member->fsync).text, units_seconds(member->commit).text);
     }
 }
 
@@ -108,26 +122,36 @@ void rule_disk_hangs(struct triage *triage)
     }
 }
 
-void rule_disk_slow(struct triage *triage)
+static void report_slow_disk(struct triage *triage, const struct model_member *member)
 {
-    struct disks disks;
-    look_at_disks(triage, &disks);
-    if (disks.slow == 0) return;
-    if (disks.known > 1 && disks.worst < SLOWER_THAN_OTHERS * disks.best) return; /* rule_disks_slow */
-    struct model_finding *finding = triage_add(triage, MODEL_WARNING, disks.worst_member->serial,
-                                               "the disk of %s is slow: a write takes %s", disks.names.text,
-                                               units_seconds(disks.worst).text);
+    bool is_log = member->fsync_typical > FINDINGS_FSYNC_SLOW;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, member->serial, "the disk of %s is slow: a write%s takes %s",
+                   LABEL(member), is_log ? "" : " to the database", units_seconds(write_time(member)).text);
     show_disks(triage->model, finding);
     SAY(finding, cause,
         "another program writes to the same disk, the volume is throttled, or the disk is failing");
-    SAY(finding, advice,
-        "run iostat -x 1 on its host; move other writers away, or give the WAL a disk of its own "
-        "(--wal-dir)%s",
-        disks.worst_member->id == triage->model->leader
+    SAY(finding, advice, "run iostat -x 1 on its host; move other writers away%s%s",
+        is_log ? ", or give the WAL a disk of its own (--wal-dir)" : " from the disk of --data-dir",
+        member->id == triage->model->leader
             ? ". It is the leader: move the leadership to another member meanwhile"
             : "");
-    triage_command_to(finding, disks.worst_member, "endpoint status -w table");
-    SAY(finding, check, "WAL fsync is below 10 ms again");
+    triage_command_to(finding, member, "endpoint status -w table");
+    SAY(finding, check, "%s", is_log ? "WAL fsync is below 10 ms again" : "this finding disappears");
+}
+
+/* The slowest comes first. If all are alike, rule_disks_slow says so. */
+void rule_disk_slow(struct triage *triage)
+{
+    struct disks disks;
+    uint64_t explained = triage->explained;
+    look_at_disks(triage, &disks);
+    double least = disks.known > 1 ? SLOWER_THAN_OTHERS * disks.best : 0;
+    for (; disks.slow > 0 && disks.worst >= least; look_at_disks(triage, &disks)) {
+        report_slow_disk(triage, triage->model->members[disks.worst_at]);
+        triage_explain(triage, disks.worst_at);
+    }
+    triage->explained = explained; /* a slow disk does not account for all that is wrong with a member */
 }
 
 void rule_disks_slow(struct triage *triage)
@@ -228,7 +252,7 @@ void rule_leader_flaps(struct triage *triage)
     }
     SAY(finding, cause,
         "heartbeats arrive too late: the leader has a slow disk or too little CPU, or the network between "
-        "members loses or delays packets");
+        "members loses or delays packets. Or something keeps running move-leader");
     SAY(finding, advice,
         "fix the slowest of these first; if the members are far apart, raise --heartbeat-interval and "
         "--election-timeout on all of them");
@@ -430,6 +454,42 @@ void rule_slow_watchers(struct triage *triage)
     if (finding == NULL) return;
     SAY(finding, cause, "clients do not read their watch events, or have too many watches on one connection");
     SAY(finding, check, "etcd_debugging_mvcc_slow_watcher_total drops to 0");
+}
+
+size_t triage_watchers_grow(const struct model_member *member)
+{
+    size_t age = 0;
+    for (; member->has_metrics && age + 1 < member->scrape_count; age++) {
+        const struct scrape *now = model_scrape(member, age), *before = model_scrape(member, age + 1);
+        if (!(now->watchers - before->watchers > WATCHERS_GAINED * (double)(now->at - before->at) / 1e9))
+            break;
+    }
+    return age;
+}
+
+/* Clients that come back after a restart bring their watchers within a few seconds. */
+void rule_watch_leak(struct triage *triage)
+{
+    enum { STEPS_LEAST = 5 };
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        size_t steps = triage_watchers_grow(member);
+        const struct scrape *now = model_scrape(member, 0), *first = model_scrape(member, steps);
+        if (steps < STEPS_LEAST || now->watchers < WATCHERS_MANY) continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, member->serial,
+                       "watchers pile up at %s: %s, and %s more each second", LABEL(member),
+                       units_count(now->watchers).text,
+                       units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text);
+        triage_show(finding, "they are on %s streams; %s uses %s of memory",
+                    units_count(now->watch_streams).text, LABEL(member), units_bytes(now->resident).text);
+        SAY(finding, cause, "a client creates watches and never cancels them");
+        SAY(finding, advice, "restart or fix the client: its watchers end with its connection");
+        triage_command_to(finding, member, "endpoint status -w table");
+        triage_blame(triage, finding, MEASURE_WATCHERS);
+        SAY(finding, check, "the number of watchers stays the same");
+    }
 }
 
 static struct model_finding *find_lease_storm_in_metrics(struct triage *triage)

@@ -1,10 +1,12 @@
 /* Rules about what a member's process lacks, and what it says about itself. */
 #include "base/duration.h"
+#include "triage/links.h"
 #include "triage/rules.h"
 #include "triage/units.h"
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Times are in seconds. */
@@ -42,6 +44,8 @@ static void advise_by_resource(struct model_finding *finding, const struct model
     if (finding->resource == RESOURCE(MEMORY))
         advice = "confirm it with dmesg on its host, and raise its limit of memory; large ranges and many "
                  "watchers need most";
+    if (finding->resource == RESOURCE(SETTINGS) || finding->resource == RESOURCE(CERTIFICATES))
+        advice = "correct the flag or the file that the error names, then start it; its data need no change";
     if (finding->resource == RESOURCE(DATA))
         advice =
             "check that its volume is mounted and --data-dir is right, and keep a copy of the directory. If "
@@ -57,6 +61,14 @@ static const struct known_end {
     {"no free inodes", "its disk has no inodes left",
      "look at df -i on its host; remove files there that are not etcd's, however small, then start it"},
     {"no space", "its disk is full", NULL},
+    {"already in use", "another process has its port",
+     "find that process with ss -ltnp on its host and stop it, then start the member"},
+    {"assign requested address", "its host lacks the address that it listens on",
+     "compare ip address on its host with --listen-peer-urls and --listen-client-urls, then start it"},
+    {"permission denied", "it may not use a file",
+     "give the file that the error names to the user that runs etcd (chown), then start it"},
+    {"read-only file", "its disk is read-only",
+     "look at dmesg on its host for the reason; mend the disk, mount it for writing, then start the member"},
     {"file too large", "a file of it may not grow",
      "raise its limit on the size of files (LimitFSIZE=, ulimit -f), then start it"},
 };
@@ -85,6 +97,7 @@ void rule_member_failed(struct triage *triage)
                        : has_run     ? "it has stopped on an error"
                                      : "it does not start");
         finding->resource = triage_resource_of(report->last_words);
+        if (strncmp(report->last_words, "--", 2) == 0) finding->resource = RESOURCE(SETTINGS);
         if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(DATA);
         triage_show(finding, "%s ago it told the others: %s", units_age(model->now - member->reported).text,
                     report->last_words);
@@ -324,8 +337,7 @@ void rule_processor_short(struct triage *triage)
 
 /* ---- Settings ---- */
 
-/* NULL: unknown. */
-static const char *setting_of(const struct model_member *member, const char *name)
+const char *triage_setting(const struct model_member *member, const char *name)
 {
     for (size_t i = 0; member->report != NULL && i < member->report->n_settings; i++)
         if (strcmp(member->report->settings[i]->name, name) == 0) return member->report->settings[i]->value;
@@ -338,10 +350,10 @@ static const char *commoner_value(const struct model *model, const Cetcdpb__Sett
     const char *commonest = NULL;
     size_t most = 0;
     for (size_t i = 0; i < model->member_count; i++) {
-        const char *value = setting_of(model->members[i], setting->name);
+        const char *value = triage_setting(model->members[i], setting->name);
         size_t same = 0;
         for (size_t k = 0; value != NULL && k < model->member_count; k++) {
-            const char *other = setting_of(model->members[k], setting->name);
+            const char *other = triage_setting(model->members[k], setting->name);
             same += other != NULL && strcmp(value, other) == 0;
         }
         if (same <= most) continue;
@@ -349,6 +361,35 @@ static const char *commoner_value(const struct model *model, const Cetcdpb__Sett
         commonest = value;
     }
     return commonest != NULL && strcmp(commonest, setting->value) != 0 ? commonest : NULL;
+}
+
+/* A candidate starts over when its timeout ends, so the votes must be back well before. */
+void rule_timers_short(struct triage *triage)
+{
+    enum { ROUND_TRIPS_LEAST = 3 };
+    const struct model *model = triage->model;
+    if (model->leader != 0 && !triage_has_symptoms(model)) return;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const char *timeout = triage_setting(member, "election-timeout");
+        double nearest = NAN;
+        for (size_t k = 0; k < model->member_count; k++)
+            nearest = fmin(nearest, link_of(model, member, model->members[k]).round_trip);
+        if (timeout == NULL || triage_is_explained(triage, i) ||
+            !(strtod(timeout, NULL) / 1e3 < ROUND_TRIPS_LEAST * nearest))
+            continue;
+        struct model_finding *finding = triage_add(
+            triage, model->leader == 0 ? MODEL_ALERT : MODEL_WARNING, 0,
+            "--election-timeout is too short for the network: %sms at %s, and a round trip takes %s", timeout,
+            LABEL(member), units_seconds(nearest).text);
+        triage_show(finding, "%s is in term %" PRIu64, LABEL(member), member->term);
+        SAY(finding, cause, "members start a new election before votes or heartbeats can arrive");
+        SAY(finding, advice,
+            "restart the members one by one with a --heartbeat-interval of about one round trip, and an "
+            "--election-timeout of at least ten");
+        SAY(finding, check, "the term stays the same");
+        return;
+    }
 }
 
 void rule_settings_differ(struct triage *triage)
@@ -380,6 +421,17 @@ void rule_settings_differ(struct triage *triage)
 
 /* ---- Everything else that a member says ---- */
 
+bool triage_has_logged(const struct model_member *member, const char *words, double seconds)
+{
+    for (size_t i = 0; member->report != NULL && i < member->report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = member->report->conditions[i];
+        if (strstr(condition->message, words) != NULL &&
+            triage_tally(condition->recent, condition->n_recent, seconds, 0).count > 0)
+            return true;
+    }
+    return false;
+}
+
 static void report_error(struct triage *triage, const struct model_member *member,
                          enum model_severity severity, const char *text, const Cetcdpb__Condition *condition)
 {
@@ -392,6 +444,13 @@ static void report_error(struct triage *triage, const struct model_member *membe
     SAY(finding, check, "this finding disappears within a minute");
     if (condition == NULL) return;
     finding->resource = condition->resource;
+    if (condition->resource == RESOURCE(DISK))
+        SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
+    if (condition->resource == RESOURCE(DATA))
+        SAY(finding, advice,
+            "save a snapshot now, from another member if there is one. Then check that its volume is mounted "
+            "and that nothing has removed or replaced its files; if they are lost, replace the member "
+            "(operator.md)");
     triage_show(finding, "%" PRIu64 " time%s, last %s ago: %s", condition->count,
                 condition->count == 1 ? "" : "s", age_of(condition->recent[0]->age / 1e3).text,
                 condition->detail);

@@ -21,6 +21,7 @@ static bool is_asked(const struct model_member *member)
 static void show_silence(struct model_finding *finding, const struct model_member *member)
 {
     const char *why = member->status.why[0] == 0 ? "no answer in time" : member->status.why;
+    if (member->listed && member->endpoint[0] == 0) why = "it was added and has never started";
     if (member->status.answered == 0)
         triage_show(finding, "%s: %.110s", LABEL(member), why);
     else
@@ -165,6 +166,44 @@ void rule_login_needed(struct triage *triage)
     triage->explained |= which;
 }
 
+bool triage_knows_no_leader(const struct model_member *member)
+{
+    return member->has_metrics && model_scrape(member, 0)->has_leader == 0;
+}
+
+/* Without a login, only the metrics can be read. */
+void rule_login_blocked(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    uint64_t waiting = silent_members(triage, MODEL_LOGIN_SLOW), others = 0;
+    struct triage_names names = {.count = 0};
+    for (size_t i = 0; i < model->member_count; i++) {
+        if ((waiting >> i & 1) != 0 && !triage_knows_no_leader(model->members[i])) return;
+        if ((waiting >> i & 1) == 0 && is_asked(model->members[i])) others |= UINT64_C(1) << i;
+    }
+    if (waiting == 0 || model->members_up > 0) return;
+    name_all(triage, others, &names);
+    struct model_finding *finding =
+        triage_add(triage, MODEL_ALERT, 0, "%s, and a login needs one",
+                   model->verdict.writes == MODEL_NO ? "quorum lost: there is no leader"
+                                                     : "the members at the endpoints know no leader");
+    for (size_t i = 0; i < model->member_count; i++)
+        if ((waiting >> i & 1) != 0)
+            triage_show(finding, "%s runs, and its metrics say that it has no leader",
+                        LABEL(model->members[i]));
+    show_all(triage, others, finding);
+    SAY(finding, cause, "%s",
+        others != 0 ? "too many members are down, hang or cannot be reached"
+                    : "members do not reach each other, or those that are not among the endpoints are down");
+    if (others != 0)
+        SAY(finding, advice, "check etcd on the hosts of %s, and start it", names.text);
+    else
+        SAY(finding, advice,
+            "give the endpoints of all members; if all run, check the network between their peer URLs");
+    SAY(finding, check, "the top line says \"write ok\"");
+    triage->explained |= waiting | others;
+}
+
 void rule_login_slow(struct triage *triage)
 {
     uint64_t which = silent_members(triage, MODEL_LOGIN_SLOW);
@@ -175,11 +214,10 @@ void rule_login_slow(struct triage *triage)
         if ((which >> i & 1) != 0)
             triage_show(finding, "%s serves its metrics, which need no login",
                         LABEL(triage->model->members[i]));
-    SAY(finding, cause, "a high --bcrypt-cost, many logins at once, or no quorum, which a login needs");
-    SAY(finding, advice,
-        "try again with --dial-timeout=30s. If that fails, too, etcd_server_has_leader in /metrics shows "
-        "whether there "
-        "is a quorum");
+    SAY(finding, cause,
+        "a high --bcrypt-cost, many logins at once, or a member or disk that is too slow to commit the "
+        "login");
+    SAY(finding, advice, "try again with --dial-timeout=30s");
     triage_command(triage, finding, "--dial-timeout=30s --command-timeout=30s endpoint status -w table");
     SAY(finding, check, "the top line shows the cluster's health");
     triage->explained |= which;
@@ -353,16 +391,22 @@ void rule_quorum_lost(struct triage *triage)
         triage_add(triage, MODEL_ALERT, 0, "quorum lost: %zu of %zu voters answer, %zu are needed",
                    model->voters_up, model->voters, model->voters / 2 + 1);
     show_all(triage, missing, finding);
-    SAY(finding, cause,
-        "etcd or its host is down on too many members, so writes and linearizable reads wait");
+    /* Members that hang or cannot be reached may well run, so each gets a finding of its own. */
+    uint64_t unclear =
+        model->members_up == 0
+            ? 0
+            : missing & (silent_members(triage, MODEL_HANGS) | silent_members(triage, MODEL_UNREACHABLE));
+    SAY(finding, cause, "too many members %s, so writes and linearizable reads wait",
+        unclear == 0 ? "are down" : "hang, cannot be reached or are down");
+    if (unclear != 0) finding->resource = RESOURCE(UNSPECIFIED);
     SAY(finding, advice,
-        "start etcd on %s. Only if their data is lost for good: restore the newest snapshot, or restart a "
-        "survivor "
+        "%s %s%s. Only if their data is lost for good: restore the newest snapshot, or restart a survivor "
         "with --force-new-cluster (operator.md)",
-        names.text);
+        unclear == 0 ? "start etcd on" : "bring back", names.text,
+        unclear == 0 ? "" : ", as the next findings say");
     set_command_for_all(model, finding, "endpoint status -w table");
     SAY(finding, check, "the top line says \"write ok\"");
-    triage->explained |= missing;
+    triage->explained |= missing & ~unclear;
     for (size_t i = 0; i < model->member_count && model->members_up > 0; i++) tell_local(triage, i);
 }
 
@@ -515,7 +559,7 @@ void rule_client_path(struct triage *triage)
                      silent_members(triage, MODEL_HANGS);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        bool is_told = member->report != NULL || member->trouble == MODEL_UNREACHABLE;
+        bool is_told = member->report != NULL || member->trouble != MODEL_HANGS;
         bool is_stuck = member->trouble == MODEL_HANGS && member->metrics.good;
         if (!is_told || is_stuck || !runs(model, member)) which &= ~(UINT64_C(1) << i);
     }
@@ -569,6 +613,16 @@ void rule_member_hangs(struct triage *triage)
                 "one of: a disk that does not respond, a defragmentation, a request that keeps it busy");
             SAY(finding, advice,
                 "on its host, iostat -x 1 shows a stuck disk, and top a busy process; its log says the rest");
+        } else if (member->last_report != NULL && member->last_report->is_stopping) {
+            finding->resource = RESOURCE(PROCESS);
+            triage_show(finding, "%s ago it told the others that it stops",
+                        units_age(triage->model->now - member->reported).text);
+            SAY(finding, cause,
+                "it is stuck in its stop, or in its next start, as when another process has locked its "
+                "database");
+            SAY(finding, advice,
+                "read the end of its log; fuser -v on member/snap/db in its data directory names the "
+                "processes");
         } else if (member->last_report != NULL && member->report == NULL &&
                    host_is_silent(triage->model, member) == MODEL_NO) {
             finding->resource = RESOURCE(PROCESS);
@@ -620,22 +674,72 @@ void rule_member_unreachable(struct triage *triage)
     }
 }
 
-/* An endpoint from the command line that is not a member's. */
+/* The silent endpoints from the command line that are no member's, as a bit mask. */
+static uint64_t dead_endpoints(const struct triage *triage)
+{
+    const struct model *model = triage->model;
+    uint64_t dead = 0, hidden = hidden_members(model);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if ((hidden >> i & 1) != 0 && !member->is_connected) return 0; /* it may be that one's */
+        if (!member->listed && !member->is_up && is_asked(member) && !triage_is_explained(triage, i))
+            dead |= UINT64_C(1) << i;
+    }
+    return dead;
+}
+
+/* Our members tell of a forced start. Otherwise its sign is one voter where the user expects several. */
+void rule_left_out(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    const struct model_member *forced = NULL, *voter = NULL;
+    uint64_t dead = dead_endpoints(triage);
+    struct triage_names names = {.count = 0};
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (triage_setting(member, "force-new-cluster") != NULL) forced = member;
+        if (member->listed && !member->is_learner) voter = member;
+    }
+    if (dead == 0 ||
+        (forced == NULL && (voter == NULL || model->voters > 1 || __builtin_popcountll(dead) < 2)))
+        return;
+    name_all(triage, dead, &names);
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, (forced != NULL ? forced : voter)->serial,
+                   forced != NULL
+                       ? "%s was started with --force-new-cluster, which has left out all other members"
+                       : "%s is the only member: the other endpoints were left out, or never belonged to it",
+                   LABEL(forced != NULL ? forced : voter));
+    triage_show(finding, "not in the member list: %s", names.text);
+    show_all(triage, dead, finding);
+    SAY(finding, cause, "%s",
+        forced != NULL
+            ? "a forced start removes the other members; they exit as soon as they reach it"
+            : "a start with --force-new-cluster, a restore or member remove; or the endpoints are mistyped");
+    SAY(finding, advice,
+        "keep the old data directories, which may have newer writes. Take --force-new-cluster out of its "
+        "configuration; then add the others again with member add, one at a time, each with an empty "
+        "directory (operator.md)");
+    triage_command(triage, finding, "member list -w table");
+    SAY(finding, check, "member list shows all members");
+    triage->explained |= dead;
+}
+
 void rule_endpoint_dead(struct triage *triage)
 {
     const struct model *model = triage->model;
-    for (size_t i = 0; i < model->member_count; i++)
-        if ((hidden_members(model) >> i & 1) != 0 && !model->members[i]->is_connected)
-            return; /* it may be that one's */
+    uint64_t dead = dead_endpoints(triage);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (member->listed || member->is_up || !is_asked(member) || triage_is_explained(triage, i)) continue;
+        if ((dead >> i & 1) == 0) continue;
         struct model_finding *finding =
             triage_add(triage, MODEL_WARNING, member->serial,
                        "no member is known at %.100s, and none answers", member->endpoint);
         show_silence(finding, member);
         SAY(finding, cause, "a mistyped address, or a member that was removed");
-        SAY(finding, advice, "remove it from --endpoints: clients lose time trying it");
+        SAY(finding, advice,
+            "remove it from --endpoints: clients lose time trying it. If it should be a member, add it again "
+            "with member add and an empty data directory");
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "every endpoint is a member's client URL");
         triage_explain(triage, i);

@@ -105,7 +105,7 @@ void rule_even_voters(struct triage *triage)
     if (model->member_list.answered == 0 || model->voters == 0 || model->voters % 2 != 0) return;
     for (size_t i = 0; i < triage->count; i++)
         if (strcmp(triage->found[i].id, "member-unstarted") == 0 ||
-            strcmp(triage->found[i].id, "member-joining") == 0)
+            strcmp(triage->found[i].id, "member-joining") == 0 || triage->found[i].severity == MODEL_ALERT)
             return;
     struct model_finding *finding =
         triage_add(triage, MODEL_NOTE, 0, "%zu voters tolerate no more failures than %zu", model->voters,
@@ -228,11 +228,36 @@ static struct unit_text expiry(double seconds)
     return text;
 }
 
+/* Our members also tell of the certificates that clients never see: those for peers, and the authorities. */
+static void warn_of_files(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const struct scrape *scrape = model_scrape(member, 0);
+        if (!member->is_up || !member->has_metrics || !(scrape->file_days < CERTIFICATE_SOON) ||
+            seconds_left(model, member) < (scrape->file_days + 2) * DAY)
+            continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, member->serial, "a certificate of %s has expired: %s",
+                       LABEL(member), scrape->expiring_file);
+        if (scrape->file_days >= 0)
+            SAY(finding, text, "a certificate of %s expires within %.0f day%s: %s", LABEL(member),
+                scrape->file_days + 1, scrape->file_days > 0 ? "s" : "", scrape->expiring_file);
+        triage_show(finding, "open connections go on after that, but new ones that need it fail");
+        SAY(finding, cause, "it is not renewed, or the renewed files do not reach the member");
+        SAY(finding, advice,
+            "replace that file and its key; openssl x509 -noout -enddate -in FILE shows the date");
+        SAY(finding, check, "this finding disappears");
+    }
+}
+
 void rule_certificate_expires(struct triage *triage)
 {
     const struct model *model = triage->model;
     const struct model_member *first = NULL;
     double least = NAN;
+    warn_of_files(triage);
     for (size_t i = 0; i < model->member_count; i++) {
         double left = seconds_left(model, model->members[i]);
         if (isnan(left) || left >= least) continue;
@@ -266,7 +291,9 @@ void rule_metrics_unread(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!member->is_up || !member->metrics.asked || member->metrics.good) continue;
-        if (triage_is_explained(triage, i)) continue;
+        if (triage_is_explained(triage, i) ||
+            (member->metrics.trouble == MODEL_HANGS && member->experience.is_bad))
+            continue;
         triage_name(&names, member);
         if (first == NULL) first = member;
     }

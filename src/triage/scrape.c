@@ -22,6 +22,7 @@ static const struct {
     {"etcd_server_proposals_applied_total", NULL, NULL, FIELD(proposals_applied)},
     {"etcd_server_proposals_failed_total", NULL, NULL, FIELD(proposals_failed)},
     {"etcd_server_proposals_pending", NULL, NULL, FIELD(proposals_pending)},
+    {"etcd_server_has_leader", NULL, NULL, FIELD(has_leader)},
     {"etcd_server_leader_changes_seen_total", NULL, NULL, FIELD(leader_changes)},
     {"etcd_server_slow_apply_total", NULL, NULL, FIELD(slow_applies)},
     {"etcd_server_slow_read_indexes_total", NULL, NULL, FIELD(slow_read_indexes)},
@@ -177,6 +178,20 @@ static void take_version(struct scrape *scrape, const struct metrics_line *line)
     if (sscanf(text, "%d.%d", &major, &minor) == 2) scrape->cluster_version = major * 1000 + minor;
 }
 
+static void take_certificate(struct scrape *scrape, const struct metrics_line *line)
+{
+    if (!fits(line, "etcd_server_certificate_days_left", NULL, NULL) || line->value >= scrape->file_days)
+        return;
+    struct bytes path = metrics_label(line, "file");
+    size_t size = path.size < sizeof(scrape->expiring_file) ? path.size : sizeof(scrape->expiring_file) - 1;
+    scrape->file_days = line->value;
+    for (size_t i = 0; i < size; i++) {
+        uint8_t byte = path.data[path.size - size + i];
+        scrape->expiring_file[i] = (char)(byte < ' ' || byte >= 0x7f ? '.' : byte);
+    }
+    scrape->expiring_file[size] = 0;
+}
+
 static void take_line(struct scrape *scrape, const struct metrics_line *line)
 {
     char *base = (char *)scrape;
@@ -202,11 +217,12 @@ static void take_line(struct scrape *scrape, const struct metrics_line *line)
     if (bytes_equal(line->name, BYTES_LITERAL("grpc_server_handled_total"))) take_calls(scrape, line);
     take_peer_line(scrape, line);
     take_version(scrape, line);
+    take_certificate(scrape, line);
 }
 
 void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
 {
-    *scrape = (struct scrape){.at = at, .rpc_failures = NAN};
+    *scrape = (struct scrape){.at = at, .rpc_failures = NAN, .file_days = NAN};
     for (size_t i = 0; i < NUMBERS; i++) *(double *)(void *)((char *)scrape + numbers[i].at) = NAN;
     struct metrics_line line;
     struct series_reader reader;

@@ -37,6 +37,7 @@ struct scrape {
     double proposals_applied;       /* counter */
     double proposals_failed;        /* counter */
     double proposals_pending;
+    double has_leader;
     double leader_changes;                  /* counter */
     double slow_applies, slow_read_indexes; /* counters */
     double watchers, watch_streams, slow_watchers, pending_events;
@@ -65,6 +66,8 @@ struct scrape {
     double archive_gaps;     /* counter */
     double clock_ahead;      /* of this machine's clock, in seconds; accurate to half a second */
     double certificate_ends; /* when the member's certificate expires; seconds since 1970 */
+    double file_days;        /* whole days until the first of its certificate files expires */
+    char expiring_file[96];  /* the end of that file's path */
     int cluster_version;     /* major * 1000 + minor; 0: not reported */
     bool is_written_in_go;   /* etcd itself, not this program */
     struct scrape_peer peers[SCRAPE_PEERS_MAX];

@@ -146,10 +146,17 @@ void rule_calls_refused(struct triage *triage)
 
 /* ---- Symptoms without a cause ---- */
 
-/* A status needs no other member and no disk. */
+/* A status needs no other member and no disk. The slowest of the last ones may be an accident. */
 static double local_time(const struct model_member *member)
 {
-    return member->is_up ? ring_max(&member->round_trip_history, 5) : INFINITY;
+    double slowest = NAN, second = NAN;
+    for (size_t age = 0; age < 6; age++) {
+        double time = ring_at(&member->round_trip_history, age);
+        if (isnan(time)) continue;
+        second = isnan(slowest) ? NAN : fmax(second, fmin(slowest, time));
+        slowest = fmax(slowest, time);
+    }
+    return !member->is_up ? INFINITY : isnan(second) ? slowest : second;
 }
 
 /* Every call passes the leader, so it is the suspect if clients suffer everywhere. */
@@ -217,7 +224,7 @@ static void list_candidates(const struct model *model, struct model_finding *fin
             "even the status of %s%s is slow, which needs no other member: %sa request that keeps it busy, "
             "or the "
             "network between here and it",
-            role, name.text, suspect->report == NULL ? "too little CPU or memory, " : "");
+            role, name.text, suspect->report == NULL ? "too little CPU or memory, a defragmentation, " : "");
         SAY(finding, advice,
             "run endpoint health on the host of %s: if it is quick there, it is the network. Otherwise top "
             "shows "

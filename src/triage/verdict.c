@@ -2,9 +2,9 @@
  * clients experience, and never concludes anything from members that could not be asked. */
 #include "triage/links.h"
 #include "triage/model_internal.h"
+#include "triage/rules.h"
 
 #include <math.h>
-#include <string.h>
 
 enum {
     YOUNG_SECONDS = 5,
@@ -84,6 +84,24 @@ static enum model_trouble common_trouble(const struct model *model)
     return common;
 }
 
+/* A login needs a quorum, but the metrics need no login. They also tell how many members there are. */
+static bool lacks_leader_by_metrics(const struct model *model)
+{
+    size_t leaderless = 0, refused = 0, members = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const struct scrape *scrape = model_scrape(member, 0);
+        size_t known = 1;
+        refused += member->trouble == MODEL_REFUSED;
+        if (!member->has_metrics) continue;
+        if (scrape->has_leader != 0) return false;
+        leaderless++;
+        for (size_t k = 0; k < scrape->peer_count; k++) known += scrape->peers[k].id != 0;
+        if (known > members) members = known;
+    }
+    return leaderless > 0 && 2 * (leaderless + refused) >= (members > 3 ? members : 3);
+}
+
 /* No member answers. Only if most of them refuse connections is it certain that they are down; otherwise the
  * network may be the reason. */
 static void judge_without_answers(struct model *model, size_t refused)
@@ -102,7 +120,8 @@ static void judge_without_answers(struct model *model, size_t refused)
         [MODEL_LOGIN_SLOW] = "login is slow",
     };
     struct model_verdict *verdict = &model->verdict;
-    if (model->member_list.answered != 0 && refused > model->voters - model->voters / 2 - 1) {
+    if (lacks_leader_by_metrics(model) ||
+        (model->member_list.answered != 0 && refused > model->voters - model->voters / 2 - 1)) {
         verdict->health = MODEL_CRITICAL;
         verdict->writes = verdict->reads = MODEL_NO;
         verdict->spare = 0;
@@ -126,18 +145,6 @@ static bool is_dead(const struct model *model, const struct model_member *member
     return is_lost;
 }
 
-/* Such a member stops by itself within half a minute. */
-static bool has_lost_files(const struct model_member *member)
-{
-    for (size_t i = 0; member->report != NULL && i < member->report->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = member->report->conditions[i];
-        if (strcmp(condition->message, "cannot find the member's files") == 0 && condition->n_recent > 0 &&
-            condition->recent[0]->age / 1e3 < FILES_MISSED_SECONDS)
-            return true;
-    }
-    return false;
-}
-
 /* Whether the voter would do its part if others failed. Of one that we cannot ask, the leader's connection
  * says nothing if it hangs: that of a stopped process stays open for a while. */
 static bool is_dependable(const struct model_member *member)
@@ -145,7 +152,8 @@ static bool is_dependable(const struct model_member *member)
     const struct experience *experience = &member->experience;
     if (member->disk_hangs || member->fsync > SYNC_TOO_SLOW_SECONDS || member->is_isolated) return false;
     if (member->report != NULL && (member->report->is_stopping || !member->report->is_serving)) return false;
-    if (has_lost_files(member)) return false;
+    /* Such a member stops by itself within half a minute. */
+    if (triage_has_logged(member, "cannot find the member's files", FILES_MISSED_SECONDS)) return false;
     if (!member->is_up) return member->is_connected && member->trouble != MODEL_HANGS;
     return !experience->cannot_read && !experience->writes_are_stuck &&
            !(experience->reads_are_bad && experience->reads_failed > 0);

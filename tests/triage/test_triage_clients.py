@@ -1,8 +1,10 @@
 """Findings about load name the client, also if many others share its host."""
 import shlex
+import threading
 
 import pytest
-from diagnosis import look
+from diagnosis import comes, first_is, goes, look
+from harness.client import rpc
 from harness.crowd import Crowd
 from harness.programs import OURS
 from harness.waiting import wait_for
@@ -31,6 +33,26 @@ def test_among_200_clients_the_three_that_misbehave_are_named(member, same_agent
         assert caller.address in member.ctl(*words[words.index("client"):]).stdout
     crowd.close()
     wait_for("the findings are gone", lambda: not about_load(look([member])))
+
+
+def test_the_first_look_at_a_new_load_names_all_three(member):
+    crowd = Crowd([member])
+    crowd.misbehave()
+    assert set(about_load(look([member], interval="1s"))) == set(RULES)
+
+
+def test_watch_leak(member, sandbox):
+    over = threading.Event()
+    sandbox.defer(over.set)
+
+    def requests():
+        while not over.wait(0.05):
+            yield from [rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"watched"))] * 50
+    stream = member.connect().watch(requests())
+    comes([member], says="pile up")
+    assert "the client is" in first_is("watch-leak", [member], interval="1s")["text"]
+    stream.cancel()
+    goes("watch-leak", [member])
 
 
 def test_a_recording_has_the_clients_but_not_their_prefixes(member, terminal):

@@ -62,6 +62,32 @@ def test_quota_full_of_data(sandbox, release):
     follow_the_advice(member)
 
 
+def test_space_advice_is_what_frees_enough(sandbox):
+    """There are old revisions and free pages, but too few of either."""
+    member = sandbox.member(f"--quota-backend-bytes={8 * MIB}", COMMITS_SOON).start()
+    member.client.fill([(b"counter", b"x")] * 100)
+    assert NO_SPACE in refusal(lambda: [member.client.put(b"data/%d" % n, bytes(20_000)) for n in range(1000)]).details()
+    for _ in "before", "after the compaction":
+        finding = first_is("no-space", [member])
+        assert finding["advice"].startswith("restart the members one by one with a higher --quota-backend-bytes")
+        assert finding["next"] == "du"
+        run_next(finding, member)
+        member.ctl("compaction", "--physical", member.client.revision(), status=None)
+
+
+def test_one_quota_is_smaller(cluster):
+    victim = cluster.followers()[0]
+    victim.stop()
+    victim.start(f"--quota-backend-bytes={4 * MIB}", COMMITS_SOON)
+    use_up_quota(victim.client, [b"data/%d" % number for number in range(100)])
+    finding = first_is("no-space", cluster)
+    assert (finding["member"], finding["resource"]) == (victim.name, "settings")
+    victim.stop()
+    victim.start(finding["advice"].split()[-1])
+    run_next(first_is("alarm-left", cluster), victim)
+    victim.client.put(b"key")
+
+
 def test_disk_full(sandbox):
     """The disk fills up with other files. The member must say so in time, and start again as soon as a part of them is gone."""
     member = sandbox.member()
@@ -148,6 +174,19 @@ def test_slow_disks(cluster):
     for delay in delays:
         delay.stop()
     wait_for("the disks are quick again", lambda: not {"disk-slow", "disks-slow"} & set(rules(look(cluster))))
+
+
+@pytest.mark.soak
+@pytest.mark.timed
+def test_slow_database_disk(sandbox):
+    """The log is on another disk, which is quick."""
+    cluster = sandbox.cluster().start()
+    victim, writer = cluster.followers()[0], Writer(cluster, pause=0.05)
+    sandbox.spawn(installed("strace"), "-f", "-p", victim.pid, "-P", victim.db, "-e", "trace=fdatasync,fsync",
+                  "-e", "inject=fdatasync,fsync:delay_exit=200ms").wait_for_log("attached")
+    wait_for("it is named", lambda: any(f"{victim} is slow: a write to the database" in finding["text"]
+                                        for finding in look(cluster, interval="3s")["findings"]))
+    writer.finish()
 
 
 @pytest.mark.soak

@@ -550,6 +550,7 @@ static void suggested_commands_never_contain_a_members_text(void **state)
     refresh(model);
     snprintf(model->members[2]->endpoint, sizeof(model->members[2]->endpoint), "http://h3:1 --x '$(id)'");
     told[2].failure = MODEL_REFUSED;
+    told[0].active[2] = told[1].active[2] = 0;
     refresh(model);
     assert_string_equal(model->findings[0].id, "member-down");
     assert_string_equal(model->findings[0].command, "");

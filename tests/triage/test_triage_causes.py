@@ -1,0 +1,132 @@
+"""Faults that look like others: the finding must name the cause, and its advice must fit."""
+import socket
+import time
+
+import pytest
+from diagnosis import comes, faults, first_is, goes, look
+from harness import users
+from harness.certificates import Authority, Security
+from harness.programs import ETCD35, OURS
+from harness.waiting import wait_for
+
+ROOT = "--user=root:secret"
+only_ours = pytest.mark.parametrize("release", [OURS])  # etcd tells the cause only to its log
+
+
+@only_ours
+def test_an_orderly_stop_is_no_crash(cluster):
+    victim = cluster.followers()[0]
+    wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
+    victim.stop()
+    assert "orderly" in first_is("member-down", cluster)["cause"]
+
+
+@only_ours
+def test_port_taken(cluster):
+    victim = cluster.followers()[0]
+    victim.stop()
+    with socket.create_server((victim.host, victim.peer_port)):
+        victim.start_refused()
+        finding = first_is("member-failed", cluster, says="another process has its port")
+    assert (finding["member"], finding["resource"]) == (victim.name, "settings")
+    victim.start()
+    goes("member-failed", cluster)
+
+
+@only_ours
+def test_restored_alone(cluster, sandbox):
+    """It ends at its first contact with the others."""
+    victim = cluster.followers()[0]
+    victim.ctl("snapshot", "save", sandbox.path("snapshot.db"))
+    victim.stop()
+    victim.data = sandbox.path("restored")
+    sandbox.spawn(OURS.etcdutl, "snapshot", "restore", sandbox.path("snapshot.db"), f"--data-dir={victim.data}",
+                  f"--name={victim}", f"--initial-cluster={cluster.initial_cluster()}",
+                  f"--initial-advertise-peer-urls={victim.peer_url}").ended()
+    victim.start_refused()
+    finding = first_is("member-failed", cluster, says="must take no part")
+    assert (finding["member"], finding["resource"]) == (victim.name, "data")
+
+
+def test_left_out(cluster, release):
+    forced, *others = cluster
+    for member in cluster:
+        member.kill()
+    forced.start("--force-new-cluster")
+    finding = first_is("left-out", cluster, says="left out")
+    assert finding["member"] == forced.name
+    assert "--force-new-cluster" in finding["text" if release.ours else "cause"]
+    assert all(other.address in " ".join(finding["evidence"]) for other in others)
+
+
+def test_members_that_hang_are_not_to_be_started(cluster):
+    survivor, *victims = cluster
+    for victim in victims:
+        victim.freeze()
+    wait_for("the survivor has noticed", lambda: survivor.status().leader == 0)
+    first, *rest = faults(look(cluster))
+    assert (first["id"], "start etcd" in first["advice"]) == ("quorum-lost", False)
+    assert {finding["member"] for finding in rest if finding["id"] == "member-hangs"} == {victim.name for victim in victims}
+
+
+def test_no_quorum_for_a_login(cluster):
+    survivor, *victims = cluster
+    users.enable(survivor, "secret")
+    for victim in victims:
+        victim.kill()
+    wait_for("the survivor has noticed", lambda: survivor.metric("etcd_server_has_leader") == 0)
+    first_is("login-blocked", cluster, ROOT, health="CRITICAL", says=victims[0].address)
+    first_is("login-blocked", [survivor], ROOT, health="UNKNOWN")
+
+
+@pytest.mark.soak
+def test_the_first_endpoint_cannot_log_in(sandbox, release):
+    cluster = sandbox.cluster([release] * 3, "--bcrypt-cost=4", network=sandbox.network()).start()
+    users.enable(cluster[0], "secret")
+    cluster.cut(cluster[0])
+    wait_for("it has noticed the cut", lambda: cluster[0].metric("etcd_server_has_leader") == 0)
+    wait_for("the others have a leader", lambda: cluster[1].metric("etcd_server_has_leader") == 1)
+    assert first_is("partition", cluster, ROOT, health="DEGRADED", interval="1s")["member"] == cluster[0].name
+
+
+@only_ours
+def test_only_one_member_speaks_tls(cluster):
+    victim = cluster.followers()[0]
+    victim.stop()
+    victim.spawn("--peer-auto-tls", f"--listen-peer-urls=https://{victim.peer_host}:{victim.peer_port}")
+    comes(cluster, says="TLS fails")
+    assert first_is("peer-certificate", cluster)["member"] == victim.name
+
+
+def test_peer_certificate_expires(sandbox):
+    authority = Authority(sandbox.path("ca"), "authority")
+    pair = authority.issue("peer", names="IP:127.0.0.1", start="200101000000Z",
+                           end=time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + 3600)))
+    member = sandbox.member(security=Security(authority, pair, clients=False, peers=True)).start()
+    first_is("certificate-expires", [member], health="DEGRADED", says="within 1 day: ")
+
+
+@pytest.mark.soak
+def test_timers_too_short(sandbox):
+    cluster = sandbox.cluster(3, "--heartbeat-interval=5", "--election-timeout=25", network=sandbox.network(slow=True)).start()
+    cluster.network.delay(30)
+    comes(cluster, says="too short")
+    first_is("timers-short", cluster, says="25ms")
+
+
+@pytest.mark.soak
+def test_etcd_listens_elsewhere(sandbox):
+    cluster = sandbox.cluster([ETCD35] * 3).start()
+    victim = cluster.followers()[0]
+    victim.stop()
+    victim.spawn(f"--listen-client-urls=http://127.0.0.1:{sandbox.port()}")
+    comes(cluster, says="works with the others")
+
+
+@pytest.mark.soak
+def test_all_links_are_cut(sandbox, release):
+    cluster = sandbox.cluster([release] * 3, network=sandbox.network()).start()
+    for member in cluster:
+        cluster.cut(member)
+    wait_for("there is no leader", lambda: not any(member.status().leader for member in cluster))
+    first_is("partition", cluster, health="CRITICAL", interval="1s")
