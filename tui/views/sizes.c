@@ -283,7 +283,17 @@ static void run_reload(struct view *view, struct app *app)
     key_sizes_want(&own->sizes, buf_bytes(&own->path), true, app_model(app)->now);
 }
 
-/* A directory is summed up by itself if the last result lacks it, or more than a tenth of it. */
+/* The directory is summed up by itself if the result for a wider prefix lacks some of its rows, or if the result
+ * is about to be replaced by that for another prefix. */
+static void complete_rows(struct sizes_view *own, struct app *app)
+{
+    const struct key_sizes *sizes = &own->sizes;
+    list_rows(own);
+    if (own->directory == NULL || (own->directory != sizes->rows && usage_size(&own->rest) > 0) ||
+        (sizes->is_wanted && !bytes_equal(buf_bytes(&sizes->prefix), buf_bytes(&own->path))))
+        run_reload(&own->sheet.view, app);
+}
+
 void view_sizes_show(struct view *view, struct app *app, struct bytes path)
 {
     struct sizes_view *own = own_of(view);
@@ -294,10 +304,7 @@ void view_sizes_show(struct view *view, struct app *app, struct bytes path)
     own->listing = KEY_SIZES_CHILDREN;
     own->sheet.selected = own->sheet.top = 0;
     view_set_filter(view, "");
-    list_rows(own);
-    if (own->directory == NULL || (own->directory != own->sizes.rows &&
-                                   usage_size(&own->rest) > usage_size(&own->directory->usage) / 10))
-        run_reload(view, app);
+    complete_rows(own, app);
 }
 
 static void choose(struct sheet *sheet, struct app *app)
@@ -334,9 +341,9 @@ static void run_up(struct view *view, struct app *app)
 static void run_largest(struct view *view, struct app *app)
 {
     struct sizes_view *own = own_of(view);
-    (void)app;
     own->listing = own->listing == KEY_SIZES_KEYS ? KEY_SIZES_CHILDREN : KEY_SIZES_KEYS;
     own->sheet.selected = own->sheet.top = 0;
+    complete_rows(own, app);
 }
 
 static const struct binding bindings[] = {
