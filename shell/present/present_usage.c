@@ -99,7 +99,7 @@ static void usage_simple(struct print_target *target, const void *response, cons
                   : path.size == 0 ? "(all keys)"
                                    : "");
     }
-    if (usage_size(&report.others) > 0)
+    if (usage_size(&report.others) + report.others.bytes_before > 0)
         print_row(out, &report, &report.others, BYTES_EMPTY, "(smaller ones)");
     print_numbers(out, &report, &report.total);
     buf_printf(out, "total at revision %" PRId64, revision_of(&report));

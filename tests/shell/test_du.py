@@ -114,3 +114,12 @@ def test_a_user_and_a_proxy_see_only_their_keys(sandbox):
     assert sums(du(member, "--user=ann:pw", "/mine/")).keys() == {"/mine/a/"}
     member.ctl("role", "grant-permission", "own", "read", "/", "--user=root:rootpw")  # the key "/" is not the prefix
     assert "permission denied" in member.ctl("du", "/", "--user=ann:pw", status=1).stderr
+
+
+def test_deleted_prefixes_beyond_the_limit_keep_their_growth_on_an_original(sandbox):
+    member = sandbox.member(release=ETCD35).start()
+    member.client.fill([(b"/kept/a", b"v"), (b"/gone/a", b"v")])
+    since = member.client.revision()
+    member.client.delete(b"/gone/a")
+    rows = member.ctl("du", "--depth=1", "--limit=1", f"--since={since}").stdout.splitlines()
+    assert "-8 B" in rows[2] and rows[2].endswith("(smaller ones)")
