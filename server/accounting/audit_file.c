@@ -49,17 +49,27 @@ static uint64_t count_lines(struct bytes text)
     return count;
 }
 
+/* A failure is described by errno. */
+static void set_failing(struct audit_file *file, bool is_failing)
+{
+    if (is_failing && !file->is_failing)
+        log_error(file->logger, "failed to write the audit log; its lines are dropped until that is mended",
+                  LOG_STRING("error", strerror(errno)));
+    file->is_failing = is_failing;
+}
+
 /* Returns the number of bytes that were written. */
 static size_t write_text(struct audit_file *file, struct bytes text)
 {
     int64_t wall = clock_wall();
+    if (!log_rotation_follow_path(file->output)) {
+        set_failing(file, true);
+        return 0;
+    }
     if (file->is_torn) file->is_torn = log_rotation_write(file->output, BYTES_LITERAL("\n"), wall) == 0;
     size_t size = file->is_torn ? 0 : log_rotation_write(file->output, text, wall);
     if (size > 0) file->is_torn = text.data[size - 1] != '\n';
-    if (size < text.size && !file->is_failing)
-        log_error(file->logger, "failed to write the audit log; its lines are dropped until that is mended",
-                  LOG_STRING("error", strerror(errno)));
-    file->is_failing = size < text.size;
+    set_failing(file, size < text.size);
     return size;
 }
 
@@ -80,7 +90,6 @@ static void report_loss(struct audit_file *file)
 /* In pieces of whole lines, because the file is only rotated between two writes. */
 static void write_lines(struct audit_file *file, struct bytes lines)
 {
-    log_rotation_follow_path(file->output);
     report_loss(file);
     while (lines.size > 0 && !file->is_failing) {
         const uint8_t *end =

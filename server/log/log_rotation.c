@@ -308,18 +308,20 @@ static void rotate(struct log_rotation *rotation, int64_t wall)
     call_helper(rotation);
 }
 
-void log_rotation_follow_path(struct log_rotation *rotation)
+bool log_rotation_follow_path(struct log_rotation *rotation)
 {
     struct stat ours, named;
-    if (rotation->path == NULL || fstat(rotation->file, &ours) != 0 || !S_ISREG(ours.st_mode)) return;
+    if (rotation->path == NULL || fstat(rotation->file, &ours) != 0 || !S_ISREG(ours.st_mode)) return true;
+    rotation->size = (uint64_t)ours.st_size;
     if (stat(rotation->path, &named) == 0 && named.st_dev == ours.st_dev && named.st_ino == ours.st_ino)
-        return;
+        return true;
     make_directories(rotation->path);
     int file = open_file(rotation, ours.st_mode & 0777);
-    if (file < 0) return;
+    if (file < 0) return ours.st_nlink > 0;
     close(rotation->file);
     rotation->file = file;
     rotation->size = fstat(file, &named) == 0 ? (uint64_t)named.st_size : 0;
+    return true;
 }
 
 size_t log_rotation_write(struct log_rotation *rotation, struct bytes line, int64_t wall)

@@ -43,8 +43,9 @@ struct error *log_rotation_open_stream(int descriptor, struct log_rotation **rot
  * can be created, writing continues in the current one. Returns the number of bytes that were written; if that is
  * not all, errno says why. */
 size_t log_rotation_write(struct log_rotation *rotation, struct bytes line, int64_t wall);
-/* Begins a new file if another program, such as logrotate, has renamed or removed the current one. */
-void log_rotation_follow_path(struct log_rotation *rotation);
+/* Catches up with another program, such as logrotate, that has emptied, renamed or removed the current file.
+ * If no new file can be opened, it keeps the old one; if that is removed, too, it returns false, with errno. */
+bool log_rotation_follow_path(struct log_rotation *rotation);
 /* Waits for the helper thread. NULL is allowed. */
 void log_rotation_close(struct log_rotation *rotation);
 

@@ -315,6 +315,29 @@ def test_a_file_that_is_renamed_or_removed_is_begun_again(sandbox):
     assert path_of(member).stat().st_mode & 0o777 == 0o600
 
 
+def test_lines_count_as_dropped_while_no_new_file_can_be_opened(sandbox):
+    member = start(sandbox)
+    path_of(member).unlink()
+    path_of(member).mkdir()
+    member.client.put(b"lost")
+    wait_for("it is counted", lambda: member.metric("etcd_server_audit_dropped_lines_total") == 1, limit=10)
+    member.wait_for_log("failed to write the audit log")
+    path_of(member).rmdir()
+    member.client.put(b"kept")
+    member.stop()
+    assert [brief(line) for line in lines_of(member)] == [{"event": "dropped", "lines": 1}, change("Put", keys=["kept"])]
+
+
+def test_a_file_that_another_program_empties_is_not_rotated_early(sandbox):
+    member = start(sandbox, '--audit-log-rotation-config-json={"maxsize": 1}')
+    member.client.fill((b"k" * 50000, b"") for _ in range(15))
+    wait_for("the lines are written", lambda: len(lines_of(member)) == 15)
+    os.truncate(path_of(member), 0)
+    member.client.fill((b"k" * 50000, b"") for _ in range(15))
+    member.stop()
+    assert list(path_of(member).parent.iterdir()) == [path_of(member)] and len(lines_of(member)) == 15
+
+
 def test_a_write_that_the_quota_refuses_is_no_change(sandbox):
     member = start(sandbox, "--quota-backend-bytes=100000", "--audit-log-events=changes,refusals")
     refusal(member.client.put, b"large", b"v" * 200000)
