@@ -138,6 +138,29 @@ static struct error *read_lease(struct dry_run *dry_run, int64_t id, struct word
     return (lease != NULL ? lease->exists : exists) ? NULL : refusal(API_ERROR_LEASE_NOT_FOUND);
 }
 
+static int in_asked_order(const void *a, const void *b, void *context)
+{
+    const Etcdserverpb__RangeRequest *request = context;
+    const struct record *first = a, *second = b;
+    const int64_t differences[] = {
+        [ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY] = bytes_compare(first->key, second->key),
+        [ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VERSION] = first->version - second->version,
+        [ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE] = first->create_revision - second->create_revision,
+        [ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD] = first->mod_revision - second->mod_revision,
+        [ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE] = bytes_compare(first->value, second->value),
+    };
+    int64_t difference = differences[request->sort_target];
+    if (difference == 0) return bytes_compare(first->key, second->key);
+    return (difference > 0) != (request->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND) ? 1
+                                                                                                         : -1;
+}
+
+/* A bound of 0 is none. */
+static bool is_between(int64_t revision, int64_t least, int64_t most)
+{
+    return revision >= least && (most == 0 || revision <= most);
+}
+
 static struct error *get(struct dry_run *dry_run, const Etcdserverpb__RangeRequest *request,
                          Etcdserverpb__RangeResponse *response)
 {
@@ -146,8 +169,20 @@ static struct error *get(struct dry_run *dry_run, const Etcdserverpb__RangeReque
     TRY(read_range(dry_run, request->key, request->range_end, &found));
     response->count = (int64_t)found.count;
     response->kvs = arena_alloc(arena, (found.count + 1) * sizeof(*response->kvs));
+    /* Without an order and a filter, etcd sorts only the first keys: one more than the limit. */
+    bool is_filtered = request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
+                       request->min_create_revision != 0 || request->max_create_revision != 0;
+    if (request->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE && !is_filtered &&
+        request->limit > 0 && request->limit < response->count)
+        found.count = (size_t)request->limit + 1;
+    if (found.count > 0)
+        qsort_r(found.items, found.count, sizeof(*found.items), in_asked_order, (void *)(uintptr_t)request);
     for (size_t i = 0; i < found.count && !request->count_only; i++) {
-        if (request->limit > 0 && (int64_t)i == request->limit) break;
+        if (!is_between(found.items[i].mod_revision, request->min_mod_revision, request->max_mod_revision) ||
+            !is_between(found.items[i].create_revision, request->min_create_revision,
+                        request->max_create_revision))
+            continue;
+        if (request->limit > 0 && (int64_t)response->n_kvs == request->limit) break;
         Mvccpb__KeyValue *kv = (Mvccpb__KeyValue *)message_new(&mvccpb__key_value__descriptor, arena);
         kv->key = message_binary(found.items[i].key);
         if (!request->keys_only) kv->value = message_binary(found.items[i].value);

@@ -145,3 +145,18 @@ def test_plans_keep_within_the_limits_of_the_server(sandbox):
     member.ctl(input=f"export -o {path}\ndel --prefix /k/\nimport {path}\nmv --prefix /k/ /m/\n\\undo\n\\undo\n\\undo\n")
     again = member.ctl("export").stdout
     assert {record["key"]: record["value"].encode() for record in map(json.loads, again.splitlines())} == wanted
+
+
+@pytest.mark.parametrize("options", ["--order=DESCEND", "--sort-by=VALUE", "--sort-by=MODIFY --order=DESCEND", "--sort-by=CREATE",
+                                     "--sort-by=VALUE --order=ASCEND",
+                                     "--sort-by=VERSION --order=DESCEND", "--min-mod-rev={after}", "--max-create-rev={first}"])
+def test_a_dry_run_picks_the_key_that_the_run_picks(server, options):
+    server.client.put(b"/q/2", b"c")
+    first = server.client.revision()
+    for key, value in (b"/q/1", b"b"), (b"/q/3", b"a"), (b"/q/2", b"c"):
+        server.client.put(key, value)
+    script = f"k=$(get /q/ --prefix --keys-only --limit=1 {options.format(first=first, after=first + 2)})\ndel $k\n"
+    planned = server.ctl("--dry-run", input=script).stdout.splitlines()[0]
+    server.ctl(input=script)
+    [deleted] = {"/q/1", "/q/2", "/q/3"} - set(contents(server))
+    assert planned == f"- {deleted}"
