@@ -79,7 +79,8 @@ struct shell_streams {
     bool (*edit_transaction)(void *context, struct buf *text);
     void *context;
     enum shell_manner manner;
-    bool is_captured; /* the output becomes a variable, so get and lease grant print their bare result */
+    bool follows_context; /* the owner moves the session to the cluster that `context use` names */
+    bool is_captured;     /* the output becomes a variable, so get and lease grant print their bare result */
     struct output_style style; /* the initial style of each command; its options select the format */
 };
 

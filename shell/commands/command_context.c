@@ -133,7 +133,10 @@ static struct error *use(struct shell *shell, const struct invocation *line, str
     contexts->current = name;
     TRY(contexts_write(contexts));
     if (name[0] == 0)
-        shell_print(shell, "No context is current\n");
+        shell_print(shell, "No context is current%s\n",
+                    shell->streams.follows_context ? "; this session stays with its cluster" : "");
+    else if (shell->streams.follows_context)
+        shell_print(shell, "Context %s is current, for this session too\n", name);
     else
         shell_print(
             shell,
@@ -205,7 +208,9 @@ static const struct command context_use = {
     .name = "use",
     .usage = "<name>",
     .summary = "Makes it the context of etcdtop, diagnose, bundle and the interactive shell",
-    .description = "Other commands, and so scripts, use a context only with --context or ETCDCTL_CONTEXT.",
+    .description =
+        "Within the interactive shell or a file of commands, it also holds for the lines that follow.\n"
+        "Other commands use a context only with --context or ETCDCTL_CONTEXT.",
     .run = run_use};
 static const struct command context_unset = {.name = "unset",
                                              .usage = "",

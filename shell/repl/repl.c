@@ -114,6 +114,7 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
     keep_text(repl, text, &script, outcome == LINE_COMPLETE);
     if (script.is_unfinished_transaction && pass_to_editor(repl, arena, &script)) outcome = LINE_COMPLETE;
     if (outcome != LINE_COMPLETE) buf_clear(&repl->last_line);
+    repl->has_missed_cluster = false;
     int status = outcome == LINE_COMPLETE ? repl_run_typed(repl, &script, has_paste)
                                           : repl_refuse(repl, &script, NULL);
     /* The terminal has printed ^C and is still on that line. */
@@ -148,6 +149,7 @@ static void take_streams(struct repl *repl)
         .write_checked = repl_write_checked,
         .context = repl,
         .manner = SHELL_SCRIPTED,
+        .follows_context = true,
     };
     if (!repl->has_terminal) return;
     repl->shell->streams.manner = SHELL_CONVERSING;

@@ -42,6 +42,9 @@ struct repl {
     int64_t prompt_time;    /* time of the last update; 0: it must be updated */
     bool is_out_of_contact; /* no member answered then */
 
+    const char *next_context; /* named by `context use`, but not connected to yet; or NULL */
+    bool has_missed_cluster;  /* a change of cluster has failed, so what follows is not meant for this one */
+
     bool timing;
     bool pager;
     enum { REPL_EXPANDED_AUTO, REPL_EXPANDED_ON, REPL_EXPANDED_OFF } expanded;
@@ -178,6 +181,10 @@ bool repl_edit_transaction(void *context, struct buf *text);
 
 /* Runs one of the shell's own commands (script_is_own). */
 int repl_meta(struct repl *repl, const struct words *words);
+/* Connects to repl->next_context, if there is one. */
+int repl_follow_context(struct repl *repl);
+/* Connects again with options that the session had earlier, if it has left them. */
+int repl_return_to(struct repl *repl, struct flag_set earlier);
 /* See script_context.check_own. */
 const char *repl_meta_check(const struct words *words, struct arena *arena);
 /* The names of these commands, for completion; NULL after the last one. */

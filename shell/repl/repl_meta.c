@@ -83,23 +83,64 @@ static int set_format(struct repl *repl, const struct words *words)
 
 /* ---- Where commands go, and as whom ---- */
 
-static int reconnect(struct repl *repl, const char *option, const char *further)
+/* 0 if there is no answer. */
+static uint64_t ask_cluster_id(struct repl *repl)
 {
+    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    Etcdserverpb__StatusResponse *response = NULL;
+    struct client_error *error = repl_call(repl, CLIENT_STATUS, &request.base, 0, repl->arena, &response);
+    uint64_t id = error == NULL && response->header != NULL ? response->header->cluster_id : 0;
+    client_error_free(error);
+    return id;
+}
+
+/* Takes repl->next_context along. `option` may be NULL. */
+static int reconnect(struct repl *repl, const char *option)
+{
+    struct shell *shell = repl->shell;
     struct words options = {0};
-    words_add(&options, repl->arena, bytes_from_string(option));
-    if (further != NULL) words_add(&options, repl->arena, bytes_from_string(further));
+    if (repl->next_context != NULL)
+        words_add(&options, repl->arena,
+                  bytes_from_string(arena_printf(repl->arena, "--context=%s", repl->next_context)));
+    if (option != NULL) words_add(&options, repl->arena, bytes_from_string(option));
     repl_watch_stop_all(repl, "it used the earlier connection");
-    int status = shell_reconnect(repl->shell, &options);
+    bool has_plan = shell->dry_run != NULL && dry_run_has_changes(shell->dry_run);
+    uint64_t cluster = has_plan ? ask_cluster_id(repl) : 0;
+    int status = shell_reconnect(shell, &options);
     repl_prompt_deinit(repl);
     repl->prompt_time = 0;
+    if (status != SHELL_OK) return status;
+    repl->next_context = NULL;
+    /* Each cluster has a plan of its own. */
+    if (has_plan && ask_cluster_id(repl) != cluster) {
+        dry_run_end(shell);
+        repl_print(repl, "then on %s:\n", blocking_endpoint(shell->session, 0));
+        dry_run_begin(shell);
+    }
+    return SHELL_OK;
+}
+
+int repl_follow_context(struct repl *repl)
+{
+    return repl->next_context == NULL ? SHELL_OK : reconnect(repl, NULL);
+}
+
+int repl_return_to(struct repl *repl, struct flag_set earlier)
+{
+    struct flag_set present = repl->shell->session_flags;
+    repl->next_context = NULL;
+    if (present.values == earlier.values) return SHELL_OK;
+    repl->shell->session_flags = earlier;
+    int status = reconnect(repl, NULL);
+    if (status != SHELL_OK) repl->shell->session_flags = present;
     return status;
 }
 
 static int set_endpoints(struct repl *repl, const struct words *words)
 {
-    int status = SHELL_OK;
-    if (words->count > 1)
-        status = reconnect(repl, arena_printf(repl->arena, "--endpoints=%s", word_string(words, 1)), NULL);
+    int status = words->count > 1
+                     ? reconnect(repl, arena_printf(repl->arena, "--endpoints=%s", word_string(words, 1)))
+                     : repl_follow_context(repl);
     struct blocking_client *client = repl->shell->session;
     for (size_t i = 0; i < blocking_endpoint_count(client); i++)
         repl_print(repl, "%s\n", blocking_endpoint(client, i));
@@ -116,7 +157,7 @@ static int login(struct repl *repl, const struct words *words)
             repl_print(repl, "logged in as %.*s\n", (int)strcspn(user, ":"), user);
         return SHELL_OK;
     }
-    return reconnect(repl, arena_printf(repl->arena, "--user=%s", word_string(words, 1)), NULL);
+    return reconnect(repl, arena_printf(repl->arena, "--user=%s", word_string(words, 1)));
 }
 
 /* ---- Again and again ---- */

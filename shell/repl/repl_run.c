@@ -343,6 +343,40 @@ static void find_files(struct line_statement *statement, const struct command *c
     statement->output_file = with_home(statement->output_file, arena);
 }
 
+/* How a statement bears on the cluster that the session is connected to. */
+struct bearing {
+    bool needs_session;
+    bool changes_cluster;
+    const char *context; /* the name after `context use`, or NULL */
+};
+
+static struct bearing bearing_of(const struct line_statement *statement, struct arena *arena)
+{
+    struct command_path path;
+    struct words rest, words = {0};
+    struct bytes unknown;
+    if (script_is_own(&statement->words) ||
+        !command_find(&command_root, &statement->words, arena, &path, &rest, &unknown)) {
+        /* \endpoints and \login USER connect by themselves. */
+        bool has_word = statement->words.count > 1, is_endpoints = is_named(statement, "\\endpoints");
+        bool connects = is_endpoints || (has_word && is_named(statement, "\\login"));
+        bool is_local =
+            is_named(statement, "\\i") || is_named(statement, "\\set") || is_named(statement, "\\q");
+        return (struct bearing){.needs_session = !connects && !is_local,
+                                .changes_cluster = is_endpoints && has_word};
+    }
+    struct flag_set flags;
+    struct buf reason = {0};
+    command_flags(&path, arena, true, &flags);
+    bool is_parsed = flag_set_parse(&flags, &rest, &words, &reason) == FLAG_PARSED;
+    buf_deinit(&reason);
+    if (!is_parsed || path.depth == 1) return (struct bearing){0};
+    if (path.steps[1] != &command_context)
+        return (struct bearing){.needs_session = flag_string(&flags, "context")[0] == 0};
+    bool uses = strcmp(command_of(&path)->name, "use") == 0 && words.count == 1 && words.items[0].size > 0;
+    return (struct bearing){.changes_cluster = uses, .context = uses ? word_string(&words, 0) : NULL};
+}
+
 static int run_expanded(struct run *run, struct line_statement *statement, struct bytes answers,
                         struct buf *input, struct arena *arena)
 {
@@ -372,6 +406,30 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
     return status;
 }
 
+/* After `context use`, a file connects only when a statement needs it: it may just set up contexts, for clusters that
+ * it cannot log in to. */
+static int run_on_cluster(struct run *run, struct line_statement *statement, struct bytes answers,
+                          struct buf *input, struct arena *arena)
+{
+    struct repl *repl = run->repl;
+    struct bearing bearing = bearing_of(statement, arena);
+    int status = bearing.needs_session ? repl_follow_context(repl) : SHELL_OK;
+    if (status != SHELL_OK) {
+        repl->has_missed_cluster = true;
+        return status;
+    }
+    status = run_expanded(run, statement, answers, input, arena);
+    if (status == SHELL_OK && bearing.context != NULL) {
+        repl->next_context = arena_string(repl->arena, bytes_from_string(bearing.context));
+        if (repl->has_terminal && repl->shell->dry_run == NULL) {
+            status = repl_follow_context(repl);
+            repl->next_context = NULL;
+        }
+    }
+    if (bearing.changes_cluster) repl->has_missed_cluster = status != SHELL_OK;
+    return status;
+}
+
 static int run_statement(struct run *run, const struct script_statement *source)
 {
     struct repl *repl = run->repl;
@@ -383,7 +441,8 @@ static int run_statement(struct run *run, const struct script_statement *source)
     const char *refusal = script_expand(&statement, &repl->variables, arena, &input);
     if (statement.variable != NULL) variables_declare(&repl->variables, statement.variable)->is_set = false;
     int status = refusal != NULL ? repl_fail(repl, "%s", refusal)
-                                 : run_expanded(run, &statement, source->answers, &input, arena);
+                                 : run_on_cluster(run, &statement, source->answers, &input, arena);
+    if (refusal != NULL && bearing_of(&source->line, arena).changes_cluster) repl->has_missed_cluster = true;
     /* A command that failed may have changed what the prompt shows. */
     if (status != SHELL_OK) repl->prompt_time = 0;
     buf_deinit(&input);
@@ -416,10 +475,21 @@ static bool end_chain(struct run *run, bool is_last)
 {
     int status = run->status;
     run->status = SHELL_OK;
-    if (status == SHELL_OK) return true;
+    if (status == SHELL_OK) {
+        run->repl->has_missed_cluster = false;
+        return true;
+    }
     if (run->first_failure == SHELL_OK) run->first_failure = status;
     if (repl_was_interrupted()) return false;
-    if (run->name != NULL && run->keeps_going)
+    if (run->repl->has_missed_cluster) {
+        if (run->name != NULL)
+            repl_say(run->repl, "etcdctl: stopped at line %zu of %s: the rest is for another cluster\n",
+                     run->number, run->name);
+        else
+            repl_say(run->repl, "The session stays with its cluster%s.\n",
+                     is_last ? "" : "; the rest was not run");
+        run->keeps_going = false;
+    } else if (run->name != NULL && run->keeps_going)
         repl_say(run->repl, "etcdctl: line %zu of %s failed\n", run->number, run->name);
     else if (run->name != NULL)
         repl_say(run->repl, "etcdctl: stopped at line %zu of %s (--keep-going goes on)\n", run->number,
@@ -436,7 +506,7 @@ static int run_statements(struct run *run)
     for (size_t i = 0; i < script->count && !repl->quits && !repl_was_interrupted(); i++) {
         const struct script_statement *statement = &script->statements[i];
         enum line_link link = statement->line.link;
-        if (link == LINE_ALWAYS && !end_chain(run, false)) break;
+        if (link == LINE_ALWAYS && !end_chain(run, false)) return run->first_failure;
         if (statement->begins_line && run->name == NULL && !repl->repeats) keep_for_watch(repl, script, i);
         if (link == (run->status == SHELL_OK && !run->is_false ? LINE_AFTER_FAILURE : LINE_AFTER_SUCCESS))
             continue;
@@ -474,12 +544,17 @@ static int run_script(struct run *run, bool is_dry)
     struct variables real = repl->variables;
     repl->variables = (struct variables){0};
     variables_copy(&repl->variables, &real);
+    struct flag_set connection = repl->shell->session_flags;
+    const char *next_context = repl->next_context;
     dry_run_begin(repl->shell);
     status = run_statements(run);
     dry_run_end(repl->shell);
     variables_deinit(&repl->variables);
     repl->variables = real;
-    return status;
+    int returned = repl_return_to(repl, connection);
+    repl->next_context = next_context;
+    repl->has_missed_cluster = returned != SHELL_OK;
+    return status != SHELL_OK ? status : returned;
 }
 
 int repl_run_typed(struct repl *repl, const struct script *script, bool is_pasted)

@@ -137,6 +137,8 @@ static size_t count_logins(struct script_parser *parser, const struct words *wor
                        bytes_starts_with(BYTES_LITERAL("\\login"), words->items[0]);
         return logs_in && asks_to_log_in(parser, word_string(words, 1), false);
     }
+    /* `context set --user` only saves the name. */
+    if (bytes_starts_with(bytes_from_string(line->path), BYTES_LITERAL("context "))) return 0;
     const struct flag_set *flags = &line->flags;
     size_t count = flag_changed(flags, "user") && flag_string(flags, "user")[0] != 0 &&
                    asks_to_log_in(parser, flag_string(flags, "user"), flag_changed(flags, "password"));

@@ -341,6 +341,11 @@ void dry_run_end(struct shell *shell)
     arena_free(dry_run->arena);
 }
 
+bool dry_run_has_changes(const struct dry_run *dry_run)
+{
+    return dry_run->keys != NULL || dry_run->leases != NULL;
+}
+
 bool dry_run_is_wanted(const struct shell *shell, const struct invocation *line)
 {
     return flag_bool(&line->flags, "dry-run") && (shell->dry_run == NULL || !shell->dry_run->is_of_command);

@@ -13,6 +13,7 @@
 void dry_run_begin(struct shell *shell);
 /* Prints what would have changed, and its summary. */
 void dry_run_end(struct shell *shell);
+bool dry_run_has_changes(const struct dry_run *dry_run);
 
 #define DRY_RUN_FLAG                                                                                         \
     {                                                                                                        \

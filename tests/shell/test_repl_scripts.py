@@ -234,3 +234,64 @@ def test_nothing_follows_what_was_declined_or_interrupted(shell, server):
 def test_ls_fails_on_a_silent_server(server):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         server.ctl("--command-timeout=50ms", input=f"\\endpoints 127.0.0.1:{silent.getsockname()[1]}\nls", status=1)
+
+
+@pytest.fixture
+def contexts(server, member, sandbox):
+    """The environment in which `other` is `member`, and `locked` cannot be connected to. Both clusters have the key k."""
+    env = {"XDG_CONFIG_HOME": str(sandbox.folder)}
+    sandbox.path("ca.crt").write_text("no certificate")
+    server.ctl(input=f"context set other --endpoints={member.address}\n"
+               f"context set locked --endpoints=https://{member.address} --cacert={sandbox.path('ca.crt')}\n", env=env)
+    sandbox.path("ca.crt").unlink()
+    server.client.put(b"k", b"first")
+    member.client.put(b"k", b"other")
+    return env
+
+
+def test_context_use_moves_a_script(server, member, contexts):
+    server.ctl(input="put a 1\ncontext use other\ndel k\n", env=contexts)
+    assert (keys(server), keys(member)) == ([b"a", b"k"], [])
+
+
+def test_context_use_moves_the_shell(start_shell, server, member, contexts):
+    shell = start_shell(**contexts)
+    assert "stays with its cluster; the rest was not run" in shell.run("context use locked; del k")
+    assert shell.run("get k") == "k\nfirst\n"
+    shell.run("context use other")
+    shell.run("del k")
+    assert (keys(server), keys(member)) == ([b"k"], [])
+
+
+def test_a_script_connects_to_a_context_only_when_it_needs_to(server, contexts):
+    assert "other\n" in server.ctl(input="context use locked\ncontext list\nget k --context=other\nexit\n", env=contexts).stdout
+
+
+@pytest.mark.parametrize("line", ["context use othr", "context use locked", "\\endpoints file:///none", "\\i {inner}",
+                                  "c=$(get none); context use $c"])
+def test_nothing_runs_after_a_failed_change_of_cluster(server, member, sandbox, contexts, line):
+    inner = sandbox.path("inner")
+    inner.write_text("context use othr\n")
+    done = server.ctl("--keep-going", input=f"{line.format(inner=inner)}\ndel k\ndel k\n", env=contexts, status=None)
+    assert (done.returncode != 0, "the rest is for another cluster" in done.stderr) == (True, True)
+    assert keys(server) == keys(member) == [b"k"]
+
+
+def test_a_failed_change_of_cluster_can_be_handled(server, member, contexts):
+    server.ctl("--keep-going", input="context use othr || context use other\nget none --raw\ndel k\n", env=contexts, status=1)
+    assert (keys(server), keys(member)) == ([b"k"], [])
+
+
+@pytest.mark.parametrize("line", ["context use other", "\\endpoints {other}"])
+def test_a_dry_run_visits_another_cluster_and_returns(server, member, sandbox, contexts, line):
+    inner = sandbox.path("inner")
+    inner.write_text(f"del k\n{line.format(other=member.address)}\nput k new\n")
+    shown = server.ctl(input=f"\\i --dry-run {inner}\ndel k\n", env=contexts).stdout
+    first, other = shown.split(f"then on {member.address}:")
+    assert ("- k\n" in first, "- other\n    + new\n" in other) == (True, True)
+    assert (keys(server), keys(member)) == ([], [b"k"])
+    assert "*" not in server.ctl("context", "list", env=contexts).stdout
+
+
+def test_a_script_saves_the_user_of_a_context_without_a_password(server, contexts):
+    assert "* other" in server.ctl(input="context set other --user=ann\ncontext use other\ncontext list\n", env=contexts).stdout
