@@ -269,6 +269,28 @@ static void a_task_names_what_keeps_it_from_being_done(void **state)
     leave(&pupil);
 }
 
+static void the_actions_that_are_named_include_the_cause_and_none_that_was_undone(void **state)
+{
+    (void)state;
+    static const char *const ways[][2] = {
+        {"1\n2c", "You did: cut S2."},
+        {"1\n2c5t3t4t5t5t", "You did: cut S2, [...], timeout S4, [...], timeout S5."},
+        {"1\n5t5t5t4t", "You did: [...], timeout S5, timeout S5, timeout S4."},
+        {"1\n5t5t5t4t2c3t3t", "timeout S4, cut S2, [...]."},
+        {"1\n2c:run 1s\n3k:run 1s\n:to 0\n:to end\n", "You did: cut S2, crash S3."},
+        {"1\n2c5t>>3kb", "You did: cut S2, timeout S5."},
+        {"1\n2c5t>>3kb4k", "You did: cut S2, timeout S5, crash S4."},
+        {"1\n2c5t>>3kb4kB:to end\n", "You did: cut S2, timeout S5, crash S3."},
+    };
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
+        struct pupil pupil = {.seed = 0};
+        sit_down(&pupil, LESSONS "21-choose-leader.lesson");
+        type(&pupil, ways[i][0]);
+        if (!sees(&pupil, ways[i][1])) fail_msg("%s: %s", ways[i][0], buf_string(&pupil.text));
+        leave(&pupil);
+    }
+}
+
 static void a_digit_that_is_no_choice_selects_a_member(void **state)
 {
     (void)state;
@@ -375,6 +397,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(who_steps_too_far_is_told_so_and_led_back),
         cmocka_unit_test(figure_8_has_the_logs_of_the_paper),
         cmocka_unit_test(a_task_names_what_keeps_it_from_being_done),
+        cmocka_unit_test(the_actions_that_are_named_include_the_cause_and_none_that_was_undone),
         cmocka_unit_test(a_digit_that_is_no_choice_selects_a_member),
         cmocka_unit_test(a_task_that_is_lost_says_so),
         cmocka_unit_test(hints_come_one_by_one_and_a_prediction_before_the_answer),

@@ -38,6 +38,7 @@ void controller_free(struct controller *controller)
     prompt_deinit(&controller->prompt);
     prompt_history_deinit(&controller->history);
     view_free(controller->help);
+    free(controller->actions);
     free(controller);
 }
 
@@ -346,11 +347,16 @@ struct error *controller_run(struct controller *controller, const char *line)
     return error;
 }
 
-static void remember_action(struct controller *controller, const char *line)
+static void remember_action(struct controller *controller, const struct lab_command *command,
+                            const char *line, uint32_t complaint)
 {
-    memmove(controller->actions[0], controller->actions[1],
-            sizeof(controller->actions) - sizeof(controller->actions[0]));
-    snprintf(controller->actions[RECENT_ACTIONS - 1], sizeof(controller->actions[0]), "%s", line);
+    const struct journal *journal = session_journal(controller->session);
+    struct pupil_action action = {.number = command->kind == LAB_CHANGE ? journal->count : 0,
+                                  .complaint = complaint};
+    snprintf(action.line, sizeof(action.line), "%s", line);
+    if (action.number != 0) action.entry = journal->actions[action.number - 1];
+    controller->actions = mem_realloc(controller->actions, (controller->action_count + 1) * sizeof(action));
+    controller->actions[controller->action_count++] = action;
 }
 
 static void tell_search(struct controller *controller)
@@ -384,11 +390,13 @@ static struct error *do_line(struct controller *controller, const char *line)
     if (strcmp(command->name, "save") != 0) controller->refused_path[0] = 0;
     if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
     unsigned rules_off = session_frame(controller->session)->rules_off;
+    uint32_t complaint = controller_complaint(controller);
     struct error *error = controller_run(controller, line);
     controller->is_own_way = false;
     if (error == NULL && command->kind == LAB_SETUP && strcmp(command->name, "reset") != 0)
         error = switch_off(controller, rules_off);
-    if (error == NULL && command->kind != LAB_TIME) remember_action(controller, line);
+    if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0)
+        remember_action(controller, command, line, complaint);
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
     /* Even while a command has waited in vain, the task may have been fulfilled. */
     controller_look_at_lesson(controller, true);

@@ -1,9 +1,15 @@
 /* Draws the screen: the cluster with the text of the page, and the bottom line. */
+#include "base/crc32c.h"
+#include "base/memory.h"
 #include "tui/app/view.h"
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/live/live.h"
+
+#include <stdlib.h>
+
+enum { ACTIONS_SHOWN = 3 };
 
 /* The paragraphs of the panel, while they are written. */
 struct panel {
@@ -43,21 +49,76 @@ static void add_phrase(const struct panel *panel, enum style style, const char *
     controller_phrase(panel->controller, phrase, out);
 }
 
+/* Going back in time, or to another branch, undoes an action. */
+static bool is_in_effect(const struct panel *panel, const struct pupil_action *action)
+{
+    const struct journal *journal = session_journal(panel->controller->session);
+    if (action->number == 0) return true;
+    if (action->number > journal->count) return false;
+    const struct journal_action *entry = &journal->actions[action->number - 1];
+    return entry->event == action->entry.event && entry->event <= panel->frame->event &&
+           strcmp(entry->line, action->entry.line) == 0;
+}
+
+static void say_wanted(const struct controller *controller, struct detour detour, struct buf *out)
+{
+    const struct lab_frame *frame = session_frame(controller->session);
+    if (detour.condition == NULL)
+        buf_append_string(out, controller->failure);
+    else if (detour.reason == SAY_DETOUR_LOST || controller->dead_end.reason != SAY_NOTHING)
+        condition_say(detour.condition, frame, out);
+    else
+        condition_say_missing(detour.condition, frame, out);
+}
+
+uint32_t controller_complaint(const struct controller *controller)
+{
+    struct detour detour = controller_detour(controller);
+    struct buf wanted = {0};
+    if (detour.reason == SAY_NOTHING) return 0;
+    say_wanted(controller, detour, &wanted);
+    uint32_t checksum = crc32c(detour.reason, wanted.data, wanted.size);
+    buf_deinit(&wanted);
+    return checksum;
+}
+
+/* The actions that have led to the detour or changed its reason, and the last ones if there is room. Dots stand for
+ * the others. */
+static void list_actions(const struct panel *panel, struct buf *out)
+{
+    const struct controller *controller = panel->controller;
+    struct {
+        const char *line;
+        bool is_cause;
+    } *listed = mem_zalloc(controller->action_count + 1, sizeof(*listed)); /* the newest first */
+    size_t count = 0, causes = 0, shown = 0;
+    uint32_t after = controller_complaint(controller);
+    for (size_t i = controller->action_count; i-- > 0;) {
+        const struct pupil_action *action = &controller->actions[i];
+        if (!is_in_effect(panel, action)) continue;
+        listed[count].line = action->line;
+        listed[count].is_cause = after != 0 && action->complaint != after && causes < ACTIONS_SHOWN;
+        causes += listed[count++].is_cause;
+        if (after != 0) after = action->complaint;
+    }
+    for (bool is_in_gap = false; count-- > 0;) {
+        bool is_shown = listed[count].is_cause || count + shown < ACTIONS_SHOWN;
+        if (is_shown || !is_in_gap)
+            buf_printf(out, "%s%s", out->size > 0 ? ", " : "", is_shown ? listed[count].line : "[...]");
+        shown += is_shown;
+        is_in_gap = !is_shown;
+    }
+    free(listed);
+}
+
 /* What the page needs, what is so instead, and what the pupil has done. */
 static void describe_detour(const struct panel *panel, struct detour detour)
 {
     const struct controller *controller = panel->controller;
     struct buf wanted = {0}, situation = {0}, actions = {0}, *out = add_paragraph(panel, STYLE_WARNING);
-    if (detour.condition == NULL)
-        buf_append_string(&wanted, controller->failure);
-    else if (detour.reason == SAY_DETOUR_LOST || controller->dead_end.reason != SAY_NOTHING)
-        condition_say(detour.condition, panel->frame, &wanted);
-    else
-        condition_say_missing(detour.condition, panel->frame, &wanted);
+    say_wanted(controller, detour, &wanted);
     lab_situation(panel->frame, &situation);
-    for (size_t i = 0; i < RECENT_ACTIONS; i++)
-        if (controller->actions[i][0] != 0)
-            buf_printf(&actions, "%s%s", actions.size > 0 ? ", " : "", controller->actions[i]);
+    list_actions(panel, &actions);
     lab_say(out, detour.reason, buf_string(&wanted));
     out = add_paragraph(panel, STYLE_NORMAL);
     lab_say(out, SAY_DETOUR_NOW, buf_string(&situation));

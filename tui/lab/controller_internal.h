@@ -9,7 +9,7 @@
 
 #include <limits.h>
 
-enum { MESSAGE_SIZE = 512, BUTTONS_MAX = 32, RECENT_ACTIONS = 3 };
+enum { MESSAGE_SIZE = 512, BUTTONS_MAX = 32 };
 
 /* A page goes through those that it has, in this order. */
 enum page_state { PAGE_READ, PAGE_ANSWERED, PAGE_TASK, PAGE_DONE };
@@ -18,6 +18,14 @@ enum page_state { PAGE_READ, PAGE_ANSWERED, PAGE_TASK, PAGE_DONE };
 struct detour {
     enum lab_text reason;  /* SAY_NOTHING: it can */
     const char *condition; /* the one that the reason is about; NULL: a command has failed */
+};
+
+/* What the pupil has done. */
+struct pupil_action {
+    char line[JOURNAL_LINE_MAX];
+    size_t number;               /* in the journal, from 1; 0: it is not written there */
+    struct journal_action entry; /* what was written there */
+    uint32_t complaint;          /* before it */
 };
 
 /* What covers the screen. In lists, digits choose. */
@@ -58,9 +66,10 @@ struct controller {
     } solved;               /* where the task was done */
     bool is_spent;          /* the limits allow no further action, and the task will not be done by waiting */
     struct detour dead_end; /* lasts until the pupil is led back */
-    char failure[MESSAGE_SIZE]; /* of its command */
-    bool is_own_way;            /* since the lesson began, only the lesson has moved the cluster */
-    char actions[RECENT_ACTIONS][JOURNAL_LINE_MAX]; /* the pupil's last ones, the newest last */
+    char failure[MESSAGE_SIZE];   /* of its command */
+    bool is_own_way;              /* since the lesson began, only the lesson has moved the cluster */
+    struct pupil_action *actions; /* on all branches, the newest last */
+    size_t action_count;
     struct buf title, texts[LAB_PARAGRAPHS_MAX];
 
     bool has_prompt;
@@ -96,6 +105,8 @@ struct error *controller_begin_lesson(struct controller *controller, struct less
  * command was not the mere passing of time in a scene. */
 void controller_look_at_lesson(struct controller *controller, bool may_derail);
 struct detour controller_detour(const struct controller *controller);
+/* A checksum of what is said about the detour; 0: there is none. */
+uint32_t controller_complaint(const struct controller *controller);
 /* Whether the lesson's premises and these hold, and the members exist that the phrase names. */
 bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
                         const struct lesson_lines *premises);

@@ -284,7 +284,7 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
     const struct lesson *lesson = controller->lesson;
     controller->is_own_way = true;
     controller->solved.is_set = false;
-    memset(controller->actions, 0, sizeof(controller->actions));
+    controller->action_count = 0;
     if (resets) TRY(controller_run(controller, "reset"));
     /* It is graded from this start, whatever cluster the pupil has had before. */
     if (lesson->is_homework)
