@@ -224,6 +224,46 @@ def test_the_lesson_in_the_guide_works(tmp_path):
     run_lab("--check", "--lesson", tmp_path / "own.lesson")
 
 
+@pytest.mark.parametrize(("lines", "said"), [
+    ("page:\ntext: {Leader} leads.", "line 3: {Leader} would be shown as it is: only {leader} and {candidate} stand"),
+    ("page:\n  text: Hello.", 'line 2: "text:" below it is indented'),
+    ("page:\ntext: Hello.\n\ttext.zh: 你好。", 'line 3: "text:" below it is indented'),
+    ("page:\nask: Which?\nchoice: a\nchoice: b\nright: 1\nright: 2", "line 7: it replaces an earlier line"),
+    ("page:\ntext: Why?\nanswer: Because.", "page 1: answer needs a question"),
+    ("page:\ntext: Crash S1.\nshow: crash S1", "page 1: hint, show, done and then need a task"),
+    ("do: crash S6\npage:\ntext: Hello.", 'command "crash S6": '),
+    ("homework: yes\ndo: begin\npage:\ntask: Crash one.\ncheck: down", 'remove "do: begin"'),
+])
+def test_a_slip_in_a_lesson_is_named_with_its_place(tmp_path, lines, said):
+    (tmp_path / "own.lesson").write_text(f"title: Own\n{lines}\n", encoding="utf-8")
+    assert said in run_lab("--check", "--lesson", tmp_path / "own.lesson", status=2).stderr
+
+
+def test_continued_lines_and_translated_choices_are_read_as_meant(tmp_path):
+    (tmp_path / "own.lesson").write_text(
+        "title: Own\npage:\ntext: A café\n says “no”\n to {S1, S2}.\ntext.zh: 它说\n “不”\n 了。\nask: Which?\n"
+        "choice: a\nchoice: b\nchoice: c\nchoice.zh: 一\nchoice.zh: 二\nchoice.zh: 三\nright: 2\n"
+        "page:\nask: And?\nchoice: 1\nchoice: none\nchoice.zh: 无\nright: 2\n", encoding="utf-8")
+    run_lab("--check", "--lesson", "own.lesson", cwd=tmp_path)
+    for language, texts in {"en": ["A café says “no” to {S1, S2}.", "[1] a  [2] b  [3] c\n"],
+                            "zh": ["它说“不”了。", "[1] 一  [2] 二  [3] 三\n", "[1] 1  [2] 无\n"]}.items():
+        run_lab("--lesson", "own.lesson", "--language", language, "--export", "film", cwd=tmp_path)
+        story = (tmp_path / "film.txt").read_text(encoding="utf-8")
+        assert all(text in story for text in texts), story
+
+
+def test_an_export_says_that_it_ends_at_a_task_without_a_solution(tmp_path):
+    exam = "title: Own\npage:\ntask: Crash one.\ncheck: down\n"
+    (tmp_path / "exam.lesson").write_text(exam)
+    (tmp_path / "longer.lesson").write_text(exam + "page:\ntext: The end.\n")
+    for name in ("film", "page.html"):
+        assert "ends at page 1" in run_lab("--lesson", "longer.lesson", "--export", name, cwd=tmp_path).stderr
+        assert run_lab("--lesson", "exam.lesson", "--export", name, cwd=tmp_path).stderr == ""
+    page = (tmp_path / "page.html").read_text(encoding="utf-8")
+    assert "comes without a solution" in page
+    assert "shows one way" not in page
+
+
 def test_a_run_of_an_earlier_release_opens_where_it_was_saved(lab):
     lab(SOURCE / "tests/tui/lab/format-1/partition.lab").wait("event 400", "x=7", "sys", "match")
 

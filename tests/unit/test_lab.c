@@ -461,7 +461,8 @@ static void a_lesson_that_does_not_work_is_detected(void **state)
     check_text("title: T\npage:\ntext: x\npage:\ndo: until leader\nmust: not leader\n",
                "this is not as the lesson says");
     check_text("title: T\npage:\ndo: until leader\ndo: crash S7\n", "is no member");
-    check_text("title: T\npage:\ncheck: down\ntask: Crash.\ncheck: cut\n", "line 5 replaces an earlier line");
+    check_text("title: T\npage:\ncheck: down\ntask: Crash.\ncheck: cut\n",
+               "line 5: it replaces an earlier line");
     check_text("title: T\npage:\ntask: x\ncheck: down\nlimit: actions <= 2 and actions cut,kill = 0\n",
                "no command \"kill\"");
     check_text("title: T\npage:\ntask: Crash one.\n", "page 1: task and check go together");

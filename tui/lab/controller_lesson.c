@@ -266,7 +266,10 @@ static void open_page(struct controller *controller, size_t number)
 
 static struct error *run_all(struct controller *controller, const struct lesson_lines *commands)
 {
-    for (size_t i = 0; i < commands->count; i++) TRY(controller_run(controller, commands->lines[i]));
+    for (size_t i = 0; i < commands->count; i++) {
+        struct error *error = controller_run(controller, commands->lines[i]);
+        if (error != NULL) return lab_error_in(error, SAY_IN_COMMAND, commands->lines[i]);
+    }
     return NULL;
 }
 

@@ -327,6 +327,18 @@ static struct error *check_export(const struct lab_options *options)
     return error;
 }
 
+/* An export cannot go on after a task without a solution. */
+static void warn_of_missing_pages(const struct controller *controller)
+{
+    if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK ||
+        controller_page(controller) == controller_lesson_open(controller)->page_count)
+        return;
+    struct buf warning = {0};
+    lab_say(&warning, SAY_EXPORT_ENDS, LAB_NUMBER(controller_page(controller)));
+    fprintf(stderr, "etcdtop lab: %s\n", buf_string(&warning));
+    buf_deinit(&warning);
+}
+
 static struct error *open_controller(struct session *session, const struct lab_options *options, int *status)
 {
     const char *ending = strrchr(options->export, '.');
@@ -340,6 +352,7 @@ static struct error *open_controller(struct session *session, const struct lab_o
     else if (error == NULL)
         error = options->export[0] != 0 ? lab_export(session, controller, options->export)
                                         : run(options, controller, status);
+    if (error == NULL && options->export[0] != 0) warn_of_missing_pages(controller);
     controller_free(controller);
     return error;
 }

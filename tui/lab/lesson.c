@@ -11,6 +11,7 @@
 #include "tui/lab/session/journal.h"
 #include "tui/lab/words/words.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <limits.h>
@@ -19,7 +20,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { LESSONS_MAX = 100 };
+enum { LESSONS_MAX = 100, FIRST_CHINESE = 0x2E80 /* of the scripts and signs that need no blanks */ };
 
 /* ---- reading one ---- */
 
@@ -93,14 +94,19 @@ static struct error *check_condition(const char *text)
     return condition_test(text, &(const struct lab_frame){.members = 0}, &holds);
 }
 
-/* A text belongs to the last phrase, unless that has one in this language. */
+/* A text belongs to the last phrase. Earlier ones of its language move up to make room, so translations may follow
+ * one by one or all together. If every phrase has that language, it begins a new one. */
 static struct error *add_phrase(struct lesson_phrases *phrases, enum lab_language language, const char *text)
 {
-    if (phrases->count == 0 || phrases->items[phrases->count - 1].text[language] != NULL) {
+    size_t gap = phrases->count; /* from 1 */
+    while (gap > 0 && phrases->items[gap - 1].text[language] != NULL) gap--;
+    if (gap == 0) {
         if (phrases->count == LESSON_PHRASES_MAX)
             return lab_error(ERROR_LIMIT, SAY_TOO_MANY_LINES, LAB_NUMBER(LESSON_PHRASES_MAX));
-        phrases->count++;
+        gap = ++phrases->count;
     }
+    for (; gap < phrases->count; gap++)
+        phrases->items[gap - 1].text[language] = phrases->items[gap].text[language];
     phrases->items[phrases->count - 1].text[language] = text;
     return NULL;
 }
@@ -148,11 +154,42 @@ static struct error *split_language(char *name, enum lab_language *language)
 
 static bool is_replaced(enum line_kind kind, const void *place, enum lab_language language)
 {
-    return kind == LINE_PHRASE ? ((const struct lab_phrase *)place)->text[language] != NULL
-                               : kind == LINE_CONDITION && *(const char *const *)place != NULL;
+    if (kind == LINE_PHRASE) return ((const struct lab_phrase *)place)->text[language] != NULL;
+    if (kind == LINE_CONDITION) return *(const char *const *)place != NULL;
+    return (kind == LINE_NUMBER || kind == LINE_PICTURE || kind == LINE_SWITCH) &&
+           *(const size_t *)place != 0;
 }
 
-static struct error *take_line(struct lesson *lesson, char *name, const char *value, bool *replaces)
+/* Keeps the first, and takes ownership. */
+static void note_slip(struct lesson *lesson, struct error *slip)
+{
+    if (lesson->slip == NULL)
+        lesson->slip = slip;
+    else
+        error_free(slip);
+}
+
+/* One word in braces is meant as a name; {S1, S2} is a set. */
+static void look_at_names(struct lesson *lesson, const char *text)
+{
+    for (const char *at = strchr(text, '{'); at != NULL; at = strchr(at + 1, '{')) {
+        size_t size = 1;
+        while (isalpha((unsigned char)at[size])) size++;
+        if (size <= 2 || at[size] != '}') continue;
+        const char *name = arena_string(lesson->arena, bytes_of(at, size + 1));
+        if (strcmp(name, "{leader}") != 0 && strcmp(name, "{candidate}") != 0)
+            note_slip(lesson, lab_error(ERROR_INVALID, SAY_NO_SUCH_NAME, name, "{leader}", "{candidate}"));
+    }
+}
+
+static const struct line_key *find_key(const struct line_key *keys, struct bytes name)
+{
+    for (const struct line_key *key = keys; key->name != NULL; key++)
+        if (bytes_equal(bytes_from_string(key->name), name)) return key;
+    return NULL;
+}
+
+static struct error *take_line(struct lesson *lesson, char *name, const char *value)
 {
     enum lab_language language;
     TRY(split_language(name, &language));
@@ -163,33 +200,55 @@ static struct error *take_line(struct lesson *lesson, char *name, const char *va
         return NULL;
     }
     bool has_page = lesson->page_count > 0;
-    const struct line_key *key = has_page ? page_keys : lesson_keys;
-    while (key->name != NULL && strcmp(key->name, name) != 0) key++;
-    if (key->name == NULL)
-        return lab_error(ERROR_INVALID, has_page ? SAY_NO_KEY : SAY_NOT_BEFORE_PAGES, name);
+    const struct line_key *key = find_key(has_page ? page_keys : lesson_keys, bytes_from_string(name));
+    if (key == NULL) return lab_error(ERROR_INVALID, has_page ? SAY_NO_KEY : SAY_NOT_BEFORE_PAGES, name);
     char *owner = has_page ? (char *)&lesson->pages[lesson->page_count - 1] : (char *)lesson;
-    *replaces = is_replaced(key->kind, owner + key->offset, language);
+    if (is_replaced(key->kind, owner + key->offset, language))
+        note_slip(lesson, lab_error(ERROR_INVALID, SAY_KEY_REPEATED));
+    if (key->kind == LINE_PHRASE || key->kind == LINE_PHRASES) look_at_names(lesson, value);
     TRY(take_value(key->kind, owner + key->offset, language, value));
     return lesson->format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }
 
-/* Reads a value with its continuation lines. They are joined by a blank, except after a character of a script
- * without blanks, which has three bytes or more in UTF-8. */
-static void read_value(const char **text, struct buf *value)
+/* Lines are joined by a blank, except after Chinese, and between a sign such as ” and Chinese. */
+static bool needs_blank(struct bytes before, struct bytes after)
+{
+    uint32_t last = 0, next = 0;
+    if (before.size == 0 || after.size == 0) return false;
+    size_t at = before.size - 1;
+    while (at > 0 && (before.data[at] & 0xC0) == 0x80) at--;
+    text_utf8_decode(bytes_of(before.data + at, before.size - at), &last);
+    text_utf8_decode(after, &next);
+    return last < 0x80 || (last < FIRST_CHINESE && next < FIRST_CHINESE);
+}
+
+static void look_at_continuation(struct lesson *lesson, const char *line)
+{
+    size_t size = strcspn(line, ".:\r\n");
+    bool has_colon = line[size] == ':' || strncmp(line + size, ".zh:", strlen(".zh:")) == 0;
+    struct bytes name = bytes_of(line, size);
+    if (has_colon && (find_key(page_keys, name) != NULL || find_key(lesson_keys, name) != NULL ||
+                      bytes_equal(name, BYTES_LITERAL("page"))))
+        note_slip(lesson, lab_error(ERROR_INVALID, SAY_KEY_INDENTED, arena_string(lesson->arena, name)));
+}
+
+/* Reads a value with its continuation lines. */
+static void read_value(struct lesson *lesson, const char **text, struct buf *value)
 {
     for (;;) {
         *text += strspn(*text, " \t");
         size_t size = strcspn(*text, "\r\n");
-        if (value->size > 0 && value->data[value->size - 1] < 0x80) buf_append_byte(value, ' ');
+        if (needs_blank(buf_bytes(value), bytes_of(*text, size))) buf_append_byte(value, ' ');
         buf_append(value, *text, size);
         *text += size;
         *text += strspn(*text, "\r");
         if (**text == '\n') (*text)++;
         if (**text != ' ' && **text != '\t') return;
+        look_at_continuation(lesson, *text + strspn(*text, " \t"));
     }
 }
 
-static struct error *read_line(struct lesson *lesson, const char **text, bool *replaces)
+static struct error *read_line(struct lesson *lesson, const char **text)
 {
     size_t size = strcspn(*text, ":\r\n");
     if ((*text)[size] != ':')
@@ -198,8 +257,8 @@ static struct error *read_line(struct lesson *lesson, const char **text, bool *r
     char *name = arena_string(lesson->arena, bytes_of(*text, size));
     struct buf value = {0};
     *text += size + 1;
-    read_value(text, &value);
-    struct error *error = take_line(lesson, name, arena_string(lesson->arena, buf_bytes(&value)), replaces);
+    read_value(lesson, text, &value);
+    struct error *error = take_line(lesson, name, arena_string(lesson->arena, buf_bytes(&value)));
     buf_deinit(&value);
     return error;
 }
@@ -229,6 +288,9 @@ static struct error *check_whole(const struct lesson *lesson)
 {
     if (lesson_say(&lesson->title) == NULL) return lab_error(ERROR_INVALID, SAY_NO_TITLE);
     if (lesson->page_count == 0) return lab_error(ERROR_INVALID, SAY_NO_PAGE);
+    for (size_t i = 0; i < lesson->start.count && lesson->is_homework; i++)
+        if (strcmp(lesson->start.lines[i], "begin") == 0)
+            return lab_error(ERROR_INVALID, SAY_HOMEWORK_BEGINS);
     for (size_t i = 0; i < lesson->page_count; i++) {
         struct error *error = check_page(lesson, &lesson->pages[i]);
         if (error != NULL) return lab_error_in(error, SAY_AT_PAGE, LAB_NUMBER(i + 1));
@@ -250,9 +312,10 @@ struct error *lesson_parse(const char *text, struct lesson **made)
             at += *at == '\n';
             continue;
         }
-        bool replaces = false;
-        error = read_line(lesson, &at, &replaces);
-        if (replaces && lesson->repeated_line == 0) lesson->repeated_line = line_number(text, start);
+        bool had_slip = lesson->slip != NULL;
+        error = read_line(lesson, &at);
+        if (!had_slip && lesson->slip != NULL)
+            lesson->slip = lab_error_in(lesson->slip, SAY_AT_LINE, LAB_NUMBER(line_number(text, start)));
         if (error != NULL) error = lab_error_in(error, SAY_AT_LINE, LAB_NUMBER(line_number(text, start)));
     }
     if (error == NULL) error = check_whole(lesson);
@@ -266,6 +329,7 @@ struct error *lesson_parse(const char *text, struct lesson **made)
 void lesson_free(struct lesson *lesson)
 {
     if (lesson == NULL) return;
+    error_free(lesson->slip);
     arena_free(lesson->arena);
     free(lesson);
 }

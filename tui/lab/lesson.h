@@ -55,10 +55,10 @@ struct lesson_page {
 
 struct lesson {
     struct arena *arena;
-    unsigned long number;   /* number among the installed lessons; 0: another file */
-    bool has_next;          /* the next number is installed, too, and this is no homework */
-    unsigned repeated_line; /* the first that has replaced an earlier value; 0: none */
-    const char *name;       /* of its file, without number and ending */
+    unsigned long number; /* number among the installed lessons; 0: another file */
+    bool has_next;        /* the next number is installed, too, and this is no homework */
+    struct error *slip;   /* the first line that is probably not read as it was meant; NULL: none */
+    const char *name;     /* of its file, without number and ending */
     struct lab_phrase title;
     size_t format, picture, is_homework;
     struct lesson_lines start, must;

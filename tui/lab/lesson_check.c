@@ -117,6 +117,11 @@ static struct error *check_task(const struct lesson_page *page)
 {
     if ((page->check == NULL) != (lesson_say(&page->task) == NULL))
         return lab_error(ERROR_INVALID, SAY_TASK_NEEDS);
+    if (page->check == NULL &&
+        (page->hints.count + page->show.count + page->then.count > 0 || lesson_say(&page->done) != NULL))
+        return lab_error(ERROR_INVALID, SAY_NEEDS_TASK);
+    if (lesson_say(&page->answer) != NULL && lesson_say(&page->ask) == NULL)
+        return lab_error(ERROR_INVALID, SAY_NEEDS_QUESTION);
     for (size_t i = 0; i < page->limits.count; i++) TRY(check_kinds(page->limits.lines[i]));
     return NULL;
 }
@@ -124,8 +129,7 @@ static struct error *check_task(const struct lesson_page *page)
 /* Mistakes that do not keep a lesson from opening. */
 static struct error *check_lines(const struct lesson *lesson)
 {
-    if (lesson->repeated_line != 0)
-        return lab_error(ERROR_INVALID, SAY_KEY_REPEATED, LAB_NUMBER(lesson->repeated_line));
+    if (lesson->slip != NULL) return error_new(ERROR_INVALID, "%s", lesson->slip->text);
     for (size_t i = 0; i < lesson->page_count; i++) {
         struct error *error = check_task(&lesson->pages[i]);
         if (error != NULL) return lab_error_in(error, SAY_AT_PAGE, LAB_NUMBER(i + 1));

@@ -186,7 +186,8 @@ static void record_page(struct recording *recording, const struct lab_picture *p
         end_list(out, ']');
     }
     end_list(out, ']');
-    if (state == CONTROLLER_WAITS_FOR_TASK) add_string(out, "remark", lab_text(SAY_WEB_TASK));
+    if (page != NULL && state == CONTROLLER_WAITS_FOR_TASK)
+        add_string(out, "remark", lab_text(page->show.count > 0 ? SAY_WEB_TASK : SAY_NO_SOLUTION));
     buf_printf(out, "\"right\":%zu,\"choices\":[", offers ? page->right - 1 : 0);
     for (size_t i = 0; offers && i < page->choices.count; i++) {
         controller_phrase(recording->controller, &page->choices.items[i], &recording->text);
