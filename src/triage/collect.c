@@ -346,8 +346,8 @@ static void watch_login(struct collector *collector)
     client_login(collector->client, on_login, collector);
 }
 
-/* The endpoint to ask about the whole cluster: a member of ours that knows a leader if there is one, else any
- * that answers. NULL if none does. */
+/* The endpoint to ask about the whole cluster: a voter of ours that knows a leader if there is one, else any
+ * member that answers. NULL if none does. */
 static const char *cluster_endpoint(const struct model *model)
 {
     const struct model_member *best = NULL;
@@ -355,7 +355,9 @@ static const char *cluster_endpoint(const struct model *model)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!model_member_is_ours(model, member)) continue;
-        if (best == NULL || (best->leader == 0 && member->leader != 0)) best = member;
+        if (best == NULL || best->is_learner ||
+            (best->leader == 0 && member->leader != 0 && !member->is_learner))
+            best = member;
     }
     return best == NULL ? NULL : best->endpoint;
 }

@@ -130,29 +130,49 @@ static double increase(double before, double now)
     return now < before ? now : now - before;
 }
 
-static void derive_calls(struct experience *experience, const struct scrape *const *scrapes, size_t count)
+/* Those of clients between two scrapes. */
+struct calls {
+    double all, failed, seconds;
+    enum grpc_code code; /* the commonest among those that failed */
+    bool often_fail;
+};
+
+static struct calls count_calls(const struct scrape *first, const struct scrape *now)
 {
-    const struct scrape *now = scrapes[0], *first = scrape_before(scrapes, count, RECENT);
-    double calls = 0, failed = 0, most = 0;
+    struct calls calls = {.seconds = (double)(now->at - first->at) / 1e9, .code = GRPC_OK};
+    double most = 0;
     for (int code = 0; code < GRPC_CODES; code++) {
         double more = increase(first->calls[code], now->calls[code]);
-        calls += more;
+        calls.all += more;
         if (code == GRPC_OK) continue;
-        failed += more;
+        calls.failed += more;
         if (more <= most) continue;
         most = more;
-        experience->failed_code = (enum grpc_code)code;
+        calls.code = (enum grpc_code)code;
     }
-    failed = fmax(0, failed - (now->own_failures - first->own_failures));
-    experience->calls = fmax(failed, calls - (now->own_reads - first->own_reads));
-    if (!(experience->calls > 0)) return;
-    experience->failed_share = failed / experience->calls;
-    double seconds = (double)(now->at - first->at) / 1e9;
-    bool is_denied = blames_client(experience->failed_code);
-    bool is_frequent = experience->failed_share >= (is_denied ? DENIED_SHARE : FAILED_SHARE);
+    calls.failed = fmax(0, calls.failed - (now->own_failures - first->own_failures));
+    calls.all = fmax(calls.failed, calls.all - (now->own_reads - first->own_reads));
+    calls.often_fail = calls.failed > 0 &&
+                       calls.failed >= (blames_client(calls.code) ? DENIED_SHARE : FAILED_SHARE) * calls.all;
+    return calls;
+}
+
+/* A few refusals may be a person's typing errors, so those count only if they are many or go on. */
+static void derive_calls(struct experience *experience, const struct scrape *const *scrapes, size_t count)
+{
+    const struct scrape *first = scrape_before(scrapes, count, RECENT);
+    const struct calls calls = count_calls(first, scrapes[0]),
+                       earlier = count_calls(scrape_before(scrapes, count, WINDOW), first);
+    bool is_denied = blames_client(calls.code);
+    bool goes_on = earlier.often_fail && earlier.failed >= FAILED_LEAST;
+    experience->calls = calls.all;
+    experience->failed_code = calls.code;
+    if (!(calls.all > 0)) return;
+    experience->failed_share = calls.failed / calls.all;
     experience->calls_fail =
-        is_frequent && failed >= FAILED_LEAST && (!is_denied || failed >= DENIED_LEAST_PER_SECOND * seconds);
-    experience->is_doubtful |= is_frequent && !is_denied;
+        calls.often_fail && calls.failed >= FAILED_LEAST &&
+        (!is_denied || goes_on || calls.failed >= DENIED_LEAST_PER_SECOND * calls.seconds);
+    experience->is_doubtful |= calls.often_fail && (!is_denied || calls.failed > 1);
 }
 
 void experience_derive(struct experience *experience, const struct scrape *const *scrapes, size_t count,

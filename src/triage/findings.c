@@ -34,6 +34,7 @@ static const struct {
     {"login-slow", rule_login_slow, RESOURCE(UNSPECIFIED), false},
     {"certificate-expired", rule_certificate_expired, RESOURCE(CERTIFICATES), false},
     {"certificate-refused", rule_certificate_refused, RESOURCE(CERTIFICATES), false},
+    {"members-unknown", rule_members_unknown, RESOURCE(UNSPECIFIED), false},
     {"quorum-lost", rule_quorum_lost, RESOURCE(PROCESS), true},
     {"nothing-reachable", rule_nothing_reachable, RESOURCE(UNSPECIFIED), false},
     {"corrupt", rule_corrupt, RESOURCE(DATA), true},
@@ -372,12 +373,17 @@ static unsigned patience_with(const struct model *model, const struct model_memb
     /* etcd itself keeps no memory for us, so a fault that comes and goes, or a restart, has to be seen. */
     bool is_original = model_member_is_original(member);
     bool may_restart = is_original && uptime < 10 && oldest > uptime + 3 && member->start_count < 2;
-    if (member->experience.is_doubtful || is_filling(model, member) || is_connecting || may_restart ||
-        triage_watchers_grow(member) > 0)
+    /* The others take a moment to notice that a member has ended, and a disk to count as hanging. */
+    bool is_unclear = member->trouble == MODEL_HANGS ? member->metrics.good && !member->disk_hangs
+                                                     : member->down_since != 0 && member->is_connected;
+    if (member->experience.is_doubtful || is_unclear || is_filling(model, member) || is_connecting ||
+        may_restart || triage_watchers_grow(member) > 0)
         return PATIENCE_MOST;
     if (is_original && model->voters > 2) return LINKS_WATCH_SECONDS;
-    return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ? PATIENCE_SOME
-                                                                                           : 1;
+    return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ||
+                   (member->trouble == MODEL_REFUSED && member->is_connected)
+               ? PATIENCE_SOME
+               : 1;
 }
 
 unsigned findings_patience(const struct model *model)

@@ -469,6 +469,11 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
 {
     bool is_first = model->member_list.answered == 0;
     model->wall = wall;
+    if (is_listed(list, 0)) { /* no member has that id */
+        model_fail(&model->member_list,
+                   (struct model_failure){MODEL_OTHER_TROUBLE, "a gRPC proxy lists only itself"});
+        return;
+    }
     if (model_waits_for_endpoints(model))
         is_first = true;
     else

@@ -70,6 +70,8 @@ bool triage_has_logged(const struct model_member *member, const char *words, dou
 size_t triage_watchers_grow(const struct model_member *member);
 /* Whether the member's metrics say so. */
 bool triage_knows_no_leader(const struct model_member *member);
+/* Whether an endpoint answers, but does not tell who the members are. */
+bool triage_lacks_members(const struct model *model);
 /* Whether clients suffer at any member. */
 bool triage_has_symptoms(const struct model *model);
 
@@ -98,9 +100,10 @@ bool triage_has_load(const struct model *model);
 
 /* rules_reach.c: which members answer us. */
 rule_fn rule_two_clusters, rule_local_member, rule_login_needed, rule_login_blocked, rule_login_slow,
-    rule_certificate_expired, rule_certificate_refused, rule_quorum_lost, rule_nothing_reachable,
-    rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted, rule_client_path,
-    rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out, rule_endpoint_dead;
+    rule_certificate_expired, rule_certificate_refused, rule_members_unknown, rule_quorum_lost,
+    rule_nothing_reachable, rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted,
+    rule_client_path, rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out,
+    rule_endpoint_dead;
 /* rules_links.c: which members reach each other. One analysis serves all of its rows. */
 rule_fn rule_other_cluster, rule_peer_certificate, rule_peer_name, rule_peer_url_wrong, rule_partition,
     rule_link_lossy, rule_link_slow;

@@ -21,7 +21,8 @@
 #define SLOW_WATCHERS_MANY 100
 #define WATCHERS_MANY      2000
 #define WATCHERS_GAINED    50   /* per second */
-#define COMMIT_SLOW        0.25 /* seconds; median commit of the database */
+#define WRITE_VERY_SLOW    0.25 /* seconds */
+#define STALLS_WINDOW      15   /* seconds */
 #define GRANTS_MANY        100  /* leases per second */
 
 /* ---- Disks ---- */
@@ -32,16 +33,29 @@ struct disks {
     size_t worst_at; /* in model->members */
 };
 
-/* The typical time of a write, in seconds; NAN: unknown. The database may be on another disk than the log, and its
- * commits take longer anyway, so they count only if they are very slow. */
-static double write_time(const struct model_member *member)
+/* How long writes take; the time is NAN if that is unknown. */
+struct write_time {
+    double seconds;
+    const char *words; /* that go before the time */
+    bool is_log;
+};
+
+/* The typical sync of the log counts, unless something else is much slower. That may be the database, which can have
+ * its own disk; or a few syncs, if clients feel them and the member itself has not stood still for so long. */
+static struct write_time write_time(const struct model_member *member)
 {
-    if (!member->has_metrics || member->scrape_count < 2) return member->fsync_typical;
+    const struct write_time typical = {member->fsync_typical, "a write takes", true};
+    if (!member->has_metrics || member->scrape_count < 2 || typical.seconds > FINDINGS_FSYNC_SLOW)
+        return typical;
+    const Cetcdpb__Report *report = member->report;
     const struct histogram *first = &model_scrape(member, member->scrape_count - 1)->commit,
                            *now = &model_scrape(member, 0)->commit;
     double commit = histogram_observed(first, now) >= 2 ? histogram_quantile(first, now, 0.5) : NAN;
-    return commit > COMMIT_SLOW && !(member->fsync_typical > FINDINGS_FSYNC_SLOW) ? commit
-                                                                                  : member->fsync_typical;
+    if (report != NULL && member->experience.is_bad && member->fsync > WRITE_VERY_SLOW &&
+        triage_tally(report->stalls, report->n_stalls, STALLS_WINDOW, 0).longest < member->fsync / 4)
+        return (struct write_time){member->fsync, "some writes take up to", true};
+    return commit > WRITE_VERY_SLOW ? (struct write_time){commit, "a write to the database takes", false}
+                                    : typical;
 }
 
 /* A process that stands still takes long for a sync, too. */
@@ -51,7 +65,7 @@ static void look_at_disks(const struct triage *triage, struct disks *disks)
     *disks = (struct disks){.best = NAN, .worst = NAN};
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        double time = write_time(member);
+        double time = write_time(member).seconds;
         if (!member->is_up || isnan(time) || triage_is_explained(triage, i)) continue;
         disks->known++;
         disks->best = fmin(disks->best, time);
@@ -124,20 +138,20 @@ void rule_disk_hangs(struct triage *triage)
 
 static void report_slow_disk(struct triage *triage, const struct model_member *member)
 {
-    bool is_log = member->fsync_typical > FINDINGS_FSYNC_SLOW;
+    const struct write_time time = write_time(member);
     struct model_finding *finding =
-        triage_add(triage, MODEL_WARNING, member->serial, "the disk of %s is slow: a write%s takes %s",
-                   LABEL(member), is_log ? "" : " to the database", units_seconds(write_time(member)).text);
+        triage_add(triage, MODEL_WARNING, member->serial, "the disk of %s is slow: %s %s", LABEL(member),
+                   time.words, units_seconds(time.seconds).text);
     show_disks(triage->model, finding);
     SAY(finding, cause,
         "another program writes to the same disk, the volume is throttled, or the disk is failing");
     SAY(finding, advice, "run iostat -x 1 on its host; move other writers away%s%s",
-        is_log ? ", or give the WAL a disk of its own (--wal-dir)" : " from the disk of --data-dir",
+        time.is_log ? ", or give the WAL a disk of its own (--wal-dir)" : " from the disk of --data-dir",
         member->id == triage->model->leader
             ? ". It is the leader: move the leadership to another member meanwhile"
             : "");
     triage_command_to(finding, member, "endpoint status -w table");
-    SAY(finding, check, "%s", is_log ? "WAL fsync is below 10 ms again" : "this finding disappears");
+    SAY(finding, check, "%s", time.is_log ? "WAL fsync is below 10 ms again" : "this finding disappears");
 }
 
 /* The slowest comes first. If all are alike, rule_disks_slow says so. */

@@ -376,6 +376,25 @@ static void set_command_for_all(const struct model *model, struct model_finding 
     if (used > 0) SAY(finding, command, "--endpoints=%s %s", list, command);
 }
 
+bool triage_lacks_members(const struct model *model)
+{
+    const struct model_fetch *list = &model->member_list;
+    return model->members_up > 0 && list->answered == 0 && list->asked &&
+           list->trouble == MODEL_OTHER_TROUBLE;
+}
+
+void rule_members_unknown(struct triage *triage)
+{
+    if (!triage_lacks_members(triage->model)) return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, 0,
+                   "the endpoint does not tell who the members are, so they cannot be examined");
+    triage_show(finding, "member list: %.120s", triage->model->member_list.why);
+    SAY(finding, cause, "it is a learner or a gRPC proxy");
+    SAY(finding, advice, "give the client URL of a voting member as the endpoint");
+    SAY(finding, check, "all members are listed");
+}
+
 void rule_quorum_lost(struct triage *triage)
 {
     const struct model *model = triage->model;

@@ -193,6 +193,10 @@ void verdict_derive(struct model *model)
         judge_without_answers(model, refused);
         return;
     }
+    if (model->voters == 0 || (triage_lacks_members(model) && unread == 0 && model->alarm_count == 0)) {
+        verdict->why = "members not known";
+        return;
+    }
     const struct model_member *leader = model_find(model, model->leader);
     bool has_quorum = model->leader != 0 && model->voters - dead >= quorum;
     verdict->writes = verdict->reads =

@@ -69,6 +69,14 @@ def test_members_that_hang_are_not_to_be_started(cluster):
     assert {finding["member"] for finding in rest if finding["id"] == "member-hangs"} == {victim.name for victim in victims}
 
 
+def test_endpoint_is_no_voter(sandbox):
+    cluster = sandbox.cluster(1).start()
+    learner = cluster.join(learner=True)
+    first_is("members-unknown", [learner], health="UNKNOWN", says="learner")
+    first_is("members-unknown", [sandbox.proxy([cluster[0].address]).start()], health="UNKNOWN", says="proxy")
+    assert look([learner, cluster[0]])["may_fail"] == 0
+
+
 def test_no_quorum_for_a_login(cluster):
     survivor, *victims = cluster
     users.enable(survivor, "secret")

@@ -3,6 +3,7 @@ import os
 
 import pytest
 from diagnosis import MIB, comes, faults, first_is, goes, look, rules, run_next
+from faults import inject
 from harness.client import grpc, refusal
 from harness.load import Writer
 from harness.programs import OURS, installed
@@ -186,6 +187,17 @@ def test_slow_database_disk(sandbox):
                   "-e", "inject=fdatasync,fsync:delay_exit=200ms").wait_for_log("attached")
     wait_for("it is named", lambda: any(f"{victim} is slow: a write to the database" in finding["text"]
                                         for finding in look(cluster, interval="3s")["findings"]))
+    writer.finish()
+
+
+@pytest.mark.soak
+@pytest.mark.timed
+def test_disk_stumbles(sandbox):
+    """Most syncs are quick."""
+    cluster = sandbox.cluster(1).start()
+    writer = Writer(cluster, pause=0.05)
+    inject(cluster[0], "delay_exit=1200ms:when=1+5")
+    wait_for("it is named", lambda: "some writes take up to" in str(look(cluster, interval="2s")["findings"]))
     writer.finish()
 
 

@@ -31,6 +31,7 @@ static struct told {
     bool hides_metrics;
     int64_t read;   /* how long a linearizable read takes; 0: none is made */
     int64_t status; /* how long the status takes */
+    double refused; /* calls per second, and as many succeed */
     double odd;     /* a metric that no rule knows */
     bool is_closed; /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
@@ -124,6 +125,7 @@ static void tell_metrics(struct model *model, size_t i)
     scrape.disk_space = told[i].disk_space;
     scrape.log_wait = told[i].log_wait;
     scrape.keys = 900;
+    scrape.calls[GRPC_OK] = scrape.calls[GRPC_INVALID_ARGUMENT] = told[i].refused * rounds;
     if (told[i].growth > 0) {
         scrape.db_size = (double)(told[i].size << 20) + told[i].growth * rounds;
         scrape.quota = 100 << 20;
@@ -542,6 +544,31 @@ static void a_fault_that_comes_and_goes_stays_for_a_while(void **state)
     model_free(model);
 }
 
+static void a_member_that_has_just_ended_is_watched_until_the_others_notice(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    unsigned usual = findings_patience(model);
+    told[2].failure = MODEL_REFUSED;
+    refresh(model);
+    assert_true(findings_patience(model) > usual);
+    told[0].active[2] = told[1].active[2] = 0;
+    refresh(model);
+    assert_int_equal(findings_patience(model), usual);
+    model_free(model);
+}
+
+static void few_refusals_count_if_they_go_on(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[2].refused = 2;
+    for (int i = 0; i < 4; i++) refresh(model);
+    assert_int_equal(model->finding_count, 0);
+    finds(model, "calls-refused", "m3 refuses 50%");
+}
+
 /* A name or address that comes from a member must not appear in a suggested command. */
 static void suggested_commands_never_contain_a_members_text(void **state)
 {
@@ -610,6 +637,8 @@ int main(void)
         cmocka_unit_test(a_fault_explains_only_the_symptoms_that_it_can_cause),
         cmocka_unit_test(no_member_may_fail_if_the_followers_do_not_reach_each_other),
         cmocka_unit_test(a_fault_that_comes_and_goes_stays_for_a_while),
+        cmocka_unit_test(a_member_that_has_just_ended_is_watched_until_the_others_notice),
+        cmocka_unit_test(few_refusals_count_if_they_go_on),
         cmocka_unit_test(suggested_commands_never_contain_a_members_text),
         cmocka_unit_test(the_guide_lists_every_rule),
     };
