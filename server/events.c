@@ -122,10 +122,10 @@ static void on_failed(void *context, const struct error *error)
     struct server *server = context;
     if (error_is(error, ERROR_FENCED)) {
         struct error *refusal = past_fence(&server->member, error->text);
+        vitals_fail(server, refusal); /* first, so that the log ends with the reason */
         LOG_AT(server->logger, LOG_FATAL,
                "this member's data do not belong to its cluster; stopping for good",
                LOG_STRING("error", refusal->text));
-        vitals_fail(server, refusal);
         _exit(1);
     }
     if (error_is(error, ERROR_NO_SPACE))

@@ -162,7 +162,8 @@ def disk_fails(_, victim):
 def disk_full(scene, victim):
     used = shutil.disk_usage(victim.data).used
     scene.sandbox.small_disk(victim.data, used // MIB + 1)
-    scene.cluster.others(victim)[0].client.put(b"large", os.urandom(MIB + MIB // 4))
+    with contextlib.suppress(grpc.RpcError):  # a leader may end on this very write
+        scene.cluster.others(victim)[0].client.put(b"large", os.urandom(MIB + MIB // 4))
 
 
 # ---- Processor, memory, descriptors, clock ----
