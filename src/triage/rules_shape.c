@@ -306,6 +306,16 @@ void rule_metrics_unread(struct triage *triage)
         "use the members' own addresses: without metrics, disks, peer connections and rates cannot be "
         "judged");
     SAY(finding, check, "the columns of the overview have no \"?\"");
+    if (first->metrics.trouble != MODEL_HANGS) return;
+    /* A proxy would refuse the request. */
+    if (first->metrics.answered == 0) finding->severity = MODEL_WARNING;
+    finding->member = first->serial;
+    SAY(finding, cause,
+        "%s answers on an open connection, but not on another: it has no file descriptors left, or is "
+        "overloaded; or the network drops large packets",
+        LABEL(first));
+    SAY(finding, advice,
+        "on its host, run ss -ltn (a Recv-Q at its port: it accepts nobody), and read the end of its log");
 }
 
 void rule_members_dropped(struct triage *triage)

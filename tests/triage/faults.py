@@ -20,7 +20,7 @@ FAULTS = []
 
 
 def fault(resource_name, way, *needs):
-    """needs: "delay", "tls", "quota", "volume", and "ours" for what cannot be done to etcd."""
+    """needs: "delay", "tls", "quota", "volume", "all members" to set it up, and "ours" for what cannot be done to etcd."""
     def register(harm):
         FAULTS.append(Fault(resource_name, way, harm, set(needs)))
         return harm
@@ -224,7 +224,7 @@ def move_peer_url(scene, victim, url):
     scene.restart(victim)  # the fault shows only with new connections
 
 
-@fault("names", "gone")
+@fault("names", "gone", "all members")
 def name_unknown(scene, victim):
     """The members' namespaces have no route to a name server."""
     move_peer_url(scene, victim, victim.peer_url.replace(victim.peer_host, "gone.invalid"))
@@ -247,7 +247,7 @@ def setting_differs(scene, victim):
                                              ("--quota-backend-bytes=10000000",)]))
 
 
-@fault("settings", "wrong")
+@fault("settings", "wrong", "all members")
 def peer_url_wrong(scene, victim):
     move_peer_url(scene, victim, victim.peer_url.replace(f":{victim.peer_port}", ":1"))
 

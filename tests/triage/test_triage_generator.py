@@ -54,7 +54,8 @@ def draw_faults(rng, release):
     def one():
         resource = rng.choice(sorted({fault.resource for fault in usable} | {"link"}) + ["link", "link", "disk"])
         return rng.choice([fault for fault in usable if fault.resource == resource])
-    return [one() for _ in range(2 if rng.random() < 0.15 else 1)]
+    faults = [one() for _ in range(2 if rng.random() < 0.15 else 1)]
+    return faults[:1] if all("all members" in fault.needs for fault in faults) else faults  # the second would be refused
 
 
 def start_cluster(sandbox, release, size, needs):
@@ -135,7 +136,8 @@ def play(sandbox, release, seed, faults=None):
         blamed = []
         # Faults that need a working cluster to be set up come first.
         pairs = zip(faults, victims, strict=False)
-        for fault, victim in sorted(pairs, key=lambda pair: pair[0].resource in ("link", "disk", "processor", "process")):
+        for fault, victim in sorted(pairs, key=lambda pair: ("all members" not in pair[0].needs,
+                                                             pair[0].resource in ("link", "disk", "processor", "process"))):
             named = fault.harm(scene, victim)
             blamed.append([member.name for member in ([victim] if named is None else named)])
         time.sleep(SETTLE)

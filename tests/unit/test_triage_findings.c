@@ -569,6 +569,19 @@ static void few_refusals_count_if_they_go_on(void **state)
     finds(model, "calls-refused", "m3 refuses 50%");
 }
 
+static void metrics_that_never_arrive_are_not_blamed_on_a_proxy(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[2].hides_metrics = true;
+    refresh(model);
+    model_fail_metrics(model, 3, (struct model_failure){MODEL_HANGS, "context deadline exceeded"});
+    model_refresh(model, now, WALL + now);
+    assert_int_equal(model->verdict.health, MODEL_DEGRADED);
+    assert_non_null(strstr(model->findings[0].cause, "m3 answers on an open connection"));
+    model_free(model);
+}
+
 /* A name or address that comes from a member must not appear in a suggested command. */
 static void suggested_commands_never_contain_a_members_text(void **state)
 {
@@ -639,6 +652,7 @@ int main(void)
         cmocka_unit_test(a_fault_that_comes_and_goes_stays_for_a_while),
         cmocka_unit_test(a_member_that_has_just_ended_is_watched_until_the_others_notice),
         cmocka_unit_test(few_refusals_count_if_they_go_on),
+        cmocka_unit_test(metrics_that_never_arrive_are_not_blamed_on_a_proxy),
         cmocka_unit_test(suggested_commands_never_contain_a_members_text),
         cmocka_unit_test(the_guide_lists_every_rule),
     };
