@@ -124,14 +124,28 @@ static struct error *read_archive(struct examination *examination, int64_t *time
     return error;
 }
 
+/* The commands unpack only a file that is named to them. */
+static struct error *mention_packed(struct rescue_source *source, const char *name)
+{
+    const char *advice =
+        arena_printf(source->arena, "packed backups in a folder are not read: name %s/%s itself",
+                     source->path, name);
+    if (source->parts.count == 0) return error_new(ERROR_NOT_FOUND, "%s", advice);
+    const char **detail = &source->parts.items[0].detail;
+    *detail = *detail == NULL ? advice : arena_printf(source->arena, "%s; %s", *detail, advice);
+    return NULL;
+}
+
 /* The newest file comes first. */
 static struct error *read_backups(struct examination *examination, char *const *names, size_t count)
 {
     struct rescue_source *source = examination->source;
     int64_t archived = 0;
+    const char *packed = NULL; /* the newest one, if no intact backup is newer */
     TRY(read_archive(examination, &archived));
     for (size_t i = count, intact = 0; i > 0 && intact < BACKUPS_WANTED; i--) {
         struct state_file *file;
+        if (packed == NULL && intact == 0 && names_have_suffix(names[i - 1], ".db.gz")) packed = names[i - 1];
         if (!names_have_suffix(names[i - 1], ".db")) continue;
         TRY(read_snapshot(examination, arena_printf(source->arena, "%s/%s", source->path, names[i - 1]),
                           &file));
@@ -141,7 +155,7 @@ static struct error *read_backups(struct examination *examination, char *const *
         source->files.items[1] = source->files.items[0];
         source->files.items[0] = file;
     }
-    return NULL;
+    return packed == NULL ? NULL : mention_packed(source, packed);
 }
 
 static struct error *read_database(struct examination *examination)

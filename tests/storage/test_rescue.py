@@ -216,6 +216,21 @@ def test_the_origin_helps_although_its_revision_was_raised(sandbox, restored):
     assert values(restored.start()) == restored.before
 
 
+def test_a_packed_backup_in_a_folder_is_not_passed_over_in_silence(sandbox, member):
+    (folder := sandbox.path("backups")).mkdir()
+    for name in "1.db", "2.db":
+        member.client.put(b"key", name.encode())
+        member.ctl("snapshot", "save", folder / name)
+    run("gzip", folder / "2.db")
+    member.stop()
+    advice = f"name {folder}/2.db.gz itself"
+    assert advice in " ".join(utl("rescue", folder, "--output", sandbox.path("older")).stdout.split())
+    (folder / "1.db").unlink()
+    assert advice in utl("doctor", folder, status=1).stderr
+    rescue(member, folder / "2.db.gz")
+    assert values(member.start()) == {b"key": b"2.db"}
+
+
 def test_a_learner_can_be_forced_and_a_removed_member_rescued(sandbox):
     cluster = sandbox.cluster(2).start()
     first, removed = cluster
