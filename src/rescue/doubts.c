@@ -109,7 +109,7 @@ static bool is_unconditional(const struct write *write)
 struct error *doubts_follow_entry(struct doubts *doubts, struct mvcc_store *store, int64_t before,
                                   const struct write *writes, size_t count, bool is_sure)
 {
-    bool settles = is_sure && !doubts->follows_gap;
+    bool settles = is_sure && !doubts->follows_gap && !doubts->has_lost_rules;
     for (size_t i = 0; i < count; i++) {
         settles = settles && is_unconditional(&writes[i]);
         if (writes[i].kind == WRITE_PUT) doubts_mark(doubts, writes[i].key, RESCUE_KEY_REPLAYED);

@@ -12,6 +12,7 @@ struct doubts {
     int64_t outdated_before; /* keys that were last written before this revision */
     bool follows_gap;        /* entries are lost, so it is unknown which of the later ones were refused */
     bool has_lost_leases;    /* so a lease that is missing may have existed */
+    bool has_lost_rules;     /* alarms or users, so an entry that they refused may now be accepted */
     bool has_true_revisions; /* no row of a key, lease or user is lost, so entries come out as they did */
     struct doubts_key *keys; /* private */
 };

@@ -192,7 +192,11 @@ static void end_key(struct guessing *guessing, struct key *key, const struct wri
         return;
     bool is_watched = key->watched_from != 0 && write->index >= key->watched_from &&
                       (key->guess != NULL || key->newest == NULL || key->newest->lender != 0);
-    if (is_believed(guessing, write) && (is_watched || may_be_lost(key, stretch))) key->guess = write;
+    if (is_believed(guessing, write)) {
+        if (is_watched || may_be_lost(key, stretch)) key->guess = write;
+    } else if (may_be_lost(key, stretch) && guessing->is_located && !newest_of(key).is_deletion) {
+        doubts_mark(guessing->mending->doubts, key->key, RESCUE_KEY_OUTDATED);
+    }
 }
 
 static void take_end(struct guessing *guessing, const struct write *write, const struct stretch *stretch)

@@ -307,6 +307,7 @@ static void account_for(const struct mending *mending, bool is_located, struct s
     if (!is_located) ARRAY_ADD(&open, ((struct state_hole){.before = STATE_END}));
     mend_guess(mending, &open, is_located, mended);
     free(open.items);
+    bool had_alarms = is_incomplete[BUCKET_ALARM] || mended->buckets[BUCKET_ALARM].count > 0;
     drop_cluster_rows(mended);
     if (!is_located)
         doubts_note(
@@ -316,6 +317,7 @@ static void account_for(const struct mending *mending, bool is_located, struct s
             damaged->path);
     bool has_lost_users =
         is_incomplete[BUCKET_AUTH] || is_incomplete[BUCKET_AUTH_USERS] || is_incomplete[BUCKET_AUTH_ROLES];
+    if (had_alarms || has_lost_users) mending->doubts->has_lost_rules = true;
     mending->doubts->has_true_revisions =
         damaged->holes.count == 0 && !has_lost_users && !mending->doubts->has_lost_leases;
     if (has_lost_users)

@@ -59,8 +59,10 @@ static struct error *drop_unreadable_users(struct backend *backend, struct doubt
         auth_store_close(auth);
         return NULL;
     }
-    if (doubts != NULL)
+    if (doubts != NULL) {
         doubts_note(doubts, "Users and roles are lost (%s), and authentication is OFF.", error->text);
+        doubts->has_lost_rules = true;
+    }
     error_free(error);
     TRY(empty_bucket(backend, BUCKET_AUTH, NULL));
     TRY(empty_bucket(backend, BUCKET_AUTH_USERS, NULL));

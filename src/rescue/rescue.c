@@ -304,7 +304,7 @@ static struct error *add_later_rows(struct rebuild *rebuild, const struct state 
 
     damaged.holes = (struct state_holes){&end, 1};
     damaged.has_checksum = false;
-    rebuild->doubts.has_lost_leases = true;
+    rebuild->doubts.has_lost_leases = rebuild->doubts.has_lost_rules = true;
     damaged.path = rebuild->outcome->base;
     for (size_t i = 0; i < later->count; i++) {
         const struct mvcc_key_value row = state_row_change(&later->items[i]).key_value;

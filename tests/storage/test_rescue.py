@@ -216,6 +216,33 @@ def test_the_origin_helps_although_its_revision_was_raised(sandbox, restored):
     assert values(restored.start()) == restored.before
 
 
+def listed(account):
+    return {key["key"]: key["doubt"] for key in account["doubtfulKeys"]}
+
+
+def test_a_write_that_a_dropped_alarm_had_refused_is_listed(sandbox, restored):
+    restored.start().client.alarm(action="ACTIVATE", alarm="NOSPACE", memberID=1)
+    restored.stop()
+    shutil.copy(restored.db, sandbox.path("committed.db"))
+    assert "space exceeded" in restored.start().ctl("put", "new/001", "refused", status=1).stderr
+    restored.stop()
+    shutil.copy(sandbox.path("committed.db"), restored.db)  # as if it was killed before its next commit
+    zero_pages_with(restored.db, b"030-old")
+    assert listed(rescue(restored, restored.data)["rescue"]).get("new/001") == "replayed"
+
+
+def test_a_key_that_a_lost_transaction_may_have_deleted_is_listed(restored):
+    restored.start().client.fill((b"early/%d" % number, b"%d-early" % number * 100) for number in range(9))
+    # The first cannot be replayed without old/030. The second deletes in its branch for failure.
+    restored.ctl("txn", input=f'value("old/030") = "{"030-old" * 100}"\n\nput beside the-deletion\ndel new/001\n\n\n')
+    restored.ctl("txn", input='value("old/030") = "other"\n\n\nput beside the-deletion\ndel new/002\n\n')
+    restored.client.fill((b"late/%d" % number, b"%d-late" % number * 100) for number in range(20))
+    restored.stop()
+    zero_pages_with(restored.db, b"030-old|the-deletion")
+    doubts = listed(rescue(restored, restored.data)["rescue"])
+    assert [doubts[f"new/00{number}"] for number in (1, 2, 3)] == ["missing", "outdated", "unverified"]
+
+
 def test_a_packed_backup_in_a_folder_is_not_passed_over_in_silence(sandbox, member):
     (folder := sandbox.path("backups")).mkdir()
     for name in "1.db", "2.db":
