@@ -26,7 +26,14 @@ for (let i = 0; i < 6; i++) {
   press("Home"); press("1"); slider.value = i; slider.dispatchEvent(new Event("input"));
   if (text("page").includes("You predicted")) verdicts.push(i);
 }
-const result = {seen, verdicts, marked: document.querySelectorAll("img, i").length, ran: window.ran ?? false,
+const passes = ["PageDown", " ", "Enter"].map(key => { press("Home"); press(key); return text("page"); });
+press("ArrowRight");
+passes.push(text("page"));
+const addresses = [location.hash];
+location.hash = "2";
+dispatchEvent(new Event("hashchange"));  // the browser's own comes after the document is printed
+addresses.push(text("title").slice(-3));
+const result = {seen, verdicts, passes, addresses, marked: document.querySelectorAll("img, i").length, ran: window.ran ?? false,
                 overflows: document.documentElement.scrollWidth > innerWidth};
 document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify(result)}));
 </script>"""
@@ -75,6 +82,8 @@ def test_a_page_plays_in_a_browser_and_its_texts_stay_text(tmp_path, phone):
     first, chosen, *steps, end, before_end, home = result["seen"]
     assert (result["marked"], result["ran"], result["overflows"]) == (0, False, False)
     assert first == home
+    assert result["passes"] == [first["page"] + "predict first: press 1 to 2"] * 3 + ["Wait and see."]
+    assert result["addresses"] == ["#1", "2/3"]
     assert result["verdicts"] == [1]  # not beside the answer to another question
     assert not any(step["cut"] or step["hidden"] for step in result["seen"])
     assert first["title"] == f"{MARKUP} 1/3"
