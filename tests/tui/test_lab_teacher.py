@@ -166,6 +166,39 @@ def test_another_run_is_replaced_only_at_the_second_try(lab, tmp_path):
     assert "task silent-commit" in saved.read_text()
 
 
+def test_a_solution_that_is_not_saved_is_left_only_at_the_second_try(lab, tmp_path):
+    solution = ("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER)
+    pupil = lab("--lesson", "24")
+    for leaving in (":lesson 1" + ENTER, "q"):
+        pupil.send(":lesson 24", ENTER, *solution).wait("To hand it in", absent="is not saved")
+        pupil.send(leaving).wait("your solution is not saved")
+    assert pupil.send("q").ended() == 0
+    assert lab("--lesson", "24").send(*solution, f":save {tmp_path}/ada", ENTER, "q").ended() == 0
+    assert lab("--lesson", "24", tmp_path / "ada").send("q").ended() == 0
+
+
+@pytest.mark.parametrize(("line", "said"), [
+    ("put x=1", "nobody leads now"), ("restart down", 'no member is "down" now'), ("crash boss", '"boss" is no member'),
+])
+def test_a_role_that_nobody_has_is_not_called_an_unknown_name(tmp_path, line, said):
+    (tmp_path / "run").write_text(f"members 3\n{line}\n")
+    assert said in run_lab("run", "--export", "film", cwd=tmp_path, status=2).stderr
+
+
+def test_an_export_says_that_it_has_doubled_an_ending(tmp_path):
+    (tmp_path / "run").write_text("run 100ms\n")
+    assert "is called figure.svg.svg" in run_lab("run", "--export", "figure.svg", cwd=tmp_path).stderr
+    assert (tmp_path / "figure.svg.svg").exists()
+    assert run_lab("run", "--export", "figure.1", cwd=tmp_path).stderr == ""
+
+
+@pytest.mark.parametrize(("text", "encoding"), [("café", "latin-1"), ("领导者", "gbk")])
+def test_a_lesson_in_another_encoding_fails_its_check_but_opens(tmp_path, text, encoding):
+    (tmp_path / "own.lesson").write_text(f"title: Own\npage:\ntext: {text}\n", encoding=encoding)
+    assert "line 3: its text is in another encoding" in run_lab("--check", "own.lesson", cwd=tmp_path, status=2).stderr
+    run_lab("own.lesson", "--export", "film", cwd=tmp_path)
+
+
 def test_erasing_a_command_keeps_the_solution(lab):
     pupil = lab("--lesson", "24")
     pupil.send("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER).wait("To hand it in")

@@ -184,6 +184,15 @@ static void expand_home(const char *typed, char path[PATH_MAX])
     snprintf(path, PATH_MAX, "%s%s", home != NULL ? home : "", typed + (home != NULL));
 }
 
+/* Fails once if leaving the lesson would lose homework that is solved, but not saved. */
+static struct error *check_saved(struct controller *controller)
+{
+    bool counts = controller->solved.is_set && session_history(controller->session)->task[0] != 0;
+    if (!counts || !controller->has_unsaved_work) return NULL;
+    controller->has_unsaved_work = false;
+    return lab_error(ERROR_INVALID, SAY_NOT_SAVED);
+}
+
 static struct error *run_lesson(struct controller *controller, const struct lab_words *words)
 {
     struct lesson *lesson = NULL;
@@ -196,6 +205,7 @@ static struct error *run_lesson(struct controller *controller, const struct lab_
     }
     char name[PATH_MAX];
     expand_home(words->rest, name);
+    TRY(check_saved(controller));
     TRY(lesson_open(name, &lesson));
     return controller_begin_lesson(controller, lesson);
 }
@@ -273,6 +283,7 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     struct error *error = replacement_write(path, 0, buf_bytes(&text));
     buf_deinit(&text);
     if (error != NULL) return error;
+    controller->has_unsaved_work = !controller->solved.is_set;
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
     if (is_homework && session_history(controller->session)->task[0] == 0)
         controller_warn(controller, lab_text(SAY_SAVED_SHOWN));
@@ -295,6 +306,7 @@ static struct error *run_help(struct controller *controller, const struct lab_wo
 static struct error *run_quit(struct controller *controller, const struct lab_words *words)
 {
     (void)words;
+    TRY(check_saved(controller));
     controller->has_quit = true;
     return NULL;
 }
@@ -357,6 +369,7 @@ static void remember_action(struct controller *controller, const struct lab_comm
     if (action.number != 0) action.entry = journal->actions[action.number - 1];
     controller->actions = mem_realloc(controller->actions, (controller->action_count + 1) * sizeof(action));
     controller->actions[controller->action_count++] = action;
+    controller->has_unsaved_work |= !controller->solved.is_set;
 }
 
 static void tell_search(struct controller *controller)

@@ -70,6 +70,7 @@ struct controller {
     bool is_own_way;              /* since the lesson began, only the lesson has moved the cluster */
     struct pupil_action *actions; /* on all branches, the newest last */
     size_t action_count;
+    bool has_unsaved_work; /* and the pupil has not been warned of losing it */
     struct buf title, texts[LAB_PARAGRAPHS_MAX];
 
     bool has_prompt;

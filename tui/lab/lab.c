@@ -339,6 +339,20 @@ static void warn_of_missing_pages(const struct controller *controller)
     buf_deinit(&warning);
 }
 
+/* Whoever asks for figure.svg would not look for figure.svg.svg. */
+static void warn_of_double_ending(const char *name, const char *ending)
+{
+    if (ending == NULL ||
+        (strcmp(ending, ".svg") != 0 && strcmp(ending, ".cast") != 0 && strcmp(ending, ".txt") != 0))
+        return;
+    struct buf warning = {0}, path = {0};
+    buf_printf(&path, "%s%s", name, ending);
+    lab_say(&warning, SAY_EXPORT_ADDS_ENDINGS, buf_string(&path), ending);
+    fprintf(stderr, "etcdtop lab: %s\n", buf_string(&warning));
+    buf_deinit(&warning);
+    buf_deinit(&path);
+}
+
 static struct error *open_controller(struct session *session, const struct lab_options *options, int *status)
 {
     const char *ending = strrchr(options->export, '.');
@@ -353,6 +367,7 @@ static struct error *open_controller(struct session *session, const struct lab_o
         error = options->export[0] != 0 ? lab_export(session, controller, options->export)
                                         : run(options, controller, status);
     if (error == NULL && options->export[0] != 0) warn_of_missing_pages(controller);
+    if (error == NULL) warn_of_double_ending(options->export, ending);
     controller_free(controller);
     return error;
 }

@@ -206,6 +206,7 @@ static struct error *take_line(struct lesson *lesson, char *name, const char *va
     if (is_replaced(key->kind, owner + key->offset, language))
         note_slip(lesson, lab_error(ERROR_INVALID, SAY_KEY_REPEATED));
     if (key->kind == LINE_PHRASE || key->kind == LINE_PHRASES) look_at_names(lesson, value);
+    if (!text_is_utf8(bytes_from_string(value))) note_slip(lesson, lab_error(ERROR_INVALID, SAY_NOT_UTF8));
     TRY(take_value(key->kind, owner + key->offset, language, value));
     return lesson->format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }

@@ -36,6 +36,9 @@ const char *lab_word(const struct lab_words *words, size_t position)
 struct error *lab_parse_member(const struct lab_frame *frame, const char *name, size_t *member)
 {
     int found = condition_member(name, frame);
+    if (found == LAB_NOBODY && strcmp(name, "leader") == 0) return lab_error(ERROR_INVALID, SAY_NOBODY_LEADS);
+    if (found == LAB_NOBODY && (strcmp(name, "follower") == 0 || strcmp(name, "down") == 0))
+        return lab_error(ERROR_INVALID, SAY_NOBODY_IS, name);
     if (found == LAB_NOBODY)
         return lab_error(ERROR_INVALID, SAY_NO_MEMBER, name, lab_name((int)frame->members - 1));
     *member = (size_t)found;
