@@ -545,6 +545,7 @@ static void explain_obstacle(const struct host *host, const char *obstacle, stru
         return;
     }
     add_line(out, "cause", "no endpoint was given, and this host does not tell all that a connection needs");
+    add_line(out, "check", "the report lists the members");
     add_line(out, "advice",
              strstr(obstacle, "sudo") != NULL
                  ? "run this again with sudo, or give --endpoints, --cacert, --cert and --key"

@@ -2,7 +2,8 @@
  * processes that it has killed, its disk and its data directory.
  *
  * A cause is named only if the member's last run shows it. The result is text, so that it can be recorded and
- * packed as it is: a line "text: ...", then any of "evidence: ...", "cause: ..." and "advice: ...". */
+ * packed as it is: a line "text: ...", then any of "evidence: ...", "cause: ...", "advice: ..." and
+ * "check: ...". */
 #ifndef HOST_POSTMORTEM_H
 #define HOST_POSTMORTEM_H
 

@@ -65,6 +65,7 @@ static void tell_local(struct triage *triage, size_t index)
     struct model_finding *finding =
         triage_add(triage, is_grave ? MODEL_ALERT : MODEL_WARNING, member->serial, "?");
     finding->id = "local-member";
+    SAY(finding, check, "%s answers", LABEL(member));
     for (const char *line = member->local; *line != 0; line += strspn(line, "\n")) {
         size_t size = strcspn(line, "\n"), label = strcspn(line, " \n") + 1;
         int rest = size > label ? (int)(size - label) : 0;
@@ -72,12 +73,12 @@ static void tell_local(struct triage *triage, size_t index)
         if (strncmp(line, "evidence: ", label) == 0) triage_show(finding, "%.*s", rest, line + label);
         if (strncmp(line, "cause: ", label) == 0) SAY(finding, cause, "%.*s", rest, line + label);
         if (strncmp(line, "advice: ", label) == 0) SAY(finding, advice, "%.*s", rest, line + label);
+        if (strncmp(line, "check: ", label) == 0) SAY(finding, check, "%.*s", rest, line + label);
         line += size;
     }
     show_silence(finding, member);
     finding->resource = triage_resource_of(finding->cause);
     if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(PROCESS);
-    SAY(finding, check, "%s answers", LABEL(member));
     triage_explain(triage, index);
 }
 
@@ -399,13 +400,12 @@ void rule_quorum_lost(struct triage *triage)
 {
     const struct model *model = triage->model;
     uint64_t missing = missing_voters(triage);
-    struct triage_names names = {.count = 0};
+    struct triage_names down = {.count = 0}, others = {.count = 0};
     size_t connected = 0;
     for (size_t i = 0; i < model->member_count; i++)
         connected +=
             (missing >> i & 1) != 0 && model->members[i]->report != NULL && runs(model, model->members[i]);
     if (model->verdict.reads != MODEL_NO || model->voters_up + connected > model->voters / 2) return;
-    name_all(triage, missing, &names);
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "quorum lost: %zu of %zu voters answer, %zu are needed",
                    model->voters_up, model->voters, model->voters / 2 + 1);
@@ -418,11 +418,14 @@ void rule_quorum_lost(struct triage *triage)
     SAY(finding, cause, "too many members %s, so writes and linearizable reads wait",
         unclear == 0 ? "are down" : "hang, cannot be reached or are down");
     if (unclear != 0) finding->resource = RESOURCE(UNSPECIFIED);
+    name_all(triage, missing & ~unclear, &down);
+    name_all(triage, unclear, &others);
     SAY(finding, advice,
-        "%s %s%s. Only if their data is lost for good: restore the newest snapshot, or restart a survivor "
+        "%s%s%s%s%s%s. Only if their data is lost for good: restore the newest snapshot, or restart a "
+        "survivor "
         "with --force-new-cluster (operator.md)",
-        unclear == 0 ? "start etcd on" : "bring back", names.text,
-        unclear == 0 ? "" : ", as the next findings say");
+        down.count == 0 ? "" : "start etcd on ", down.text, down.count == 0 || unclear == 0 ? "" : "; ",
+        unclear == 0 ? "" : "bring back ", others.text, unclear == 0 ? "" : ", as the next findings say");
     set_command_for_all(model, finding, "endpoint status -w table");
     SAY(finding, check, "the top line says \"write ok\"");
     triage->explained |= missing & ~unclear;

@@ -185,6 +185,7 @@ def test_a_unit_that_nobody_uses_is_not_blamed_while_members_run(sandbox, host):
         host.process(pid, ["etcd", f"--name={name}", f"--listen-client-urls=http://127.0.0.1:{pid}"])
     report = json.loads(in_own_host(sandbox, f"HOST_ROOT={host.root} etcdtop --once -d 200ms -o json || true").stdout)
     assert report["findings"][0]["text"].startswith("several members run on this host")
+    assert "the report lists the members" in report["findings"][0].values()
 
 
 def test_a_manifest_with_a_mistake_is_named(host):

@@ -49,6 +49,15 @@ def test_quorum_lost(cluster):
     assert (report["can_write"], report["may_fail"]) == (True, 1)
 
 
+def test_quorum_lost_by_a_member_that_is_down_and_one_that_hangs(cluster):
+    survivor, down, hanging = cluster
+    down.kill()
+    hanging.freeze()
+    wait_for("the survivor has noticed", lambda: survivor.status().leader == 0)
+    finding = first_is("quorum-lost", cluster, health="CRITICAL")
+    assert f"start etcd on {down.name}; bring back {hanging.name}, as" in finding["advice"]
+
+
 @pytest.mark.quick
 def test_nothing_reachable(sandbox):
     first_is("nothing-reachable", sandbox.cluster(), health="UNKNOWN")
