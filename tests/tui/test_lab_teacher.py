@@ -185,6 +185,26 @@ def test_a_role_that_nobody_has_is_not_called_an_unknown_name(tmp_path, line, sa
     assert said in run_lab("run", "--export", "film", cwd=tmp_path, status=2).stderr
 
 
+@pytest.mark.parametrize("line", ['put x="a b"', "put x='a b c' S1", 'put "my key"=1'])
+def test_a_blank_in_quotes_is_named_as_the_mistake(tmp_path, line):
+    (tmp_path / "run").write_text(f"until leader\n{line}\n")
+    assert "cannot have blanks" in run_lab("run", "--export", "film", cwd=tmp_path, status=2).stderr
+
+
+def test_a_lesson_is_checked_and_exported_in_one_go(tmp_path):
+    (tmp_path / "own.lesson").write_text("title: Own\npage:\ntask: Try.\ncheck: off majority\nshow: rule majority off\n")
+    run_lab("own.lesson", "--export", "alone.html", cwd=tmp_path)
+    run_lab("own.lesson", "--check", "--export", "checked.html", cwd=tmp_path)
+    assert (tmp_path / "checked.html").read_text() == (tmp_path / "alone.html").read_text()
+
+
+def test_a_choice_that_is_offered_twice_fails_the_check(tmp_path):
+    (tmp_path / "own.lesson").write_text("title: Own\npage:\nask: How many?\nchoice: one\nchoice: one\nright: 1\n")
+    done = run_lab("--check", "own.lesson", "--export", "own.html", cwd=tmp_path, status=2)
+    assert 'page 1: the choice "one" is offered twice' in done.stderr
+    assert not (tmp_path / "own.html").exists()
+
+
 def test_an_export_says_that_it_has_doubled_an_ending(tmp_path):
     (tmp_path / "run").write_text("run 100ms\n")
     assert "is called figure.svg.svg" in run_lab("run", "--export", "figure.svg", cwd=tmp_path).stderr

@@ -359,6 +359,7 @@ static struct error *open_controller(struct session *session, const struct lab_o
     bool is_web_page =
         ending != NULL && (strcasecmp(ending, ".html") == 0 || strcasecmp(ending, ".htm") == 0);
     if (options->export[0] != 0 && !is_web_page) TRY(check_export(options));
+    if (options->check) TRY(session_do(session, "reset")); /* the check has played in this session */
     struct controller *controller = controller_new(session, glyphs_get(options->ascii));
     struct error *error = begin(session, controller, options);
     if (error == NULL && is_web_page)
@@ -386,9 +387,9 @@ int lab_open(const struct stage_guest *guest, int count, char **arguments)
         status = 0;
         if (error == NULL && options.grade[0] != 0)
             error = grade_folder(options.grade, options.lesson, stdout);
-        else if (error == NULL)
-            error = options.check ? lesson_check(session, options.lesson, NULL)
-                                  : open_controller(session, &options, &status);
+        if (error == NULL && options.check) error = lesson_check(session, options.lesson, NULL);
+        if (error == NULL && (has_screen(&options) || options.export[0] != 0))
+            error = open_controller(session, &options, &status);
         if (error != NULL) {
             fprintf(stderr, "etcdtop lab: %s\n", error->text);
             status = EXIT_USAGE;

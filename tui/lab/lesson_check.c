@@ -126,12 +126,24 @@ static struct error *check_task(const struct lesson_page *page)
     return NULL;
 }
 
+static struct error *check_choices(const struct lesson_phrases *choices)
+{
+    for (size_t i = 0; i < choices->count; i++) {
+        const char *choice = lesson_say(&choices->items[i]);
+        for (size_t earlier = 0; earlier < i; earlier++)
+            if (strcmp(choice, lesson_say(&choices->items[earlier])) == 0)
+                return lab_error(ERROR_INVALID, SAY_CHOICE_REPEATED, choice);
+    }
+    return NULL;
+}
+
 /* Mistakes that do not keep a lesson from opening. */
 static struct error *check_lines(const struct lesson *lesson)
 {
     if (lesson->slip != NULL) return error_new(ERROR_INVALID, "%s", lesson->slip->text);
     for (size_t i = 0; i < lesson->page_count; i++) {
         struct error *error = check_task(&lesson->pages[i]);
+        if (error == NULL) error = check_choices(&lesson->pages[i].choices);
         if (error != NULL) return lab_error_in(error, SAY_AT_PAGE, LAB_NUMBER(i + 1));
     }
     return NULL;
@@ -147,7 +159,9 @@ struct error *lesson_check(struct session *session, const char *name, struct buf
     for (unsigned i = 0; i < LAB_LANGUAGES && error == NULL; i++) {
         lab_speak((spoken + i) % LAB_LANGUAGES);
         struct controller *controller = controller_new(session, glyphs_get(false));
-        error = controller_do(controller, line);
+        /* A lesson without do lines would go on where the last language has ended. */
+        if (i > 0) error = session_do(session, "reset");
+        if (error == NULL) error = controller_do(controller, line);
         if (error == NULL) error = check_lines(controller_lesson_open(controller));
         if (error == NULL) error = play(controller, &canvas, out);
         controller_free(controller);

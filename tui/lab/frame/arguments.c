@@ -125,8 +125,18 @@ struct error *lab_parse_switch(const char *text, bool now, bool *on)
     return lab_error(ERROR_INVALID, SAY_NO_SWITCH, text);
 }
 
+/* Whether a quote opens in the first word and closes in a later one. */
+static bool has_quoted_blank(const struct lab_words *words)
+{
+    const char *quote = strpbrk(lab_word(words, 0), "\"'");
+    for (size_t i = 1; i < words->count && quote != NULL; i++)
+        if (strchr(words->items[i], *quote) != NULL) return true;
+    return false;
+}
+
 struct error *lab_parse_put(struct lab_words *words, struct lab_request *request)
 {
+    if (has_quoted_blank(words)) return lab_error(ERROR_INVALID, SAY_NO_BLANKS);
     char *value = words->count > 0 ? strchr(words->items[0], '=') : NULL;
     const char *member = lab_word(words, value == NULL ? 0 : 1);
     *request = (struct lab_request){.key = "x", .member = *member == 0 ? "leader" : member};
