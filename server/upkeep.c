@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "server/process/descriptors.h"
 #include "server/startup.h"
+#include "wal/wal.h"
 
 #define UPKEEP_INTERVAL (30 * SECOND)
 
@@ -15,10 +16,11 @@ static void check_files_exist(struct server *server)
     const char *const paths[] = {server->member.directory.database, server->member.directory.wal};
     for (size_t i = 0; i < 2; i++) {
         bool exists = true;
-        struct error *error = fs_exists(fs_real(), paths[i], &exists);
+        struct error *error = (i == 0 ? fs_exists : wal_exists)(fs_real(), paths[i], &exists);
         if (error == NULL && !exists)
             engine_fail(server->engine,
-                        error_new(ERROR_NOT_FOUND, "%s was removed or moved while the member ran", paths[i]));
+                        error_new(ERROR_NOT_FOUND, "%s%s was removed or moved while the member ran",
+                                  i == 0 ? "" : "the log in ", paths[i]));
         error_free(error);
     }
 }

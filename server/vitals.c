@@ -250,6 +250,7 @@ void vitals_fail(struct server *server, const struct error *error)
 
 void vitals_fail_to_start(struct server *server, const struct error *error)
 {
+    if (server->security.dial == NULL) return; /* its TLS settings were refused */
     Cetcdpb__Report report = CETCDPB__REPORT__INIT;
     report.name = (char *)(uintptr_t)server->options->name;
     conditions_set_vitals(&report);

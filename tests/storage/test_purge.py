@@ -73,7 +73,11 @@ def test_few_large_entries_do_not_make_the_log_grow(sandbox):
     wait_for("old segments are removed", lambda: not first.exists() and len(segments(member)) <= 2, limit=20)
 
 
-def test_a_member_stops_when_its_data_directory_is_removed(member):
-    shutil.rmtree(member.data)
-    assert member.ended(limit=90) != 0  # it looks every 30 seconds
-    assert "was removed or moved while the member ran" in member.log()
+def test_a_member_stops_when_its_data_directory_or_its_log_is_removed(sandbox):
+    members = sandbox.member().start(), sandbox.member().start()
+    shutil.rmtree(members[0].data)
+    for segment in (members[1].data / "member/wal").glob("*.wal"):
+        segment.unlink()
+    for member in members:
+        assert member.ended(limit=90) != 0  # it looks every 30 seconds
+        assert "was removed or moved while the member ran" in member.log()

@@ -81,12 +81,12 @@ def test_sizes_lead_to_the_largest_key(etcdtop, sandbox, release):
     top.send(ENTER).wait("│ /z/deep/large", "binary 10")
 
 
-def test_sizes_ask_for_what_the_largest_keys_of_all_have_crowded_out(etcdtop, server):
+def test_sizes_ask_for_what_the_largest_keys_of_all_have_crowded_out(etcdtop, member):
     keys = [(b"/many/%d" % i, bytes(20)) for i in range(10000)]
     keys += [(b"/few/large", bytes(900)), (b"/few/tiny", b""), (b"/deep/in/little", b"")]
     for at in range(0, len(keys), 125):
-        server.client.txn(success=[put_op(*pair) for pair in keys[at:at + 125]])
-    top = etcdtop(width=100)
+        member.client.txn(success=[put_op(*pair) for pair in keys[at:at + 125]])
+    top = etcdtop(on=member.address, width=100)
     top.wait("HEALTHY")
     top.send("K", "U").wait(like("▸.* /many/"))
     top.send(DOWN, ENTER).wait("sizes  /few/", "1 tiny", absent="(smaller ones)")
@@ -95,8 +95,8 @@ def test_sizes_ask_for_what_the_largest_keys_of_all_have_crowded_out(etcdtop, se
     top.send("B").wait("1 in/little")
     # The answer for a directory that has been left must not take the place of the one that is shown.
     top.send(LEFT).wait(like("▸.* /deep/"), absent="summing up")
-    server.freeze()
+    member.freeze()
     top.send(UP, ENTER).wait("sizes  /few/", "summing up")
     top.send(LEFT).wait("sizes  all")
-    server.thaw()
+    member.thaw()
     top.wait(like("▸.* /few/"), " /many/", absent="summing up")
