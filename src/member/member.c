@@ -430,7 +430,6 @@ static struct error *load_log(const struct member_options *options, struct membe
         TRY(install_received(options, member, snapshot));
     }
     member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
-    sources.is_thinned = content->thinned > 0;
     TRY(past_read_origin(member, &sources.origin));
     TRY(membership_check_pair(member->backend, member->id, &sources));
     TRY(membership_correct(member->backend, &sources));

@@ -244,7 +244,7 @@ static bool has_other_history(struct backend *backend, const struct membership_s
     if (error != NULL) return false;
     (void)mvcc_row_key_parse(row_or_empty(backend, BUCKET_META, MVCC_META_SCHEDULED), &compacted, NULL);
     if (newest < sources->origin && compacted.main < sources->origin) return true;
-    if (snapshot->term > CLUSTER_FIRST_TERM || sources->is_thinned) return false;
+    if (snapshot->term > CLUSTER_FIRST_TERM || !sources->compares_rows) return false;
     for (int64_t main = newest; main > sources->origin && main > newest - REVISIONS_COMPARED; main--) {
         const struct mvcc_row_key key = mvcc_row_key_of((struct mvcc_revision){.main = main}, false);
         struct mvcc_key_value row;

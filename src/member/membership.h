@@ -27,8 +27,9 @@ struct membership_sources {
     const struct wal_options *wal;        /* used to find earlier snapshots; NULL: none */
     const char *wal_directory;
     const struct logger *logger;
-    int64_t origin;  /* past.h; 0: unknown */
-    bool is_thinned; /* some of the entries have lost their data */
+    int64_t origin; /* past.h; 0: unknown */
+    /* Needs the data of all entries. A member does not: one whose rows were changed starts and gets an alarm. */
+    bool compares_rows;
 };
 
 /* If the members differ, the correct ones are put into the active batch, which the caller commits. If the

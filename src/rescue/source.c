@@ -350,7 +350,7 @@ static struct error *check_log(struct examination *examination, struct raft_snap
                                            .wal = &member->wal_options,
                                            .wal_directory = member->directory.wal,
                                            .origin = origin_for_pair(source),
-                                           .is_thinned = content.thinned > 0};
+                                           .compares_rows = content.thinned == 0};
     source->has_v2_keys = keep_text(source, membership_check_v2_keys(&log, commit, false)) != NULL;
     examination->mismatch = check_pair(examination, &log);
     wal_content_deinit(&content);

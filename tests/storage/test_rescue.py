@@ -370,7 +370,8 @@ def test_a_log_that_begins_with_a_restore_accepts_no_foreign_database(sandbox, r
         other.start().client.put(b"new/000", b"foreign")
         other.stop()
     shutil.copy(other.db, restored.db)
-    assert "move it away" in restored.start_refused()
+    if origin != "the same addresses":  # to a member, this looks like corrupt rows
+        assert "move it away" in restored.start_refused()
     assert "do not belong together" in utl("doctor", restored.data, status=1).stderr
     restored.db.unlink()
     assert rescue(restored, restored.data, sandbox.path("origin.db"))["rescue"]["exact"]
@@ -400,6 +401,19 @@ def test_an_old_copy_of_a_directory_does_not_pass_for_the_way_out(sandbox, membe
         said = utl("doctor", old, later, status=status).stdout
         assert "member replace" not in said
         assert "Rescued 1 key" in utl(*shlex.split(re.search(r"^    etcdutl (rescue .*)$", said, re.M)[1])).stdout
+
+
+def test_a_member_with_another_history_under_the_same_ids_starts_like_a_corrupt_etcd(member):
+    """etcd's tests of the corruption alarm change every key and value, and expect the member to start."""
+    member.client.put(b"key", b"value")
+    member.stop()
+    foreign = member.db.read_bytes()
+    shutil.rmtree(member.data)
+    member.start().client.put(b"other", b"text")
+    member.stop()
+    member.db.write_bytes(foreign)
+    assert "do not belong together" in utl("doctor", member.data, status=1).stderr
+    member.start()
 
 
 def test_a_member_that_missed_its_removal_is_neither_started_nor_replaced(cluster):
