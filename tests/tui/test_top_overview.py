@@ -186,7 +186,9 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     for key in "key1", "key2", "key3":
         if key == "key3":
             given.freeze()
-            top.wait("0 may fail")
+            # Commands avoid it once its status has failed. "0 may fail" has other causes, too.
+            top.send("t").wait(like(f"{given.name} (hangs|works with the others, but cannot be reached)"))
+            top.send("w", ENTER).wait("stream  1 of 1")
         top.send(f":put {key} v", ENTER).wait("OK")
         top.send("q").wait(like(f"NEW +{key}"))
     top.send(":keys", ENTER).wait("3 keys", absent="alien")
