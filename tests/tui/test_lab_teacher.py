@@ -205,18 +205,40 @@ def test_a_choice_that_is_offered_twice_fails_the_check(tmp_path):
     assert not (tmp_path / "own.html").exists()
 
 
-def test_an_export_says_that_it_has_doubled_an_ending(tmp_path):
-    (tmp_path / "run").write_text("run 100ms\n")
-    assert "is called figure.svg.svg" in run_lab("run", "--export", "figure.svg", cwd=tmp_path).stderr
-    assert (tmp_path / "figure.svg.svg").exists()
-    assert run_lab("run", "--export", "figure.1", cwd=tmp_path).stderr == ""
+def test_an_export_with_an_ending_writes_that_file_alone_and_replaces_only_an_export(tmp_path):
+    (tmp_path / "run").write_text("until leader\ncrash leader\n")
+    for name in ("figure.svg", "story.txt") * 2:
+        assert run_lab("run", "--export", name, cwd=tmp_path).stderr == ""
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["figure.svg", "run", "story.txt"]
+    assert "action: crash leader" in (tmp_path / "story.txt").read_text(encoding="utf-8")
+    assert "there is no format .pdf" in run_lab("run", "--export", "slide.pdf", cwd=tmp_path).stderr
+    (tmp_path / "own.svg").write_text("<svg/>")
+    assert "would overwrite own.svg" in run_lab("run", "--export", "own", cwd=tmp_path, status=2).stderr
+
+
+@pytest.mark.parametrize("mode", ["--check", "--export=film", "--export=page.html", "--grade=."])
+def test_every_mode_names_the_line_of_a_broken_lesson(tmp_path, mode):
+    (tmp_path / "own.lesson").write_text("title: Own\nhomework: yes\npage:\ntask: Crash.\ncheck: down\nshow: crash S4\n")
+    assert "own.lesson: line 6: page 1" in run_lab("own.lesson", mode, cwd=tmp_path, status=2).stderr
+    assert [path.name for path in tmp_path.iterdir()] == ["own.lesson"]
+
+
+def test_an_option_that_the_lesson_overrides_is_refused(tmp_path):
+    assert 'says "members 5"' in run_lab("--lesson", "1", "--members", "3", "--export", "film", cwd=tmp_path, status=2).stderr
+
+
+def test_a_search_is_stopped(lab):
+    session = lab()
+    for key in ("\x1b", "\x03"):
+        session.send("F").wait("Searching")
+        session.send(key).wait("The search was stopped")
 
 
 @pytest.mark.parametrize(("text", "encoding"), [("café", "latin-1"), ("领导者", "gbk")])
 def test_a_lesson_in_another_encoding_fails_its_check_but_opens(tmp_path, text, encoding):
     (tmp_path / "own.lesson").write_text(f"title: Own\npage:\ntext: {text}\n", encoding=encoding)
     assert "line 3: its text is in another encoding" in run_lab("--check", "own.lesson", cwd=tmp_path, status=2).stderr
-    run_lab("own.lesson", "--export", "film", cwd=tmp_path)
+    assert "line 3" in run_lab("own.lesson", "--export", "film", cwd=tmp_path).stderr
 
 
 def test_erasing_a_command_keeps_the_solution(lab):
@@ -253,7 +275,7 @@ def test_own_homework_has_its_question_and_its_task_on_one_page(lab, tmp_path):
                     "answer: That.\ntask: Cut S2 off.\ncheck: alone S2\nshow: cut S2\n")
     runs.mkdir()
     run_lab("--check", "--lesson", exam)
-    pupil = lab("--lesson", exam, "--members", "5", "--seed", "7")
+    pupil = lab("--lesson", exam)
     pupil.wait("[2] that", absent="Cut S2 off")
     pupil.send("2").wait("Right.")
     pupil.send(ENTER).wait("Cut S2 off")
@@ -288,7 +310,7 @@ def test_the_lesson_in_the_guide_works(tmp_path):
 
 @pytest.mark.parametrize(("lines", "said"), [
     ("page:\ntext: {Leader} leads.", "line 3: {Leader} would be shown as it is: only {leader} and {candidate} stand"),
-    ("page:\n  text: Hello.", 'line 2: "text:" below it is indented'),
+    ("page:\nask: Who?\n  answer: S1.", 'line 3: "answer:" below it is indented'),
     ("page:\ntext: Hello.\n\ttext.zh: 你好。", 'line 3: "text:" below it is indented'),
     ("page:\nask: Which?\nchoice: a\nchoice: b\nright: 1\nright: 2", "line 7: it replaces an earlier line"),
     ("page:\ntext: Why?\nanswer: Because.", "page 1: answer needs a question"),

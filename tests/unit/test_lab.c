@@ -459,7 +459,7 @@ static void a_lesson_that_does_not_work_is_detected(void **state)
     check_text("title: T\npage:\ntask: Have one up.\ncheck: up S1\nshow: heal\n",
                "page 1: the task is done before");
     check_text("title: T\npage:\ntext: x\npage:\ndo: until leader\nmust: not leader\n",
-               "this is not as the lesson says");
+               "line 6: page 2: this is not as the lesson says");
     check_text("title: T\npage:\ndo: until leader\ndo: crash S7\n", "is no member");
     check_text("title: T\npage:\ncheck: down\ntask: Crash.\ncheck: cut\n",
                "line 5: it replaces an earlier line");

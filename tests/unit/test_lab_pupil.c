@@ -370,7 +370,7 @@ static void a_sentence_is_not_said_beside_its_way(void **state)
         {LESSONS "01-election.lesson", "2\n\n:until leader\n\n2\n", "Cut the leader's power",
          "1k5c2c3c:until not leading\n", "The leader is down"},
         {LESSONS "03-replication.lesson", "1p>\n2\n", "until the client has its answer",
-         ":drop all\n1l:until answered OK\n", "The client has its OK"},
+         ":drop all\n:get OK serializable\n:until answered OK\n", "The client has its OK"},
         {LESSONS "07-partition.lesson", "ww\n2\n\nww\n", "Which value does x have",
          ":put x=9 leader\n:until told x=9\n", "Which value does x have"},
         {LESSONS "23-commit-with-three.lesson", "", "Its client waits", ":run 10s\n", "Its client waits"},

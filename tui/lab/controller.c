@@ -5,6 +5,7 @@
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/session/grammar.h"
 #include "tui/lab/session/search.h"
 
 #include <limits.h>
@@ -141,9 +142,15 @@ static struct error *run_pick(struct controller *controller, const struct lab_wo
     const struct lab_message *messages = picture.frame->messages, *explained = lab_explained(&picture);
     const char *name = words->count > 0 ? words->items[0] : "next";
     if (explained == NULL) return lab_error(ERROR_NOT_FOUND, SAY_NO_MESSAGE_UNDER_WAY);
-    if (strcmp(name, "next") != 0 && strcmp(name, "previous") != 0)
-        return lab_parse_message(picture.frame, name, &controller->message);
     size_t count = lab_messages_shown(picture.frame), at = (size_t)(explained - messages);
+    if (strcmp(name, "next") != 0 && strcmp(name, "previous") != 0) {
+        uint64_t number;
+        TRY(lab_parse_message(picture.frame, name, &number));
+        for (at = 0; at < count && messages[at].number != number;) at++;
+        if (at == count) return lab_error(ERROR_NOT_FOUND, SAY_NO_SUCH_MESSAGE);
+        controller->message = number;
+        return NULL;
+    }
     do at = (at + (name[0] == 'n' ? 1 : count - 1)) % count;
     while (!lab_is_shown(&picture, &messages[at]));
     controller->message = messages[at].number;
@@ -177,25 +184,30 @@ static void open_text(struct controller *controller, enum cover cover, enum lab_
     buf_deinit(text);
 }
 
-/* There is no shell that would expand "~/". */
-static void expand_home(const char *typed, char path[PATH_MAX])
+/* There is no shell that would remove quotes or expand "~/". */
+static void expand_name(const char *typed, char path[PATH_MAX])
 {
+    size_t size = strlen(typed);
+    if (size > 2 && strchr("\"'", typed[0]) != NULL && typed[size - 1] == typed[0]) {
+        typed++;
+        size -= 2;
+    }
     const char *home = strncmp(typed, "~/", 2) == 0 ? getenv("HOME") : NULL;
-    snprintf(path, PATH_MAX, "%s%s", home != NULL ? home : "", typed + (home != NULL));
+    snprintf(path, PATH_MAX, "%s%.*s", home != NULL ? home : "", (int)size - (home != NULL),
+             typed + (home != NULL));
 }
 
-/* Fails once if leaving the lesson would lose homework that is solved, but not saved. */
-static struct error *check_saved(struct controller *controller)
+struct error *controller_check_saved(struct controller *controller)
 {
-    bool counts = controller->solved.is_set && session_history(controller->session)->task[0] != 0;
-    if (!counts || !controller->has_unsaved_work) return NULL;
-    controller->has_unsaved_work = false;
+    bool counts = session_history(controller->session)->task[0] != 0;
+    if (!counts || !controller->has_unsaved_solution || controller->warned == controller->command)
+        return NULL;
+    controller->warned = controller->command;
     return lab_error(ERROR_INVALID, SAY_NOT_SAVED);
 }
 
 static struct error *run_lesson(struct controller *controller, const struct lab_words *words)
 {
-    struct lesson *lesson = NULL;
     if (words->count == 0) {
         struct buf text = {0};
         lab_say(&text, SAY_LESSONS_HOW);
@@ -204,10 +216,8 @@ static struct error *run_lesson(struct controller *controller, const struct lab_
         return NULL;
     }
     char name[PATH_MAX];
-    expand_home(words->rest, name);
-    TRY(check_saved(controller));
-    TRY(lesson_open(name, &lesson));
-    return controller_begin_lesson(controller, lesson);
+    expand_name(words->rest, name);
+    return controller_open_lesson(controller, name);
 }
 
 static struct error *run_go(struct controller *controller, const struct lab_words *words)
@@ -274,16 +284,21 @@ static struct error *check_replacement(struct controller *controller, const char
 
 static struct error *run_save(struct controller *controller, const struct lab_words *words)
 {
-    if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_FILE);
     char path[PATH_MAX];
-    expand_home(words->rest, path);
+    expand_name(words->rest, path);
+    if (session_journal(controller->session)->options.guest != NULL)
+        return lab_error(ERROR_INVALID, SAY_ONLY_LOOKED_AT);
     TRY(check_replacement(controller, path, words->rest));
+    /* After a step through the past, the actions of this very event are still due. They are saved, too. */
+    char line[32];
+    snprintf(line, sizeof(line), "to %s", LAB_NUMBER(session_frame(controller->session)->event));
+    TRY(session_do(controller->session, line));
     struct buf text = {0};
     history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
     struct error *error = replacement_write(path, 0, buf_bytes(&text));
     buf_deinit(&text);
     if (error != NULL) return error;
-    controller->has_unsaved_work = !controller->solved.is_set;
+    if (controller->solved.is_set) controller->has_unsaved_work = controller->has_unsaved_solution = false;
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
     if (is_homework && session_history(controller->session)->task[0] == 0)
         controller_warn(controller, lab_text(SAY_SAVED_SHOWN));
@@ -306,7 +321,7 @@ static struct error *run_help(struct controller *controller, const struct lab_wo
 static struct error *run_quit(struct controller *controller, const struct lab_words *words)
 {
     (void)words;
-    TRY(check_saved(controller));
+    TRY(controller_check_saved(controller));
     controller->has_quit = true;
     return NULL;
 }
@@ -346,17 +361,23 @@ static void show_searching(struct controller *controller)
     controller->is_searching = false;
 }
 
-struct error *controller_run(struct controller *controller, const char *line)
+static struct error *run_on_cluster(struct controller *controller, const char *line,
+                                    struct error *(*run)(struct session *session, const char *line))
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
     if (strcmp(command->name, "find") == 0) show_searching(controller);
-    struct error *error = session_do(controller->session, line);
+    struct error *error = run(controller->session, line);
     const struct lab_frame *frame = session_frame(controller->session);
     if (controller->member >= (int)frame->members) controller->member = 0;
     /* A change while time runs does not set the clock back. */
     if (command->kind != LAB_CHANGE || frame->now > controller->clock) controller->clock = frame->now;
     return error;
+}
+
+struct error *controller_run(struct controller *controller, const char *line)
+{
+    return run_on_cluster(controller, line, session_do);
 }
 
 static void remember_action(struct controller *controller, const struct lab_command *command,
@@ -376,38 +397,48 @@ static void tell_search(struct controller *controller)
 {
     const struct search_result *result = &session_history(controller->session)->search;
     if (!result->has_found) {
-        controller_tell(controller, SAY_FOUND_NOTHING, LAB_NUMBER(result->runs),
-                        LAB_NUMBER(SEARCH_MOVES_MAX));
+        controller_tell(controller,
+                        session_history(controller->session)->stops_search ? SAY_SEARCH_STOPPED
+                                                                           : SAY_FOUND_NOTHING,
+                        LAB_NUMBER(result->runs), LAB_NUMBER(SEARCH_MOVES_MAX));
         return;
     }
     controller->plays = false;
     controller_tell(controller, SAY_FOUND, LAB_NUMBER(result->moves));
 }
 
-/* A rule that the class has switched off stays so when it starts the cluster again. */
-static struct error *switch_off(struct controller *controller, unsigned rules)
+static bool is_one_of(const struct lab_command *command, const char *const *names)
 {
-    for (enum lab_rule i = 0; i < LAB_RULES; i++) {
-        char line[JOURNAL_LINE_MAX];
-        snprintf(line, sizeof(line), "rule %s off", lab_rule_name(i));
-        if ((rules >> i & 1) != 0) TRY(controller_run(controller, line));
-    }
-    return NULL;
+    while (*names != NULL && strcmp(command->name, *names) != 0) names++;
+    return *names != NULL;
 }
 
-static struct error *do_line(struct controller *controller, const char *line)
+static struct error *check_line(struct controller *controller, const struct lab_command *command,
+                                const char *line)
+{
+    const struct lab_frame *frame = session_frame(controller->session);
+    if (is_one_of(command, LAB_LIST("format", "task", "predicted")))
+        return lab_error(ERROR_INVALID, SAY_FOR_FILES, command->name);
+    if (frame->is_live && is_one_of(command, LAB_LIST("lesson", "go", "rules", "save")))
+        return lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, command->name);
+    TRY(grammar_check_command(line, frame));
+    return command->kind == LAB_SETUP ? controller_check_saved(controller) : NULL;
+}
+
+static struct error *do_line(struct controller *controller, char *line)
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
-    TRY(lab_command_check_words(command, line));
+    controller->command = command;
+    if (command != controller->warned) controller->warned = NULL;
+    if (command->kind != LAB_SCREEN) grammar_strip_comment(line);
+    TRY(check_line(controller, command, line));
     if (strcmp(command->name, "save") != 0) controller->refused_path[0] = 0;
     if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
-    unsigned rules_off = session_frame(controller->session)->rules_off;
     uint32_t complaint = controller_complaint(controller);
-    struct error *error = controller_run(controller, line);
+    struct error *error = run_on_cluster(controller, line, session_do_keeping_rules);
     controller->is_own_way = false;
-    if (error == NULL && command->kind == LAB_SETUP && strcmp(command->name, "reset") != 0)
-        error = switch_off(controller, rules_off);
+    if (error == NULL && command->kind == LAB_SETUP) controller->has_unsaved_solution = false;
     if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0)
         remember_action(controller, command, line, complaint);
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
@@ -418,7 +449,9 @@ static struct error *do_line(struct controller *controller, const char *line)
 
 struct error *controller_do(struct controller *controller, const char *line)
 {
-    struct error *error = do_line(controller, line);
+    char *copy = mem_strdup(line);
+    struct error *error = do_line(controller, copy);
+    free(copy);
     if (error != NULL) controller_warn(controller, error->text);
     return error;
 }

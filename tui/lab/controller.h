@@ -22,6 +22,9 @@ void controller_set_screen(struct controller *controller, void (*draw)(void *con
 /* Runs one line as if the user had entered it. An error is shown on the screen, too. */
 struct error *controller_do(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));
+/* Opens a lesson (lesson_open) at its first page. */
+struct error *controller_open_lesson(struct controller *controller, const char *name)
+    __attribute__((warn_unused_result));
 /* Opens a lesson after a file was read. Homework goes on where a saved run of it ends. */
 struct error *controller_resume(struct controller *controller, const char *name)
     __attribute__((warn_unused_result));
@@ -58,6 +61,10 @@ const struct lesson *controller_lesson_open(const struct controller *controller)
 const struct lesson_page *controller_page_open(const struct controller *controller);
 /* The condition that has made it CONTROLLER_ASTRAY; NULL: none, or a command has failed. */
 const char *controller_unmet(const struct controller *controller);
+/* The line of the lesson that has made it CONTROLLER_ASTRAY, or a part of that line; NULL: none. */
+const char *controller_failed_line(const struct controller *controller);
+/* Says to its author why the lesson is CONTROLLER_ASTRAY on its own way. */
+void controller_detour_text(const struct controller *controller, struct buf *out);
 /* Whether digits choose a prediction now. */
 bool controller_offers_choices(const struct controller *controller);
 /* Only while it does; `choice` is one of them, from 1. */

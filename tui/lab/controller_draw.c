@@ -6,10 +6,11 @@
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/live/live.h"
+#include "tui/lab/picture/paragraph.h"
 
 #include <stdlib.h>
 
-enum { ACTIONS_SHOWN = 3 };
+enum { ACTIONS_SHOWN = 3, SAID_ROWS_MAX = 4 };
 
 /* The paragraphs of the panel, while they are written. */
 struct panel {
@@ -69,6 +70,24 @@ static void say_wanted(const struct controller *controller, struct detour detour
         condition_say(detour.condition, frame, out);
     else
         condition_say_missing(detour.condition, frame, out);
+}
+
+void controller_detour_text(const struct controller *controller, struct buf *out)
+{
+    struct detour detour = controller_detour(controller);
+    struct buf situation = {0};
+    lab_situation(session_frame(controller->session), &situation);
+    if (detour.condition == NULL)
+        buf_append_string(out, controller->failure);
+    else
+        lab_say(out,
+                detour.reason == SAY_DETOUR_LOST    ? SAY_LOST_HOLDS
+                : detour.reason == SAY_DETOUR_SCENE ? SAY_NEVER_HOLDS
+                : detour.reason == SAY_DETOUR_LIMIT ? SAY_LIMIT_FAILS
+                                                    : SAY_PREMISE_FAILS,
+                detour.condition);
+    lab_say(out, SAY_IN_BRACKETS, buf_string(&situation));
+    buf_deinit(&situation);
 }
 
 uint32_t controller_complaint(const struct controller *controller)
@@ -303,6 +322,22 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     }
 }
 
+/* A long mistake covers the rows above, because its end says what to do. */
+static void draw_said(const struct controller *controller, struct canvas *canvas)
+{
+    int rows = controller->said_is_bad ? paragraph_rows(canvas, controller->said) : 1;
+    if (rows > SAID_ROWS_MAX) rows = SAID_ROWS_MAX;
+    enum style style = controller->said_is_bad ? STYLE_BAD : STYLE_GOOD;
+    if (rows <= 1 || rows >= canvas->height) {
+        canvas_put(canvas, 1, canvas->height - 1, canvas->width - 2, style,
+                   bytes_from_string(controller->said));
+        return;
+    }
+    for (int y = canvas->height - rows; y < canvas->height; y++)
+        canvas_fill(canvas, 0, y, canvas->width, STYLE_NORMAL, " ");
+    paragraph_draw(canvas, canvas->height - rows, rows, style, controller->said);
+}
+
 static void draw_bottom(struct controller *controller, struct canvas *canvas)
 {
     int y = canvas->height - 1;
@@ -313,8 +348,7 @@ static void draw_bottom(struct controller *controller, struct canvas *canvas)
     else if (controller->has_prompt)
         prompt_draw(&controller->prompt, canvas, y);
     else if (controller->said[0] != 0)
-        canvas_put(canvas, 1, y, canvas->width - 2, controller->said_is_bad ? STYLE_BAD : STYLE_GOOD,
-                   bytes_from_string(controller->said));
+        draw_said(controller, canvas);
     else if (controller->places.is_text_cut && (canvas->width < 80 || canvas->height < 24))
         canvas_put(canvas, 1, y, canvas->width - 2, STYLE_WARNING,
                    bytes_from_string(lab_text(SAY_TOO_SMALL)));

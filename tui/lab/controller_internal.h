@@ -66,11 +66,15 @@ struct controller {
     } solved;               /* where the task was done */
     bool is_spent;          /* the limits allow no further action, and the task will not be done by waiting */
     struct detour dead_end; /* lasts until the pupil is led back */
-    char failure[MESSAGE_SIZE];   /* of its command */
+    const char *failed_command;
+    char failure[MESSAGE_SIZE];   /* of that command */
     bool is_own_way;              /* since the lesson began, only the lesson has moved the cluster */
     struct pupil_action *actions; /* on all branches, the newest last */
     size_t action_count;
-    bool has_unsaved_work; /* and the pupil has not been warned of losing it */
+    bool has_unsaved_work;
+    bool has_unsaved_solution;         /* at some moment of some branch */
+    const struct lab_command *command; /* the one that runs */
+    const struct lab_command *warned;  /* the last one, if it was refused because it would lose that work */
     struct buf title, texts[LAB_PARAGRAPHS_MAX];
 
     bool has_prompt;
@@ -94,14 +98,13 @@ void controller_tell_list(struct controller *controller, enum lab_text text, con
 /* Passes a command to the session, without regard to the lesson. */
 struct error *controller_run(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));
+/* Called before homework is left or begun again. Fails once if its solution is not saved. */
+struct error *controller_check_saved(struct controller *controller) __attribute__((warn_unused_result));
 /* The message that is explained; NULL: none is shown. */
 const struct lab_message *controller_explained(const struct controller *controller);
 
 /* ---- the lesson ---- */
 
-/* Starts the lesson and takes ownership of it. */
-struct error *controller_begin_lesson(struct controller *controller, struct lesson *lesson)
-    __attribute__((warn_unused_result));
 /* Called after every command: checks whether the task is fulfilled or the scene has ended. `may_derail`: the
  * command was not the mere passing of time in a scene. */
 void controller_look_at_lesson(struct controller *controller, bool may_derail);

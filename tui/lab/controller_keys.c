@@ -147,6 +147,8 @@ void controller_handle(struct controller *controller, const struct input *input)
     controller->said[0] = 0;
     if (key == INPUT_CLICK) {
         handle_click(controller, input);
+    } else if (key == INPUT_CONTROL('C')) {
+        type(controller, "quit");
     } else if (key == ':') {
         open_prompt(controller, "");
     } else if (key == INPUT_WHEEL_DOWN || key == INPUT_WHEEL_UP) {

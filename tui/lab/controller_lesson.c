@@ -104,6 +104,12 @@ const char *controller_unmet(const struct controller *controller)
     return controller_detour(controller).condition;
 }
 
+const char *controller_failed_line(const struct controller *controller)
+{
+    return controller->dead_end.reason == SAY_DETOUR_COMMAND ? controller->failed_command
+                                                             : controller_unmet(controller);
+}
+
 enum controller_lesson controller_lesson(const struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
@@ -135,6 +141,7 @@ static bool run(struct controller *controller, const char *line)
 {
     struct error *error = controller_run(controller, line);
     if (error == NULL) return true;
+    controller->failed_command = line;
     snprintf(controller->failure, sizeof(controller->failure), "\"%s\": %s", line, error->text);
     error_free(error);
     give_up(controller, SAY_DETOUR_COMMAND, NULL);
@@ -231,6 +238,7 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail)
     if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK || !holds(controller, page->check)) return;
     controller->state = PAGE_DONE;
     controller->solved.is_set = true;
+    controller->has_unsaved_solution |= controller->has_unsaved_work;
     controller->solved.event = session_frame(controller->session)->event;
     controller->solved.branch = session_history(controller->session)->branch;
     end_scene(controller);
@@ -268,7 +276,9 @@ static struct error *run_all(struct controller *controller, const struct lesson_
 {
     for (size_t i = 0; i < commands->count; i++) {
         struct error *error = controller_run(controller, commands->lines[i]);
-        if (error != NULL) return lab_error_in(error, SAY_IN_COMMAND, commands->lines[i]);
+        if (error != NULL)
+            return lesson_error_at(controller->lesson, NULL, commands->lines[i],
+                                   lab_error_in(error, SAY_IN_COMMAND, commands->lines[i]));
     }
     return NULL;
 }
@@ -286,7 +296,8 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
 {
     const struct lesson *lesson = controller->lesson;
     controller->is_own_way = true;
-    controller->solved.is_set = false;
+    controller->solved.is_set = controller->has_unsaved_solution = false;
+    controller->warned = NULL;
     controller->action_count = 0;
     if (resets) TRY(controller_run(controller, "reset"));
     /* It is graded from this start, whatever cluster the pupil has had before. */
@@ -304,32 +315,33 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
     return NULL;
 }
 
-/* A lesson that sets up no cluster goes on with the one that is there. */
-static bool sets_up(const struct lesson *lesson)
-{
-    for (size_t i = 0; i < lesson->start.count; i++) {
-        const struct lab_command *command = NULL;
-        error_free(lab_command_find(lesson->start.lines[i], &command));
-        if (command->kind == LAB_SETUP) return true;
-    }
-    return lesson->is_homework;
-}
-
 static void take_lesson(struct controller *controller, struct lesson *lesson)
 {
     lesson_free(controller->lesson);
     controller->lesson = lesson;
-    controller->solved.is_set = false;
+    controller->solved.is_set = controller->has_unsaved_solution = false;
+    if (lesson->slip != NULL) controller_warn(controller, lesson->slip->text);
     open_page(controller, lesson->page_count); /* none is open yet */
     set_picture(controller, lesson->picture == LESSON_SAME_PICTURE ? LESSON_DETAILED : lesson->picture);
 }
 
-struct error *controller_begin_lesson(struct controller *controller, struct lesson *lesson)
+/* Takes ownership. */
+static struct error *begin_lesson(struct controller *controller, struct lesson *lesson)
 {
     take_lesson(controller, lesson);
     if (session_history(controller->session)->task[0] != 0 || lesson->is_homework)
         TRY(run_with(controller, "task", lesson->is_homework ? lesson->name : ""));
-    return go_own_way(controller, 0, sets_up(lesson));
+    return go_own_way(controller, 0, lesson_sets_up(lesson));
+}
+
+struct error *controller_open_lesson(struct controller *controller, const char *name)
+{
+    struct lesson *lesson = NULL;
+    TRY(lesson_open(name, &lesson));
+    struct error *error = controller_check_saved(controller);
+    if (error == NULL) return begin_lesson(controller, lesson);
+    lesson_free(lesson);
+    return error;
 }
 
 struct error *controller_resume(struct controller *controller, const char *name)
@@ -337,8 +349,8 @@ struct error *controller_resume(struct controller *controller, const char *name)
     struct lesson *lesson = NULL;
     TRY(lesson_open(name, &lesson));
     if (!lesson->is_homework || strcmp(lesson->name, session_history(controller->session)->task) != 0) {
-        if (sets_up(lesson)) controller_warn(controller, lab_text(SAY_RUN_NOT_USED));
-        return controller_begin_lesson(controller, lesson);
+        if (lesson_sets_up(lesson)) controller_warn(controller, lab_text(SAY_RUN_NOT_USED));
+        return begin_lesson(controller, lesson);
     }
     take_lesson(controller, lesson);
     controller->is_own_way = false;
@@ -352,16 +364,16 @@ struct error *controller_resume(struct controller *controller, const char *name)
 
 struct error *controller_lead_back(struct controller *controller)
 {
-    return controller_page_open(controller) == NULL ? NULL : go_own_way(controller, controller->page, true);
+    if (controller_page_open(controller) == NULL) return lab_error(ERROR_INVALID, SAY_NO_PAGE_OPEN);
+    TRY(controller_check_saved(controller));
+    return go_own_way(controller, controller->page, true);
 }
 
 /* Called at the end of a lesson. */
 static struct error *open_next_lesson(struct controller *controller)
 {
-    struct lesson *next = NULL;
     if (!controller->lesson->has_next) return NULL;
-    TRY(lesson_open(LAB_NUMBER(controller->lesson->number + 1), &next));
-    return controller_begin_lesson(controller, next);
+    return controller_open_lesson(controller, LAB_NUMBER(controller->lesson->number + 1));
 }
 
 /* ---- keys ---- */
@@ -420,7 +432,11 @@ struct error *controller_show_task(struct controller *controller)
     const struct lesson_page *page = controller_page_open(controller);
     enum controller_lesson state = controller_lesson(controller);
     if (state == CONTROLLER_PLAYS_SCENE) return controller_go_on(controller);
-    if (state != CONTROLLER_WAITS_FOR_TASK) return NULL;
+    if (state != CONTROLLER_WAITS_FOR_TASK) {
+        controller_tell(controller, SAY_NO_TASK);
+        return NULL;
+    }
+    if (page->show.count > 0) TRY(controller_check_saved(controller));
     struct buf lines = {0};
     for (size_t i = 0; i < page->show.count; i++)
         buf_printf(&lines, "%s:%s", i > 0 ? "  " : "", page->show.lines[i]);

@@ -1,28 +1,33 @@
 #include "tui/lab/export.h"
 
 #include "base/duration.h"
-#include "base/memory.h"
 #include "base/text.h"
 #include "fs/replacement.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/web_page.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/svg.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define FRAME_TIME (100 * MILLISECOND)
+#define STORY_HEAD "# etcdtop lab\n"
 
 enum { FILM_SECONDS = 120 /* maximum for a session; a long one is played faster */, FRAMES_MAX = 100000 };
 
 struct film {
     struct session *session;
     struct controller *controller;
-    FILE *cast, *story;
+    struct buf cast, story;
     struct canvas canvas, before;
     struct buf line;
     int64_t time; /* time in the film */
     uint64_t noted;
+    uint64_t end; /* the last event to show */
 };
 
 /* ---- pictures ---- */
@@ -71,7 +76,7 @@ static void take_picture(struct film *film)
     if (rows.size > 0) {
         buf_clear(&film->line);
         text_json_quote(&film->line, buf_bytes(&rows), false);
-        fprintf(film->cast, "[%.3f, \"o\", %s]\n", (double)film->time / 1e9, buf_string(&film->line));
+        buf_printf(&film->cast, "[%.3f, \"o\", %s]\n", (double)film->time / 1e9, buf_string(&film->line));
         canvas_copy(&film->before, canvas);
     }
     buf_deinit(&rows);
@@ -88,7 +93,7 @@ static void tell_news(struct film *film)
     for (size_t i = news < frame->note_count ? (size_t)news : frame->note_count; i-- > 0;) {
         buf_clear(&film->line);
         lab_note_text(frame, &frame->notes[i], &film->line);
-        fprintf(film->story, "%9.3f  %s\n", (double)frame->notes[i].at / 1e9, buf_string(&film->line));
+        buf_printf(&film->story, "%9.3f  %s\n", (double)frame->notes[i].at / 1e9, buf_string(&film->line));
     }
     film->noted = frame->notes_in_all;
 }
@@ -97,16 +102,16 @@ static void tell_page(struct film *film)
 {
     buf_clear(&film->line);
     controller_page_text(film->controller, &film->line);
-    fprintf(film->story, "\n%s\n", buf_string(&film->line));
+    buf_printf(&film->story, "\n%s\n", buf_string(&film->line));
 }
 
 static void tell_picture(struct film *film)
 {
-    fprintf(film->story, "\n");
+    buf_printf(&film->story, "\n");
     for (int y = 0; y < film->canvas.height - 1; y++) {
         buf_clear(&film->line);
         canvas_row_text(&film->canvas, y, &film->line);
-        fprintf(film->story, "%s\n", buf_string(&film->line));
+        buf_printf(&film->story, "%s\n", buf_string(&film->line));
     }
 }
 
@@ -116,6 +121,11 @@ static void let_time_pass(struct film *film)
 {
     film->time += FRAME_TIME;
     controller_advance(film->controller, FRAME_TIME);
+    if (session_frame(film->session)->event >= film->end) {
+        char line[32];
+        snprintf(line, sizeof(line), "to %s", LAB_NUMBER(film->end));
+        error_free(controller_do(film->controller, line));
+    }
     tell_news(film);
     take_picture(film);
 }
@@ -124,16 +134,17 @@ static void let_time_pass(struct film *film)
 static struct error *play_session(struct film *film)
 {
     const struct lab_frame *frame = session_frame(film->session);
-    uint64_t end = frame->event;
+    film->end = frame->event;
     double speed = (double)frame->now / 1e9 / FILM_SECONDS;
     char line[64];
     snprintf(line, sizeof(line), "speed %g", speed < 0.2 ? 0.2 : speed > 10 ? 10 : speed);
     TRY(controller_do(film->controller, line));
     TRY(controller_do(film->controller, "to 0"));
     TRY(controller_do(film->controller, "play"));
-    for (int i = 0; i < FRAMES_MAX && frame->event < end && controller_plays(film->controller); i++)
+    for (int i = 0; i < FRAMES_MAX && frame->event < film->end && controller_plays(film->controller); i++)
         let_time_pass(film);
     if (controller_plays(film->controller)) TRY(controller_do(film->controller, "play"));
+    tell_news(film);
     take_picture(film);
     return NULL;
 }
@@ -169,25 +180,6 @@ static struct error *play_lesson(struct film *film)
     return NULL;
 }
 
-static struct error *open_file(struct replacement *file, const char *name, const char *ending)
-{
-    char *path = mem_printf("%s.%s", name, ending);
-    struct error *error = replacement_open(file, path, 0);
-    free(path);
-    return error;
-}
-
-static struct error *write_picture(const struct film *film, const char *name)
-{
-    struct replacement file;
-    struct buf picture = {0};
-    TRY(open_file(&file, name, "svg"));
-    svg_write(&film->canvas, &picture);
-    struct error *error = replacement_put(&file, buf_bytes(&picture));
-    buf_deinit(&picture);
-    return replacement_close(&file, error);
-}
-
 static void open_film(struct film *film)
 {
     const struct lab_frame *frame = session_frame(film->session);
@@ -195,29 +187,83 @@ static void open_film(struct film *film)
                     controller_lesson(film->controller) != CONTROLLER_NO_LESSON;
     int width = is_small ? 80 : 120, height = is_small ? 24 : 40;
     canvas_resize(&film->canvas, width, height, glyphs_get(false));
-    fprintf(film->cast, "{\"version\": 2, \"width\": %d, \"height\": %d, \"title\": \"Raft laboratory\"}\n",
-            width, height);
-    fprintf(film->cast, "[0.0, \"o\", \"\\u001b[?25l\\u001b[2J\"]\n");
+    buf_printf(&film->cast,
+               "{\"version\": 2, \"width\": %d, \"height\": %d, \"title\": \"Raft laboratory\"}\n", width,
+               height);
+    buf_printf(&film->cast, "[0.0, \"o\", \"\\u001b[?25l\\u001b[2J\"]\n");
 }
 
-struct error *lab_export(struct session *session, struct controller *controller, const char *name)
+/* ---- the files ---- */
+
+/* The mark is in the first bytes of every such export. */
+static const struct format {
+    const char *ending, *mark;
+} formats[EXPORT_FORMATS] = {
+    [EXPORT_FILM] = {".cast", "\"title\": \"Raft laboratory\""},
+    [EXPORT_STORY] = {".txt", STORY_HEAD},
+    [EXPORT_PICTURE] = {".svg", "Consolas, monospace\" font-size=\"15\" xml:space=\"preserve\">"},
+    [EXPORT_PAGE] = {".html", "<!-- Written by etcdtop lab"},
+};
+
+struct export_files export_files_of(struct arena *arena, const char *name)
 {
-    struct replacement cast, story;
-    TRY(open_file(&cast, name, "cast"));
-    struct error *error = open_file(&story, name, "txt");
-    struct film film = {.session = session,
-                        .controller = controller,
-                        .cast = cast.stream,
-                        .story = story.stream};
-    if (error == NULL) {
-        open_film(&film);
-        error =
-            controller_lesson(controller) == CONTROLLER_NO_LESSON ? play_session(&film) : play_lesson(&film);
-        tell_picture(&film);
-        if (error == NULL) error = write_picture(&film, name);
-        error = replacement_close(&story, error);
+    struct export_files files = {{NULL}};
+    const char *ending = strrchr(name, '.');
+    if (ending != NULL && strcasecmp(ending, ".htm") == 0) ending = formats[EXPORT_PAGE].ending;
+    for (size_t i = 0; i < EXPORT_FORMATS && ending != NULL; i++)
+        if (strcasecmp(ending, formats[i].ending) == 0) {
+            files.paths[i] = name;
+            return files;
+        }
+    for (size_t i = 0; i < EXPORT_PAGE; i++)
+        files.paths[i] = arena_printf(arena, "%s%s", name, formats[i].ending);
+    return files;
+}
+
+/* Whether the file is missing or empty, or has the mark. */
+static bool may_replace(const char *path, const char *mark)
+{
+    char start[256];
+    struct stat status;
+    if (stat(path, &status) != 0) return true;
+    FILE *file = S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
+    if (file == NULL) return false;
+    size_t size = fread(start, 1, sizeof(start), file);
+    fclose(file);
+    return size == 0 || memmem(start, size, mark, strlen(mark)) != NULL;
+}
+
+struct error *export_check_files(const struct export_files *files)
+{
+    /* Stories of earlier releases have no mark, but a film beside them. */
+    bool has_film = files->paths[EXPORT_FILM] != NULL && access(files->paths[EXPORT_FILM], F_OK) == 0;
+    for (size_t i = 0; i < EXPORT_FORMATS; i++)
+        if (files->paths[i] != NULL &&
+            !may_replace(files->paths[i], i == EXPORT_STORY && has_film ? "" : formats[i].mark))
+            return lab_error(ERROR_EXISTS, SAY_WOULD_OVERWRITE, files->paths[i]);
+    return NULL;
+}
+
+struct error *lab_export(struct session *session, struct controller *controller,
+                         const struct export_files *files)
+{
+    if (files->paths[EXPORT_PAGE] != NULL)
+        return web_page_write(session, controller, files->paths[EXPORT_PAGE]);
+    struct film film = {.session = session, .controller = controller, .end = UINT64_MAX};
+    struct buf picture = {0};
+    open_film(&film);
+    buf_append_string(&film.story, STORY_HEAD);
+    struct error *error =
+        controller_lesson(controller) == CONTROLLER_NO_LESSON ? play_session(&film) : play_lesson(&film);
+    tell_picture(&film);
+    svg_write(&film.canvas, &picture);
+    struct buf *contents[] = {
+        [EXPORT_FILM] = &film.cast, [EXPORT_STORY] = &film.story, [EXPORT_PICTURE] = &picture};
+    for (size_t i = 0; i < EXPORT_PAGE; i++) {
+        if (error == NULL && files->paths[i] != NULL)
+            error = replacement_write(files->paths[i], 0, buf_bytes(contents[i]));
+        buf_deinit(contents[i]);
     }
-    error = replacement_close(&cast, error);
     canvas_deinit(&film.canvas);
     canvas_deinit(&film.before);
     buf_deinit(&film.line);

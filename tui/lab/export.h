@@ -1,4 +1,4 @@
-/* export: writes a session or a lesson as a film, a story and a picture, without a terminal.
+/* export: writes a session or a lesson as a film, a story, a picture or a page (web_page.h), without a terminal.
  *
  * NAME.cast is an asciicast (version 2) for asciinema and players in web pages. NAME.txt contains the events
  * line by line and the last picture. NAME.svg contains that picture for documents. */
@@ -7,9 +7,20 @@
 
 #include "tui/lab/controller.h"
 
+enum export_format { EXPORT_FILM, EXPORT_STORY, EXPORT_PICTURE, EXPORT_PAGE, EXPORT_FORMATS };
+
+/* The files to write. NULL: not in this format. */
+struct export_files {
+    const char *paths[EXPORT_FORMATS];
+};
+
+/* A name with the ending of a format is that file alone. Any other gets the endings of all but the page. */
+struct export_files export_files_of(struct arena *arena, const char *name);
+/* Fails if a file is there that no export has written. */
+struct error *export_check_files(const struct export_files *files) __attribute__((warn_unused_result));
 /* Exports the lesson that is open in the controller, or else the session from its beginning to its present
  * event. */
-struct error *lab_export(struct session *session, struct controller *controller, const char *name)
-    __attribute__((warn_unused_result));
+struct error *lab_export(struct session *session, struct controller *controller,
+                         const struct export_files *files) __attribute__((warn_unused_result));
 
 #endif

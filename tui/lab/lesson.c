@@ -8,6 +8,7 @@
 #include "tui/app/plain_text.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/session/command.h"
+#include "tui/lab/session/grammar.h"
 #include "tui/lab/session/journal.h"
 #include "tui/lab/words/words.h"
 
@@ -18,6 +19,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum { LESSONS_MAX = 100, FIRST_CHINESE = 0x2E80 /* of the scripts and signs that need no blanks */ };
@@ -160,54 +162,136 @@ static bool is_replaced(enum line_kind kind, const void *place, enum lab_languag
            *(const size_t *)place != 0;
 }
 
-/* Keeps the first, and takes ownership. */
-static void note_slip(struct lesson *lesson, struct error *slip)
+static unsigned line_of(const struct lesson *lesson, const char *text)
 {
-    if (lesson->slip == NULL)
-        lesson->slip = slip;
+    for (size_t i = 0; i < lesson->source_count; i++)
+        if ((uintptr_t)text - (uintptr_t)lesson->sources[i].value <= strlen(lesson->sources[i].value))
+            return lesson->sources[i].line;
+    return 0;
+}
+
+static struct error *error_at_line(const struct lesson *lesson, unsigned line, struct error *error)
+{
+    if (line != 0) error = lab_error_in(error, SAY_AT_LINE, LAB_NUMBER(line));
+    return lesson->path[0] == 0 ? error : lab_error_in(error, SAY_IN_LESSON, lesson->path);
+}
+
+struct error *lesson_error_at(const struct lesson *lesson, const struct lesson_page *page, const char *text,
+                              struct error *error)
+{
+    unsigned line = line_of(lesson, text);
+    if (page == NULL) return error_at_line(lesson, line, error);
+    error = lab_error_in(error, SAY_AT_PAGE, LAB_NUMBER(page - lesson->pages + 1));
+    return error_at_line(lesson, line != 0 ? line : page->line, error);
+}
+
+/* Keeps the first, and takes ownership. `slip` may be NULL. */
+static void note_slip(struct lesson *lesson, unsigned line, struct error *slip)
+{
+    if (lesson->slip == NULL && slip != NULL)
+        lesson->slip = error_at_line(lesson, line, slip);
     else
         error_free(slip);
 }
 
 /* One word in braces is meant as a name; {S1, S2} is a set. */
-static void look_at_names(struct lesson *lesson, const char *text)
+static struct error *check_names(const char *text, bool is_filled)
 {
     for (const char *at = strchr(text, '{'); at != NULL; at = strchr(at + 1, '{')) {
         size_t size = 1;
-        while (isalpha((unsigned char)at[size])) size++;
-        if (size <= 2 || at[size] != '}') continue;
-        const char *name = arena_string(lesson->arena, bytes_of(at, size + 1));
-        if (strcmp(name, "{leader}") != 0 && strcmp(name, "{candidate}") != 0)
-            note_slip(lesson, lab_error(ERROR_INVALID, SAY_NO_SUCH_NAME, name, "{leader}", "{candidate}"));
+        while (isalpha((unsigned char)at[size]) || at[size] == ' ') size++;
+        char name[LAB_TEXT];
+        snprintf(name, sizeof(name), "%.*s", (int)size + (at[size] == '}'), at);
+        bool is_name = strcmp(name, "{leader}") == 0 || strcmp(name, "{candidate}") == 0;
+        bool is_meant = (size > 2 && at[size] == '}') || strncmp(at, "{leader", strlen("{leader")) == 0;
+        if (is_name && !is_filled) return lab_error(ERROR_INVALID, SAY_NAME_IN_TITLE, name);
+        if (is_meant && !is_name)
+            return lab_error(ERROR_INVALID, SAY_NO_SUCH_NAME, name, "{leader}", "{candidate}");
     }
-}
-
-static const struct line_key *find_key(const struct line_key *keys, struct bytes name)
-{
-    for (const struct line_key *key = keys; key->name != NULL; key++)
-        if (bytes_equal(bytes_from_string(key->name), name)) return key;
     return NULL;
 }
 
-static struct error *take_line(struct lesson *lesson, char *name, const char *value)
+static const struct line_key *find_key(const struct line_key *keys, const char *name)
+{
+    for (const struct line_key *key = keys; key->name != NULL; key++)
+        if (strcasecmp(key->name, name) == 0) return key;
+    return NULL;
+}
+
+static struct error *no_such_key(const char *name, bool has_page)
+{
+    if (find_key(has_page ? lesson_keys : page_keys, name) != NULL)
+        return lab_error(ERROR_INVALID, has_page ? SAY_NOT_ON_A_PAGE : SAY_NOT_BEFORE_PAGES, name);
+    struct lab_guess guess = {.word = name};
+    lab_guess_offer(&guess, "page");
+    for (const struct line_key *key = has_page ? page_keys : lesson_keys; key->name != NULL; key++)
+        lab_guess_offer(&guess, key->name);
+    return lab_guess_error(&guess, SAY_NO_KEY);
+}
+
+static bool is_phrase(const struct line_key *key)
+{
+    return key != NULL && (key->kind == LINE_PHRASE || key->kind == LINE_PHRASES);
+}
+
+/* A command that starts the cluster again undoes those before it. */
+static struct error *check_order(const struct lesson *lesson, const struct lesson_lines *earlier,
+                                 const char *line)
+{
+    const struct lab_command *command = NULL, *other = NULL;
+    TRY(lab_command_find(line, &command));
+    for (size_t i = 0; i < earlier->count && command->kind == LAB_SETUP; i++) {
+        TRY(lab_command_find(earlier->lines[i], &other));
+        if (other->kind != LAB_SETUP)
+            return lab_error(ERROR_INVALID, SAY_UNDOES_LINE, command->name,
+                             LAB_NUMBER(line_of(lesson, earlier->lines[i])));
+    }
+    return NULL;
+}
+
+/* What can be read, but probably not as it was meant. */
+static struct error *find_slip(const struct lesson *lesson, const struct line_key *key, const void *place,
+                               enum lab_language language, const char *value)
+{
+    const struct lesson_page *page = lesson->page_count > 0 ? &lesson->pages[lesson->page_count - 1] : NULL;
+    if (is_replaced(key->kind, place, language)) return lab_error(ERROR_INVALID, SAY_KEY_REPEATED);
+    if (!text_is_utf8(bytes_from_string(value))) return lab_error(ERROR_INVALID, SAY_NOT_UTF8);
+    if (*value == 0) return lab_error(ERROR_INVALID, SAY_NO_VALUE, key->name);
+    if (is_phrase(key)) return check_names(value, page != NULL);
+    if (language != LAB_ENGLISH) return lab_error(ERROR_INVALID, SAY_NOT_TRANSLATED, key->name);
+    if (key->kind == LINE_CONDITION || key->kind == LINE_CONDITIONS)
+        return grammar_check_condition(value, LAB_MEMBERS_MAX);
+    if (key->kind != LINE_COMMAND) return NULL;
+    if (page != NULL && place == &page->start && page->play != NULL)
+        return lab_error(ERROR_INVALID, SAY_DO_AFTER_PLAY);
+    TRY(grammar_check_command(value, NULL));
+    return check_order(lesson, place, value);
+}
+
+static struct error *begin_page(struct lesson *lesson, unsigned line, const char *value)
+{
+    if (lesson->page_count == LESSON_PAGES_MAX)
+        return lab_error(ERROR_LIMIT, SAY_TOO_MANY_PAGES, LAB_NUMBER(LESSON_PAGES_MAX));
+    lesson->pages[lesson->page_count++].line = line;
+    if (*value != 0 && strcmp(value, LAB_NUMBER(lesson->page_count)) != 0)
+        note_slip(lesson, line, lab_error(ERROR_INVALID, SAY_PAGE_HAS_VALUE, value));
+    return NULL;
+}
+
+static struct error *take_line(struct lesson *lesson, unsigned line, char *name, char *value)
 {
     enum lab_language language;
     TRY(split_language(name, &language));
-    if (strcmp(name, "page") == 0) {
-        if (lesson->page_count == LESSON_PAGES_MAX)
-            return lab_error(ERROR_LIMIT, SAY_TOO_MANY_PAGES, LAB_NUMBER(LESSON_PAGES_MAX));
-        lesson->page_count++;
-        return NULL;
-    }
     bool has_page = lesson->page_count > 0;
-    const struct line_key *key = find_key(has_page ? page_keys : lesson_keys, bytes_from_string(name));
-    if (key == NULL) return lab_error(ERROR_INVALID, has_page ? SAY_NO_KEY : SAY_NOT_BEFORE_PAGES, name);
+    const struct line_key *key = find_key(has_page ? page_keys : lesson_keys, name);
+    if (!is_phrase(key)) grammar_strip_comment(value);
+    if (strcasecmp(name, "page") == 0) return begin_page(lesson, line, value);
+    if (key == NULL) return no_such_key(name, has_page);
     char *owner = has_page ? (char *)&lesson->pages[lesson->page_count - 1] : (char *)lesson;
-    if (is_replaced(key->kind, owner + key->offset, language))
-        note_slip(lesson, lab_error(ERROR_INVALID, SAY_KEY_REPEATED));
-    if (key->kind == LINE_PHRASE || key->kind == LINE_PHRASES) look_at_names(lesson, value);
-    if (!text_is_utf8(bytes_from_string(value))) note_slip(lesson, lab_error(ERROR_INVALID, SAY_NOT_UTF8));
+    note_slip(lesson, line, find_slip(lesson, key, owner + key->offset, language, value));
     TRY(take_value(key->kind, owner + key->offset, language, value));
+    lesson->sources = mem_realloc(lesson->sources, (lesson->source_count + 1) * sizeof(*lesson->sources));
+    lesson->sources[lesson->source_count++] = (struct lesson_source){value, line};
     return lesson->format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }
 
@@ -223,52 +307,100 @@ static bool needs_blank(struct bytes before, struct bytes after)
     return last < 0x80 || (last < FIRST_CHINESE && next < FIRST_CHINESE);
 }
 
-static void look_at_continuation(struct lesson *lesson, const char *line)
-{
-    size_t size = strcspn(line, ".:\r\n");
-    bool has_colon = line[size] == ':' || strncmp(line + size, ".zh:", strlen(".zh:")) == 0;
-    struct bytes name = bytes_of(line, size);
-    if (has_colon && (find_key(page_keys, name) != NULL || find_key(lesson_keys, name) != NULL ||
-                      bytes_equal(name, BYTES_LITERAL("page"))))
-        note_slip(lesson, lab_error(ERROR_INVALID, SAY_KEY_INDENTED, arena_string(lesson->arena, name)));
-}
+/* The line at which the reading stands. */
+struct reader {
+    const char *rest;  /* of the file */
+    struct bytes text; /* without its indentation; empty: the file has ended */
+    size_t indent;
+    unsigned line;
+};
 
-/* Reads a value with its continuation lines. */
-static void read_value(struct lesson *lesson, const char **text, struct buf *value)
+/* Passes over empty lines and comments. An indented "#1" continues a text. */
+static void next_line(struct reader *reader)
 {
-    for (;;) {
-        *text += strspn(*text, " \t");
-        size_t size = strcspn(*text, "\r\n");
-        if (needs_blank(buf_bytes(value), bytes_of(*text, size))) buf_append_byte(value, ' ');
-        buf_append(value, *text, size);
-        *text += size;
-        *text += strspn(*text, "\r");
-        if (**text == '\n') (*text)++;
-        if (**text != ' ' && **text != '\t') return;
-        look_at_continuation(lesson, *text + strspn(*text, " \t"));
+    reader->text = BYTES_EMPTY;
+    while (*reader->rest != 0 && reader->text.size == 0) {
+        reader->indent = strspn(reader->rest, " \t");
+        const char *text = reader->rest + reader->indent;
+        bool is_comment = text[0] == '#' && (reader->indent == 0 || !isdigit((unsigned char)text[1]));
+        reader->text = bytes_of(text, is_comment ? 0 : strcspn(text, "\r\n"));
+        reader->rest = text + strcspn(text, "\n");
+        reader->rest += *reader->rest == '\n';
+        reader->line++;
     }
 }
 
-static struct error *read_line(struct lesson *lesson, const char **text)
+/* Splits the line at its first colon, which may be a Chinese one. Returns the key; NULL: there is no colon. */
+static char *split_key(struct arena *arena, struct bytes line, const char **value)
 {
-    size_t size = strcspn(*text, ":\r\n");
-    if ((*text)[size] != ':')
-        return lab_error(ERROR_INVALID, SAY_NO_KEY_AND_VALUE,
-                         arena_string(lesson->arena, bytes_of(*text, size)));
-    char *name = arena_string(lesson->arena, bytes_of(*text, size));
+    static const char wide_colon[] = "：";
+    char *key = arena_string(arena, line), *colon = strchr(key, ':'), *wide = strstr(key, wide_colon);
+    bool is_wide = wide != NULL && (colon == NULL || wide < colon);
+    if (is_wide) colon = wide;
+    if (colon == NULL) return NULL;
+    *value = colon + (is_wide ? strlen(wide_colon) : 1);
+    *value += strspn(*value, " \t");
+    while (colon > key && colon[-1] == ' ') colon--;
+    *colon = 0;
+    return key;
+}
+
+/* The key with which the line seems to begin; NULL: none. */
+static const char *indented_key(struct lesson *lesson, struct bytes line)
+{
+    enum lab_language language;
+    const char *value;
+    char *name = split_key(lesson->arena, line, &value);
+    if (name == NULL) return NULL;
+    struct error *error = split_language(name, &language);
+    bool is_key = error == NULL && islower((unsigned char)*name) &&
+                  (find_key(page_keys, name) != NULL || find_key(lesson_keys, name) != NULL ||
+                   strcmp(name, "page") == 0);
+    error_free(error);
+    return is_key ? name : NULL;
+}
+
+/* Reads a key and its value with the continuation lines. `page` has none, so the keys of a page may be indented. */
+static struct error *read_line(struct lesson *lesson, struct reader *reader)
+{
+    const struct reader first = *reader;
+    const char *start = NULL;
+    char *name = split_key(lesson->arena, first.text, &start);
+    if (name == NULL)
+        return lab_error(ERROR_INVALID, SAY_NO_KEY_AND_VALUE, arena_string(lesson->arena, first.text));
     struct buf value = {0};
-    *text += size + 1;
-    read_value(lesson, text, &value);
-    struct error *error = take_line(lesson, name, arena_string(lesson->arena, buf_bytes(&value)));
+    buf_append_string(&value, start);
+    for (next_line(reader); reader->text.size > 0 && reader->indent > first.indent; next_line(reader)) {
+        const char *key = indented_key(lesson, reader->text);
+        if (key != NULL && strcasecmp(name, "page") == 0) break;
+        if (key != NULL) note_slip(lesson, first.line, lab_error(ERROR_INVALID, SAY_KEY_INDENTED, key));
+        if (needs_blank(buf_bytes(&value), reader->text)) buf_append_byte(&value, ' ');
+        buf_append_bytes(&value, reader->text);
+    }
+    struct error *error = take_line(lesson, first.line, name, arena_string(lesson->arena, buf_bytes(&value)));
     buf_deinit(&value);
     return error;
 }
 
-static unsigned line_number(const char *text, const char *at)
+static struct error *find_slip_of_page(const struct lesson_page *page)
 {
-    unsigned number = 1;
-    for (; text < at; text++) number += *text == '\n';
-    return number;
+    bool has_task = lesson_say(&page->task) != NULL, has_question = lesson_say(&page->ask) != NULL;
+    if ((page->check != NULL) != has_task) return lab_error(ERROR_INVALID, SAY_TASK_NEEDS);
+    if (!has_task &&
+        (page->hints.count + page->show.count + page->then.count > 0 || lesson_say(&page->done) != NULL))
+        return lab_error(ERROR_INVALID, SAY_NEEDS_TASK);
+    if (lesson_say(&page->answer) != NULL && !has_question)
+        return lab_error(ERROR_INVALID, SAY_NEEDS_QUESTION);
+    if (!has_task && !has_question && lesson_say(&page->text) == NULL && page->play == NULL &&
+        page->start.count == 0)
+        return lab_error(ERROR_INVALID, SAY_EMPTY_PAGE);
+    for (size_t i = 0; i < page->choices.count; i++) {
+        const char *choice = lesson_say(&page->choices.items[i]);
+        for (size_t earlier = 0; earlier < i; earlier++)
+            if (strcmp(choice, lesson_say(&page->choices.items[earlier])) == 0)
+                return lab_error(ERROR_INVALID, SAY_CHOICE_REPEATED, choice);
+    }
+    return NULL;
 }
 
 static struct error *check_page(const struct lesson *lesson, const struct lesson_page *page)
@@ -285,39 +417,36 @@ static struct error *check_page(const struct lesson *lesson, const struct lesson
     return NULL;
 }
 
-static struct error *check_whole(const struct lesson *lesson)
+static struct error *check_whole(struct lesson *lesson)
 {
-    if (lesson_say(&lesson->title) == NULL) return lab_error(ERROR_INVALID, SAY_NO_TITLE);
-    if (lesson->page_count == 0) return lab_error(ERROR_INVALID, SAY_NO_PAGE);
+    if (lesson_say(&lesson->title) == NULL)
+        return error_at_line(lesson, 0, lab_error(ERROR_INVALID, SAY_NO_TITLE));
+    if (lesson->page_count == 0) return error_at_line(lesson, 0, lab_error(ERROR_INVALID, SAY_NO_PAGE));
     for (size_t i = 0; i < lesson->start.count && lesson->is_homework; i++)
         if (strcmp(lesson->start.lines[i], "begin") == 0)
-            return lab_error(ERROR_INVALID, SAY_HOMEWORK_BEGINS);
-    for (size_t i = 0; i < lesson->page_count; i++) {
-        struct error *error = check_page(lesson, &lesson->pages[i]);
-        if (error != NULL) return lab_error_in(error, SAY_AT_PAGE, LAB_NUMBER(i + 1));
+            return lesson_error_at(lesson, NULL, lesson->start.lines[i],
+                                   lab_error(ERROR_INVALID, SAY_HOMEWORK_BEGINS));
+    for (const struct lesson_page *page = lesson->pages; page < lesson->pages + lesson->page_count; page++) {
+        struct error *error = check_page(lesson, page);
+        if (error != NULL) return lesson_error_at(lesson, page, NULL, error);
+        if (lesson->slip == NULL) error = find_slip_of_page(page);
+        if (error != NULL) lesson->slip = lesson_error_at(lesson, page, NULL, error);
     }
     return NULL;
 }
 
-struct error *lesson_parse(const char *text, struct lesson **made)
+static struct error *parse(const char *text, const char *path, struct lesson **made)
 {
     struct lesson *lesson = mem_zalloc(1, sizeof(*lesson));
-    const char *at = text;
+    struct reader reader = {.rest = text};
     struct error *error = NULL;
     lesson->arena = arena_new();
     lesson->name = "";
-    while (*at != 0 && error == NULL) {
-        const char *start = at;
-        if (*at == '\n' || *at == '#' || *at == '\r') {
-            at += strcspn(at, "\n");
-            at += *at == '\n';
-            continue;
-        }
-        bool had_slip = lesson->slip != NULL;
-        error = read_line(lesson, &at);
-        if (!had_slip && lesson->slip != NULL)
-            lesson->slip = lab_error_in(lesson->slip, SAY_AT_LINE, LAB_NUMBER(line_number(text, start)));
-        if (error != NULL) error = lab_error_in(error, SAY_AT_LINE, LAB_NUMBER(line_number(text, start)));
+    lesson->path = arena_string(lesson->arena, bytes_from_string(path));
+    for (next_line(&reader); reader.text.size > 0 && error == NULL;) {
+        unsigned line = reader.line;
+        error = read_line(lesson, &reader);
+        if (error != NULL) error = error_at_line(lesson, line, error);
     }
     if (error == NULL) error = check_whole(lesson);
     if (error == NULL)
@@ -327,10 +456,26 @@ struct error *lesson_parse(const char *text, struct lesson **made)
     return error;
 }
 
+struct error *lesson_parse(const char *text, struct lesson **lesson)
+{
+    return parse(text, "", lesson);
+}
+
+bool lesson_sets_up(const struct lesson *lesson)
+{
+    for (size_t i = 0; i < lesson->start.count; i++) {
+        const struct lab_command *command = NULL;
+        error_free(lab_command_find(lesson->start.lines[i], &command));
+        if (command->kind == LAB_SETUP) return true;
+    }
+    return lesson->is_homework;
+}
+
 void lesson_free(struct lesson *lesson)
 {
     if (lesson == NULL) return;
     error_free(lesson->slip);
+    free(lesson->sources);
     arena_free(lesson->arena);
     free(lesson);
 }
@@ -407,21 +552,21 @@ static struct bytes name_of(const char *file)
 
 static bool is_called(const char *file, const char *name)
 {
-    unsigned long wanted = strtoul(name, NULL, 10);
-    return (wanted != 0 && wanted == strtoul(file, NULL, 10)) ||
-           bytes_equal(name_of(file), bytes_from_string(name));
+    char *end;
+    unsigned long wanted = strtoul(name, &end, 10);
+    return (wanted != 0 && *end == 0 && wanted == strtoul(file, NULL, 10)) ||
+           bytes_equal(name_of(file), bytes_from_string(name)) ||
+           bytes_equal(bytes_of(file, strcspn(file, ".")), bytes_from_string(name));
 }
 
 static struct error *open_file(const char *path, struct lesson **lesson)
 {
     struct buf text = {0};
     struct error *error = plain_text_read(path, &text);
-    if (error == NULL) error = lesson_parse(buf_string(&text), lesson);
+    if (error == NULL) error = parse(buf_string(&text), path, lesson);
     if (error == NULL)
         (*lesson)->name = arena_string((*lesson)->arena,
                                        name_of(strchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path));
-    else
-        error = lab_error_in(error, SAY_IN_LESSON, path);
     buf_deinit(&text);
     return error;
 }

@@ -1,6 +1,6 @@
 /* lesson: a text file that leads a class through a scene.
  *
- * Each line is `key: value`. A line that begins with a blank continues the previous value, and # begins a
+ * Each line is `key: value`. A line that is indented further continues the previous value, and # begins a
  * comment. `text.zh:` is a text in another language. The file begins with the lesson's title, and each
  * `page:` begins a page:
  *
@@ -44,6 +44,7 @@ struct lesson_lines {
 enum lesson_picture { LESSON_SAME_PICTURE, LESSON_DETAILED, LESSON_PLAIN, LESSON_HEARTBEATS };
 
 struct lesson_page {
+    unsigned line;
     struct lab_phrase text, ask, answer, task, done;
     struct lesson_phrases hints, choices;
     size_t right;   /* the right choice, from 1 */
@@ -59,6 +60,12 @@ struct lesson {
     bool has_next;        /* the next number is installed, too, and this is no homework */
     struct error *slip;   /* the first line that is probably not read as it was meant; NULL: none */
     const char *name;     /* of its file, without number and ending */
+    const char *path;     /* "": it is from no file */
+    struct lesson_source {
+        const char *value;
+        unsigned line;
+    } * sources; /* of all values */
+    size_t source_count;
     struct lab_phrase title;
     size_t format, picture, is_homework;
     struct lesson_lines start, must;
@@ -69,6 +76,12 @@ struct lesson {
 /* Errors contain the line number. */
 struct error *lesson_parse(const char *text, struct lesson **lesson) __attribute__((warn_unused_result));
 void lesson_free(struct lesson *lesson); /* Accepts NULL. */
+/* Puts the file, the line and the page before the error. `text` is a value of the lesson or a part of one; for any
+ * other, the line is that of the page. Both may be NULL. */
+struct error *lesson_error_at(const struct lesson *lesson, const struct lesson_page *page, const char *text,
+                              struct error *error) __attribute__((returns_nonnull, warn_unused_result));
+/* Whether it starts a cluster of its own. Otherwise it goes on with the one that is there. */
+bool lesson_sets_up(const struct lesson *lesson);
 /* Returns the first of the conditions that does not hold; NULL: all do. */
 const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame);
 /* Returns the text in the spoken language, or in English if it is missing; NULL if both are. */

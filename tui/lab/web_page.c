@@ -12,11 +12,7 @@
 /* Real time between two looks. At the usual speed that is 10 ms, or 1 ms while a message travels. */
 #define LOOK_TIME (50 * MILLISECOND)
 
-enum {
-    FORMAT = 1,
-    MOMENTS_MAX = 200000,
-    SIGNATURE_SIZE = 64 /* the template's first bytes name this program */
-};
+enum { FORMAT = 1, MOMENTS_MAX = 200000 };
 
 extern const char web_page_template[];
 __asm__(".pushsection .rodata\nweb_page_template:\n.incbin \"tui/lab/web_page.html\"\n.byte 0\n.popsection");
@@ -312,19 +308,8 @@ static void write_page(const struct recording *recording, struct buf *out)
     buf_printf(out, "}%s", at + strlen(place));
 }
 
-static bool may_write(const char *path)
-{
-    char start[SIGNATURE_SIZE];
-    FILE *file = fopen(path, "re");
-    if (file == NULL) return true;
-    size_t size = fread(start, 1, sizeof(start), file);
-    fclose(file);
-    return size == 0 || (size == sizeof(start) && memcmp(start, web_page_template, size) == 0);
-}
-
 struct error *web_page_write(struct session *session, struct controller *controller, const char *path)
 {
-    if (!may_write(path)) return lab_error(ERROR_EXISTS, SAY_WOULD_OVERWRITE, path);
     struct recording recording = {.session = session, .controller = controller, .numbers = json_object()};
     struct buf page = {0};
     struct error *error = controller_lesson(controller) == CONTROLLER_NO_LESSON ? record_run(&recording)

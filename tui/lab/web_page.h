@@ -8,7 +8,7 @@
 #include "tui/lab/controller.h"
 
 /* Records the lesson that is open in the controller, with its own solutions, or else the session from its
- * beginning to its present event. It replaces only a file that it has written itself. */
+ * beginning to its present event. */
 struct error *web_page_write(struct session *session, struct controller *controller, const char *path)
     __attribute__((warn_unused_result));
 

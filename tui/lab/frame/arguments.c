@@ -73,7 +73,9 @@ struct error *lab_parse_rule(const char *name, enum lab_rule *rule)
 {
     for (*rule = 0; *rule < LAB_RULES; (*rule)++)
         if (strcmp(name, lab_rule_name(*rule)) == 0) return NULL;
-    return lab_error(ERROR_INVALID, SAY_NO_RULE, name);
+    struct lab_guess guess = {.word = name};
+    for (enum lab_rule i = 0; i < LAB_RULES; i++) lab_guess_offer(&guess, lab_rule_name(i));
+    return lab_guess_error(&guess, SAY_NO_RULE);
 }
 
 struct error *lab_parse_choice(const char *text, const char *const *choices, size_t *choice)
@@ -149,10 +151,11 @@ struct error *lab_parse_put(struct lab_words *words, struct lab_request *request
 
 struct error *lab_parse_get(struct lab_words *words, struct lab_request *request)
 {
-    const char *how = lab_word(words, 2);
+    bool has_member = words->count > 2 || (words->count == 2 && strcmp(words->items[1], "serializable") != 0);
+    const char *how = lab_word(words, 1 + has_member);
     *request = (struct lab_request){
         .key = words->count > 0 ? words->items[0] : "x",
-        .member = words->count > 1 ? words->items[1] : "leader",
+        .member = has_member ? words->items[1] : "leader",
         .serializable = *how != 0,
     };
     if (*how == 0 || strcmp(how, "serializable") == 0) return NULL;

@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "tui/lab/frame/frame.h"
 
-enum { LAB_WORDS_MAX = 8, LAB_LINE_MAX = 512 };
+enum { LAB_LINE_MAX = 512, LAB_WORDS_MAX = LAB_LINE_MAX / 2 };
 
 struct lab_words {
     size_t count;

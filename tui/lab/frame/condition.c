@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "tui/lab/frame/entry_text.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/screen/candidates.h"
 
@@ -80,8 +81,7 @@ int condition_member(const char *name, const struct lab_frame *frame)
     return member < (int)frame->members ? member : LAB_NOBODY;
 }
 
-/* Whether the text may name a member, even if there is none by that name now. */
-static bool is_member_name(const char *name)
+bool condition_is_member_name(const char *name)
 {
     return strcmp(name, "leader") == 0 || strcmp(name, "follower") == 0 || strcmp(name, "down") == 0 ||
            numbered_member(name) != LAB_NOBODY;
@@ -104,10 +104,11 @@ static bool concerns(const struct question *question, size_t member)
     return question->member == LAB_NOBODY || question->member == (int)member;
 }
 
-/* "x=" matches every value of x. */
+/* "x=" matches every value of x. Of a long text, a frame has only the beginning. */
 static bool is_text(const char *text, const char *wanted)
 {
-    size_t size = strlen(wanted);
+    size_t size = strlen(wanted), own = strlen(text);
+    if (own >= LAB_TEXT - 1 && strncmp(text, wanted, own) == 0) return true;
     return size > 0 && wanted[size - 1] == '=' ? strncmp(text, wanted, size) == 0 : strcmp(text, wanted) == 0;
 }
 
@@ -462,8 +463,18 @@ static uint64_t seconds(const struct question *question)
         name, arguments, NULL, measure, SAY_HOW_MANY_##text, SAY_IF_NO_##text, SAY_ABOUT_##text, SAY_NOTHING \
     }
 
-/* In `arguments`, M and O are a member and another one, T is the rest as text, P a property and R a rule. Lower
- * case: optional. */
+/* In `arguments`, M and O are a member and another one. The other letters take the rest of the text. Lower case:
+ * optional. */
+static const char *const argument_names[] = {
+    ['m'] = "[MEMBER]", ['o'] = "[MEMBER]",     ['M'] = "MEMBER",    ['O'] = "MEMBER",    ['T'] = "TEXT",
+    ['N'] = "N",        ['I'] = "INDEX [TERM]", ['E'] = "ENTRY",     ['K'] = "KEY=VALUE", ['a'] = "[KINDS]",
+    ['A'] = "KINDS",    ['r'] = "[RULE]",       ['p'] = "[PROPERTY]"};
+
+static bool takes_rest(char argument)
+{
+    return argument != 0 && strchr("mMoO", argument) == NULL;
+}
+
 static const struct condition {
     const char *name, *arguments;
     bool (*test)(const struct question *question);
@@ -485,20 +496,20 @@ static const struct condition {
     COUNTABLE("fenced", "M", is_fenced, FENCED),
     COUNTABLE("removed", "M", is_removed, REMOVED),
     COUNTABLE("learner", "M", is_learning, LEARNER),
-    CONDITION("voters", "T", has_voters, VOTERS),
+    CONDITION("voters", "N", has_voters, VOTERS),
     CONDITION("joint", "", is_joint, JOINT),
     COUNTABLE("cut", "mo", is_cut, CUT),
     COUNTABLE("alone", "M", is_alone, ALONE),
     COUNTABLE("sending", "mo", is_sending, SENDING),
-    COUNTABLE("logged", "mT", has_logged, LOGGED),
-    COUNTABLE("entry", "MT", has_entry, ENTRY),
-    CONDITION("committed", "T", is_committed, COMMITTED),
-    COUNTABLE("applied", "MT", has_applied, APPLIED),
+    COUNTABLE("logged", "mE", has_logged, LOGGED),
+    COUNTABLE("entry", "MI", has_entry, ENTRY),
+    CONDITION("committed", "E", is_committed, COMMITTED),
+    COUNTABLE("applied", "MK", has_applied, APPLIED),
     COUNTABLE("uncommitted", "m", has_uncommitted, UNCOMMITTED),
     COUNTABLE("waits", "m", waits, WAITS),
     COUNTABLE("answered", "mT", is_answered, ANSWERED),
-    CONDITION("told", "T", has_told, TOLD),
-    CONDITION("term", "T", has_term, TERM),
+    CONDITION("told", "K", has_told, TOLD),
+    CONDITION("term", "N", has_term, TERM),
     CONDITION("snapshot", "", is_sending_snapshot, SNAPSHOT),
     CONDITION("pre-vote", "", has_pre_vote, PRE_VOTE),
     CONDITION("check-quorum", "", has_check_quorum, CHECK_QUORUM),
@@ -508,8 +519,8 @@ static const struct condition {
     QUANTITY("members", "", members, MEMBERS),
     QUANTITY("term-of", "m", term_of, TERM_OF),
     QUANTITY("commit-of", "m", commit_of, COMMIT_OF),
-    TALLY("actions", "t", actions, ACTIONS),
-    TALLY("actions-except", "T", other_actions, OTHER_ACTIONS),
+    TALLY("actions", "a", actions, ACTIONS),
+    TALLY("actions-except", "A", other_actions, OTHER_ACTIONS),
     QUANTITY("seconds", "", seconds, SECONDS),
 };
 
@@ -531,18 +542,20 @@ void condition_offer(struct candidates *candidates)
     candidates_offer(candidates, "count");
 }
 
+static void write_form(const struct condition *condition, struct buf *out)
+{
+    buf_append_string(out, condition->name);
+    for (const char *argument = condition->arguments; *argument != 0; argument++)
+        buf_printf(out, " %s", argument_names[(unsigned char)*argument]);
+    if (condition->measure != NULL) buf_append_string(out, " >= N");
+}
+
 void condition_help(struct buf *out)
 {
-    static const char *const names[] = {
-        ['m'] = " [MEMBER]", ['o'] = " [MEMBER]", ['M'] = " MEMBER", ['O'] = " MEMBER",
-        ['t'] = " [TEXT]",   ['T'] = " TEXT",     ['r'] = " [RULE]", ['p'] = " [PROPERTY]"};
     struct buf form = {0};
     for (size_t i = 0; i < CONDITIONS; i++) {
         buf_clear(&form);
-        buf_append_string(&form, conditions[i].name);
-        for (const char *argument = conditions[i].arguments; *argument != 0; argument++)
-            buf_append_string(&form, names[(unsigned char)*argument]);
-        if (conditions[i].measure != NULL) buf_append_string(&form, " >= N");
+        write_form(&conditions[i], &form);
         buf_printf(out, "  %-25s %s\n", buf_string(&form), lab_text(conditions[i].help));
     }
     buf_printf(out, "  %-25s %s\n", "count CONDITION >= N", lab_text(SAY_ABOUT_COUNT));
@@ -575,7 +588,7 @@ static bool begins_with_member(const char *text)
 {
     char word[16];
     snprintf(word, sizeof(word), "%.*s", (int)strcspn(text, " "), text);
-    return is_member_name(word);
+    return condition_is_member_name(word);
 }
 
 /* Takes "<= 3" off the end. */
@@ -598,14 +611,16 @@ static struct error *read_comparison(struct part *part, char *rest, const char *
 
 static struct error *read_text(struct part *part, char kind, const char *text)
 {
-    bool is_known = *text == 0 || kind == 't' || kind == 'T';
+    bool is_known = *text == 0 || (kind != 'r' && kind != 'p');
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
         is_known = is_known || (kind == 'r' && strcmp(text, lab_rule_name(i)) == 0);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
         is_known = is_known || (kind == 'p' && strcmp(text, lab_property_name(i)) == 0);
     part->question.text = text;
     if (!is_known) return lab_error(ERROR_INVALID, kind == 'r' ? SAY_NO_RULE : SAY_NO_PROPERTY, text);
-    return kind == 'T' && *text == 0 ? lab_error(ERROR_INVALID, SAY_NEEDS_TEXT, part->condition->name) : NULL;
+    return isupper((unsigned char)kind) && *text == 0
+               ? lab_error(ERROR_INVALID, SAY_NEEDS_TEXT, part->condition->name)
+               : NULL;
 }
 
 static struct error *read_arguments(struct part *part, char *rest)
@@ -613,13 +628,14 @@ static struct error *read_arguments(struct part *part, char *rest)
     const struct condition *condition = part->condition;
     struct question *question = &part->question;
     for (const char *argument = condition->arguments + part->counts; *argument != 0; argument++) {
-        if (strchr("tTrp", *argument) != NULL) return read_text(part, *argument, rest);
+        if (takes_rest(*argument)) return read_text(part, *argument, rest);
         /* An optional member before a text is present if the word is the name of a member. */
-        if (argument[0] == 'm' && argument[1] == 'T' && !begins_with_member(rest)) continue;
+        if (argument[0] == 'm' && takes_rest(argument[1]) && !begins_with_member(rest)) continue;
         const char *word = next_word(&rest);
         bool is_first = *argument == 'm' || *argument == 'M';
         if (*word == 0 && islower((unsigned char)*argument)) return NULL;
-        if (!is_member_name(word)) return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBER, condition->name, word);
+        if (!condition_is_member_name(word))
+            return lab_error(ERROR_INVALID, SAY_NEEDS_MEMBER, condition->name, word);
         int member = condition_member(word, question->frame);
         part->is_about_nobody = part->is_about_nobody || member == LAB_NOBODY;
         *(is_first ? &question->member : &question->other) = member;
@@ -642,7 +658,11 @@ static struct error *read_part(char *text, const struct lab_frame *frame, struct
     for (size_t i = 0; i < CONDITIONS; i++)
         if (strcmp(conditions[i].name, name) == 0) part->condition = &conditions[i];
     const struct condition *condition = part->condition;
-    if (condition == NULL) return lab_error(ERROR_INVALID, SAY_NO_CONDITION, name);
+    if (condition == NULL) {
+        struct lab_guess guess = {.word = name};
+        for (size_t i = 0; i < CONDITIONS; i++) lab_guess_offer(&guess, conditions[i].name);
+        return lab_guess_error(&guess, SAY_NO_CONDITION);
+    }
     if (part->counts && condition->are == SAY_NOTHING)
         return lab_error(ERROR_INVALID, SAY_CANNOT_COUNT, name);
     if (part->counts || condition->measure != NULL)
@@ -677,7 +697,7 @@ static void say_text(const struct part *part, struct buf *out)
 {
     const char *text = part->question.text;
     size_t size = strlen(text);
-    if (strpbrk(part->condition->arguments, "trp") != NULL) {
+    if (strpbrk(part->condition->arguments, "arp") != NULL) {
         if (size > 0) lab_say(out, SAY_IN_BRACKETS, text);
     } else if (size > 1 && text[size - 1] == '=') {
         char key[CONDITION_MAX];
@@ -765,6 +785,77 @@ struct error *condition_test(const char *text, const struct lab_frame *frame, bo
 {
     return go_through(text, frame, holds, NULL, false);
 }
+
+/* ---- parts that can never change ---- */
+
+static bool is_numbers(const char *text, size_t most)
+{
+    for (size_t count = 0; count < most && isdigit((unsigned char)*text); count++) {
+        text += strspn(text, "0123456789");
+        text += strspn(text, " ");
+    }
+    return *text == 0;
+}
+
+static bool is_pair(const char *text)
+{
+    return *text != '=' && strchr(text, '=') != NULL && strchr(text, ' ') == NULL;
+}
+
+/* Whether something may have the text of an argument of this kind. */
+static bool is_possible(char kind, const char *text)
+{
+    if (kind == 'N' || kind == 'I') return is_numbers(text, kind == 'I' ? 2 : 1);
+    if (kind == 'E') return is_pair(text) || lab_is_other_entry_text(text);
+    return kind != 'K' || is_pair(text);
+}
+
+static struct error *check_part(const struct part *part, size_t most,
+                                struct error *(*check_action)(const char *name))
+{
+    const char *arguments = part->condition->arguments, *text = part->question.text;
+    const char *const named[] = {part->member, part->other},
+                      *last = arguments + strlen(arguments) - (*arguments != 0);
+    for (size_t i = 0; i < 2; i++)
+        if (named[i] != NULL && numbered_member(named[i]) >= (int)most)
+            return lab_error(ERROR_INVALID, SAY_NO_MEMBER, named[i], lab_name((int)most - 1));
+    if (part->counts && !part->comparison->if_less && part->number > most - !part->comparison->if_equal)
+        return lab_error(ERROR_INVALID, SAY_COUNT_TOO_HIGH, LAB_NUMBER(most));
+    for (const char *at = text; tolower((unsigned char)*last) == 'a' && *at != 0; at += strspn(at, ", ")) {
+        char name[CONDITION_MAX];
+        snprintf(name, sizeof(name), "%.*s", (int)strcspn(at, ", "), at);
+        TRY(check_action(name));
+        at += strlen(name);
+    }
+    if (is_possible(*last, text)) return NULL;
+    struct buf form = {0};
+    write_form(part->condition, &form);
+    struct error *error =
+        lab_error(ERROR_INVALID, *last == 'E' ? SAY_NO_ENTRY : SAY_DOES_NOT_FIT, text, buf_string(&form));
+    buf_deinit(&form);
+    return error;
+}
+
+struct error *condition_check(const char *text, size_t most, struct error *(*check_action)(const char *name))
+{
+    static const struct lab_frame empty;
+    char copy[CONDITION_MAX];
+    bool holds;
+    TRY(condition_test(text, &empty, &holds));
+    snprintf(copy, sizeof(copy), "%s", text);
+    for (char *choice = copy, *choices; choice != NULL; choice = choices) {
+        choices = split_at(choice, " or ");
+        for (char *one = choice, *others; one != NULL; one = others) {
+            struct part part;
+            others = split_at(one, " and ");
+            TRY(read_part(one, &empty, &part));
+            TRY(check_part(&part, most, check_action));
+        }
+    }
+    return NULL;
+}
+
+/* ---- in words ---- */
 
 void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out)
 {

@@ -16,6 +16,11 @@
 struct error *condition_test(const char *text, const struct lab_frame *frame, bool *holds)
     __attribute__((warn_unused_result));
 
+/* Fails, too, if a part can never change: it names none of the `most` members, or a text that nothing has.
+ * `check_action` is given each kind of action that is counted. */
+struct error *condition_check(const char *text, size_t most, struct error *(*check_action)(const char *name))
+    __attribute__((warn_unused_result));
+
 /* Appends in words what is wanted, but not so, of a condition that does not hold. */
 void condition_say_missing(const char *text, const struct lab_frame *frame, struct buf *out);
 /* Appends the condition in words: the first alternative that holds, or else all of it. */
@@ -24,6 +29,8 @@ void condition_say(const char *text, const struct lab_frame *frame, struct buf *
 /* The member with this name: S1 to S7 or 1 to 7; leader; follower or down for the first one. LAB_NOBODY:
  * there is none at present. */
 int condition_member(const char *name, const struct lab_frame *frame);
+/* Whether the text may name a member, even if there is none by that name now. */
+bool condition_is_member_name(const char *name);
 /* The leader that a majority can reach, with the highest term; LAB_NOBODY: there is none. */
 int condition_leader(const struct lab_frame *frame);
 /* Like condition_leader, but includes leaders that nobody can reach. */

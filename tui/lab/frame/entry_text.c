@@ -4,6 +4,7 @@
 
 #include "raft_internal.pb-c.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 
 static void text_of_conf_change(const struct raft_entry *entry, const uint64_t *ids, size_t count,
@@ -63,4 +64,9 @@ void lab_entry_text(const struct raft_entry *entry, const uint64_t *ids, size_t 
     else
         snprintf(text, LAB_TEXT, "?");
     arena_free(arena);
+}
+
+bool lab_is_other_entry_text(const char *text)
+{
+    return fnmatch("@(new|cfg|sys|joint|leave|other|[-+~]S[1-7]|compact +([0-9]))", text, FNM_EXTMATCH) == 0;
 }

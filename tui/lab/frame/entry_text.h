@@ -6,5 +6,7 @@
 
 /* `ids` are the raft ids of S1, S2, ... */
 void lab_entry_text(const struct raft_entry *entry, const uint64_t *ids, size_t count, char text[LAB_TEXT]);
+/* Whether an entry that is no put may have this text. */
+bool lab_is_other_entry_text(const char *text);
 
 #endif

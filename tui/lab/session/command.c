@@ -506,7 +506,7 @@ static const struct lab_command commands[] = {
     KEY("to", "end", LAB_TIME, run_to, INPUT_END, 0, "End", "to end", SAY_NOTHING, SAY_HELP_TO_END),
     KEY("branch", "[N]", LAB_OTHER, run_branch, 'B', 0, "B", "branch", SAY_NOTHING, SAY_HELP_BRANCH),
     LINE("time", "NS [CONDITION]", LAB_TIME, run_time, SAY_HELP_TIME),
-    KEY("speed", "slower", LAB_SCREEN, NULL, '[', 0, "[", "speed slower", SAY_NOTHING, SAY_HELP_SPEED),
+    KEY("speed", "slower|N", LAB_SCREEN, NULL, '[', 0, "[", "speed slower", SAY_NOTHING, SAY_HELP_SPEED),
     KEY("speed", "faster", LAB_SCREEN, NULL, ']', 0, "]", "speed faster", SAY_NOTHING, SAY_HELP_SPEED_FASTER),
 
     KEY("crash", "MEMBER", LAB_CHANGE, run_crash, 'k', 0, "k", "crash %m", SAY_KEY_CRASH, SAY_HELP_CRASH),
@@ -566,9 +566,9 @@ static const struct lab_command commands[] = {
         SAY_HELP_PICTURE),
     KEY("heartbeats", "[on|off]", LAB_SCREEN, NULL, 'H', 0, "H", "heartbeats", SAY_NOTHING,
         SAY_HELP_HEARTBEATS),
-    KEY("select", "next|MEMBER", LAB_SCREEN, NULL, INPUT_TAB, 0, "Tab", "select next", SAY_NOTHING,
+    KEY("select", "[next|MEMBER]", LAB_SCREEN, NULL, INPUT_TAB, 0, "Tab", "select next", SAY_NOTHING,
         SAY_HELP_SELECT),
-    KEY("pick", "next|MESSAGE", LAB_SCREEN, NULL, INPUT_DOWN, 0, "↓", "pick next", SAY_NOTHING,
+    KEY("pick", "[next|MESSAGE]", LAB_SCREEN, NULL, INPUT_DOWN, 0, "↓", "pick next", SAY_NOTHING,
         SAY_HELP_PICK),
     KEY("pick", "previous", LAB_SCREEN, NULL, INPUT_UP, 0, "↑", "pick previous", SAY_NOTHING,
         SAY_HELP_PICK_PREVIOUS),
@@ -605,21 +605,9 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
     }
     char name[LAB_LINE_MAX];
     snprintf(name, sizeof(name), "%.*s", (int)size, line);
-    return lab_error(ERROR_INVALID, SAY_NO_COMMAND, name);
-}
-
-struct error *lab_command_check_words(const struct lab_command *command, const char *line)
-{
-    static const char *const of_any_length[] = {"CONDITION", "FILE", "NAME", "..."};
-    struct lab_words words;
-    size_t most = command->arguments[0] != 0;
-    for (size_t i = 0; i < sizeof(of_any_length) / sizeof(of_any_length[0]); i++)
-        if (strstr(command->arguments, of_any_length[i]) != NULL) return NULL;
-    for (const char *at = command->arguments; *at != 0; at++) most += *at == ' ';
-    lab_words_split(line, &words);
-    return words.count <= most ? NULL
-                               : lab_error(ERROR_INVALID, SAY_WORD_TOO_MANY, words.items[most], command->name,
-                                           command->arguments);
+    struct lab_guess guess = {.word = name};
+    for (size_t i = 0; i < COMMANDS; i++) lab_guess_offer(&guess, commands[i].name);
+    return lab_guess_error(&guess, SAY_NO_COMMAND);
 }
 
 const struct lab_command *lab_command_of_key(uint32_t key)

@@ -25,7 +25,7 @@ enum { LAB_BINDING_KEYS = 2 };
 
 struct lab_command {
     const char *name;
-    const char *arguments; /* for the help page */
+    const char *arguments; /* for the help page and for grammar.h */
     enum lab_command_kind kind;
     uint32_t keys[LAB_BINDING_KEYS];
     const char *shown;   /* the keys as text; NULL: none */
@@ -39,9 +39,6 @@ size_t lab_command_count(void);
 const struct lab_command *lab_command_at(size_t position);
 /* Finds the command by the first word of the line. Fails if there is none. */
 struct error *lab_command_find(const char *line, const struct lab_command **command)
-    __attribute__((warn_unused_result));
-/* Fails if the line has more words than the command reads. Files are not held to this: older ones must open. */
-struct error *lab_command_check_words(const struct lab_command *command, const char *line)
     __attribute__((warn_unused_result));
 /* NULL: the key has no command. */
 const struct lab_command *lab_command_of_key(uint32_t key);

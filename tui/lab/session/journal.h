@@ -51,6 +51,7 @@ struct history {
     uint64_t reached;                       /* the last event of the current run */
     bool wants_process;          /* `reached` is in the past of a foreign run, so a new process must start */
     struct search_result search; /* the last one */
+    _Atomic bool stops_search;   /* set by the other process while one runs */
     bool has_outcomes;
     struct stage_outcomes outcomes; /* of `journal` */
 };

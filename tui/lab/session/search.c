@@ -40,6 +40,7 @@ struct state {
 
 struct search {
     struct player *player;
+    const _Atomic bool *is_stopped;
     unsigned rules_off;
     struct state *states; /* in the order in which they were found */
     size_t count;
@@ -247,6 +248,7 @@ static bool find(struct search *search, struct state *state)
         struct move moves[MOVES_OF_A_STATE_MAX];
         size_t count = list_moves(&search->states[at], moves);
         for (size_t i = 0; i < count; i++) {
+            if (*search->is_stopped) return false;
             *state = search->states[at];
             state->moves[state->count++] = moves[i];
             search->runs++;
@@ -261,7 +263,7 @@ static bool find(struct search *search, struct state *state)
 struct error *search_violation(struct player *player, unsigned rules_off)
 {
     struct history *history = player_history(player), *scratch = mem_zalloc(1, sizeof(*scratch));
-    struct search search = {.rules_off = rules_off};
+    struct search search = {.is_stopped = &history->stops_search, .rules_off = rules_off};
     struct state found = {.count = 0};
     uint64_t event = stage_event(player_stage(player));
     history_init(scratch);

@@ -2,8 +2,10 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "tui/lab/frame/narration.h"
 #include "tui/lab/live/live.h"
 #include "tui/lab/session/command.h"
+#include "tui/lab/session/grammar.h"
 #include "tui/lab/session/player.h"
 #include "tui/lab/words/words.h"
 
@@ -21,7 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PATIENCE_MS = 30000, SEARCH_PATIENCE_MS = 600000, REASON_MAX = 1024 };
+enum { PATIENCE_MS = 30000, SEARCH_PATIENCE_MS = 600000, LOOK_MS = 100, REASON_MAX = 1024 };
 
 /* What the child is to do with a line. */
 enum request { REQUEST_DO, REQUEST_FORESEE, REQUEST_WOULD_REACH };
@@ -46,6 +48,8 @@ struct session {
     pid_t child;
     int channel; /* lines go out, and one byte comes back for each */
     int errors;  /* the child's stderr, which contains the text of a failed assertion */
+    bool (*is_stopped)(void *context);
+    void *context;
 };
 
 /* ---- the child ---- */
@@ -139,6 +143,23 @@ static struct error *wait_for_answer(const struct session *session, int patience
     if (result == 0) return lab_error(ERROR_TIMEOUT, SAY_NO_ANSWER, LAB_NUMBER(patience_ms / 1000));
     if (read(session->channel, &done, 1) == 1) return NULL;
     return lab_error(ERROR_OTHER, SAY_PROCESS_ENDED);
+}
+
+static struct error *wait_for_search(const struct session *session)
+{
+    struct pollfd ready = {.fd = session->channel, .events = POLLIN};
+    struct history *history = &session->shared->history;
+    for (int waited = 0; session->is_stopped != NULL && waited < SEARCH_PATIENCE_MS; waited += LOOK_MS) {
+        if (poll(&ready, 1, LOOK_MS) > 0) break;
+        if (!history->stops_search) history->stops_search = session->is_stopped(session->context);
+    }
+    return wait_for_answer(session, SEARCH_PATIENCE_MS);
+}
+
+void session_watch_search(struct session *session, bool (*is_stopped)(void *context), void *context)
+{
+    session->is_stopped = is_stopped;
+    session->context = context;
 }
 
 /* Waits up to two seconds. */
@@ -287,6 +308,7 @@ static struct error *ask(struct session *session, enum request request, const ch
         return lab_error(ERROR_LIMIT, SAY_LINE_SIZE, LAB_NUMBER(LAB_LINE_MAX - 1));
     if (session->child <= 0) return lab_error(ERROR_UNAVAILABLE, SAY_CLUSTER_GONE);
     shared->request = request;
+    shared->history.stops_search = false;
     shared->language = lab_spoken();
     shared->safe_event = shared->frame.event;
     shared->safe_count = shared->history.journal.count;
@@ -294,9 +316,8 @@ static struct error *ask(struct session *session, enum request request, const ch
     if (send(session->channel, line, size, MSG_NOSIGNAL) != (ssize_t)size)
         error = lab_error(ERROR_OTHER, SAY_PROCESS_ENDED);
     if (error == NULL)
-        error =
-            wait_for_answer(session, strncmp(line + strspn(line, " "), "find", 4) == 0 ? SEARCH_PATIENCE_MS
-                                                                                       : PATIENCE_MS);
+        error = strncmp(line + strspn(line, " "), "find", 4) == 0 ? wait_for_search(session)
+                                                                  : wait_for_answer(session, PATIENCE_MS);
     if (error != NULL) return recover(session, error, line);
     if (shared->history.wants_process) return start_again(session, shared->history.reached);
     return shared->failed ? error_new(shared->kind, "%s", shared->reason) : NULL;
@@ -338,19 +359,77 @@ const struct journal *session_journal(const struct session *session)
     return &session->shared->history.journal;
 }
 
-struct error *session_read(struct session *session, const char *text)
+struct error *session_do_keeping_rules(struct session *session, const char *line)
 {
-    for (unsigned number = 1; *text != 0; number++) {
-        size_t size = strcspn(text, "\n");
-        char *line = mem_printf("%.*s", (int)size, text);
-        size_t start = strspn(line, " \t"), end = strcspn(line, "\r");
-        line[end] = 0;
-        struct error *error =
-            line[start] == 0 || line[start] == '#' ? NULL : session_do(session, line + start);
-        if (error != NULL) error = lab_error_in(error, SAY_AT_LINE_WITH, LAB_NUMBER(number), line + start);
-        free(line);
-        if (error != NULL) return error;
-        text += size + (text[size] == '\n');
+    const struct lab_command *command = NULL;
+    unsigned rules_off = session->shared->frame.rules_off;
+    TRY(lab_command_find(line, &command));
+    TRY(session_do(session, line));
+    if (command->kind != LAB_SETUP || strcmp(command->name, "reset") == 0) return NULL;
+    for (enum lab_rule i = 0; i < LAB_RULES; i++) {
+        char action[JOURNAL_LINE_MAX];
+        snprintf(action, sizeof(action), "rule %s off", lab_rule_name(i));
+        if ((rules_off >> i & 1) != 0) TRY(session_do(session, action));
     }
     return NULL;
+}
+
+/* What the earlier lines of a file have done. */
+struct reading {
+    bool has_rules;
+    unsigned first_action; /* the number of the first line that a new start would undo; 0: none */
+};
+
+static struct error *read_line(struct session *session, struct reading *reading, const char *line,
+                               unsigned number, struct error **slip)
+{
+    const struct lab_command *command = NULL;
+    TRY(lab_command_find(line, &command));
+    *slip = grammar_check_command(line, session_frame(session));
+    if (command->kind == LAB_SETUP && *slip == NULL && reading->first_action != 0 &&
+        strcmp(command->name, "reset") != 0)
+        *slip = lab_error(ERROR_INVALID, SAY_UNDOES_LINE, command->name, LAB_NUMBER(reading->first_action));
+    if (command->kind == LAB_SETUP)
+        reading->first_action = 0;
+    else if (strcmp(command->name, "rule") == 0)
+        reading->has_rules = true;
+    else if (command->kind != LAB_OTHER && reading->first_action == 0)
+        reading->first_action = number;
+    struct error *error =
+        reading->has_rules ? session_do_keeping_rules(session, line) : session_do(session, line);
+    if (error == NULL || *slip == NULL) return error;
+    /* The slip is the cause. */
+    error_free(error);
+    error = *slip;
+    *slip = NULL;
+    return error;
+}
+
+struct error *session_read_with_slip(struct session *session, const char *text, struct error **first_slip)
+{
+    struct reading reading = {.has_rules = false};
+    struct error *error = NULL;
+    *first_slip = NULL;
+    for (unsigned number = 1; *text != 0 && error == NULL; number++) {
+        size_t size = strcspn(text, "\n"), start = strspn(text, " \t");
+        char *line = mem_printf("%.*s", (int)strcspn(text + start, "\r\n"), text + start);
+        struct error *slip = NULL;
+        grammar_strip_comment(line);
+        if (*line != 0) error = read_line(session, &reading, line, number, &slip);
+        if (error != NULL) error = lab_error_in(error, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);
+        if (slip != NULL && *first_slip == NULL)
+            *first_slip = lab_error_in(slip, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);
+        else
+            error_free(slip);
+        free(line);
+        text += size + (text[size] == '\n');
+    }
+    return error;
+}
+
+struct error *session_read(struct session *session, const char *text)
+{
+    struct error *slip, *error = session_read_with_slip(session, text, &slip);
+    error_free(slip);
+    return error;
 }

@@ -20,6 +20,9 @@ void session_free(struct session *session); /* Accepts NULL. */
 
 /* Runs one line (command.h), which must not be for the screen, and waits for its end. */
 struct error *session_do(struct session *session, const char *line) __attribute__((warn_unused_result));
+/* The same, but rules that are off stay so if the line starts the cluster again, except by `reset`. */
+struct error *session_do_keeping_rules(struct session *session, const char *line)
+    __attribute__((warn_unused_result));
 /* The state after the last command. */
 const struct lab_frame *session_frame(const struct session *session);
 const struct history *session_history(const struct session *session);
@@ -28,7 +31,12 @@ const struct journal *session_journal(const struct session *session);
 void session_foresee(struct session *session);
 /* Whether the condition comes to hold within a minute if nobody interferes. */
 bool session_would_reach(struct session *session, const char *condition);
-/* Runs each line of a session file or script. Ignores empty lines and lines that begin with #. */
+/* Runs each line of a session file or script. # begins a comment. */
 struct error *session_read(struct session *session, const char *text) __attribute__((warn_unused_result));
+/* The same. *slip (to be freed) is the first line that has not done what it says (grammar.h), or NULL. */
+struct error *session_read_with_slip(struct session *session, const char *text, struct error **slip)
+    __attribute__((warn_unused_result));
+/* `is_stopped` (NULL: never) is asked ten times a second during a search, which ends if it returns true. */
+void session_watch_search(struct session *session, bool (*is_stopped)(void *context), void *context);
 
 #endif

@@ -1,5 +1,7 @@
 #include "tui/lab/words/words.h"
 
+#include "shell/base/command.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -103,6 +105,23 @@ struct error *lab_error_in_list(struct error *error, enum lab_text place, const 
     struct buf said = {0};
     lab_say_list(&said, place, values);
     error = error_wrap(error, "%s", buf_string(&said));
+    buf_deinit(&said);
+    return error;
+}
+
+void lab_guess_offer(struct lab_guess *guess, const char *name)
+{
+    struct bytes word = bytes_from_string(guess->word);
+    size_t too_far = guess->nearest != NULL ? command_distance(guess->nearest, word) : word.size > 4 ? 3 : 2;
+    if (command_distance(name, word) < too_far) guess->nearest = name;
+}
+
+struct error *lab_guess_error(const struct lab_guess *guess, enum lab_text unknown)
+{
+    struct buf said = {0};
+    lab_say(&said, unknown, guess->word);
+    if (guess->nearest != NULL) lab_say(&said, SAY_DID_YOU_MEAN, guess->nearest);
+    struct error *error = error_new(ERROR_INVALID, "%s", buf_string(&said));
     buf_deinit(&said);
     return error;
 }

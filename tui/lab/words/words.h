@@ -38,6 +38,16 @@ struct error *lab_error_list(enum error_kind kind, enum lab_text text, const cha
 struct error *lab_error_in_list(struct error *error, enum lab_text place, const char *const *values)
     __attribute__((returns_nonnull, warn_unused_result));
 
+/* Looks for the name that a misspelt word was meant to be. */
+struct lab_guess {
+    const char *word;
+    const char *nearest; /* NULL: none is near */
+};
+void lab_guess_offer(struct lab_guess *guess, const char *name);
+/* The error `unknown` about the word, with the nearest name. */
+struct error *lab_guess_error(const struct lab_guess *guess, enum lab_text unknown)
+    __attribute__((returns_nonnull, warn_unused_result));
+
 /* A number as a string, valid until the end of the block. */
 enum { LAB_DIGITS = 24 };
 #define LAB_NUMBER(number) lab_digits((char[LAB_DIGITS]){0}, (uint64_t)(number))

@@ -1,0 +1,279 @@
+/* The laboratory names what it would otherwise ignore: on the `:` line, in sessions, in lessons and in options. */
+#include "base/rng.h"
+#include "tests/unit/lab_fixture.h"
+#include "tui/app/plain_text.h"
+#include "tui/lab/frame/narration.h"
+#include "tui/lab/lesson_check.h"
+#include "tui/lab/options.h"
+#include "tui/lab/session/command.h"
+
+#include <locale.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static void must_say(struct error *error, const char *given, const char *text)
+{
+    if (error == NULL || strstr(error->text, text) == NULL)
+        fail_msg("%s: \"%s\" lacks \"%s\"", given, error == NULL ? "" : error->text, text);
+    error_free(error);
+}
+
+static void write_file(char *template, const char *text)
+{
+    int file = mkstemp(template);
+    assert_true(file >= 0 && write(file, text, strlen(text)) == (ssize_t)strlen(text));
+    close(file);
+}
+
+/* ---- commands ---- */
+
+static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
+{
+    static const char *const lines[][2] = {
+        {"members", "a word is missing: members N"},
+        {"to", "a word is missing"},
+        {"slow 1s", "a word is missing"},
+        {"put S1 x=1", "put takes KEY=VALUE"},
+        {"put x 1", "put takes KEY=VALUE"},
+        {"put x=1 S1 S2", "\"S2\" is too much"},
+        {"get S2", "get x S2"},
+        {"cut S1, S2", "a group has no blanks"},
+        {"cut S1 S1", "no link"},
+        {"cut S1,S2,S3", "no link"},
+        {"cut S3", "cut already"},
+        {"freeze S2", "S2 is frozen"},
+        {"transfer S1", "leads already"},
+        {"promote S1", "a voter already"},
+        {"chrash S1", "did you mean \"crash\""},
+        {"Put x=1", "did you mean \"put\""},
+        {"rule one_vote off", "did you mean \"one-vote\""},
+        {"until comitted x=1", "did you mean \"committed\""},
+        {"until term >= 3", "does not fit the condition: term N"},
+        {"until committed x = 1", "no entry is called"},
+        {"until told x", "does not fit"},
+        {"until down S4", "S1 to S3"},
+        {"until count down > 3", "never reached"},
+        {"until actions step > 1", "never counted"},
+        {"task split-five", "for saved runs"},
+        {"again", "no page"},
+        {"find majority majority majority majority majority majority majority majority x", "no rule \"x\""},
+    };
+    (void)state;
+    struct session *session = BEGIN("timeout S1", "until leader S1", "freeze S2", "cut S3");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    uint64_t event = session_frame(session)->event;
+    for (size_t i = 0; i < COUNT(lines); i++)
+        must_say(controller_do(controller, lines[i][0]), lines[i][0], lines[i][1]);
+    assert_true(session_frame(session)->event == event && session_journal(session)->count == 3);
+    must(controller_do(controller, "get x serializable # at the leader"));
+    must(session_read(session, "members 1\nuntil settled\nput a-rather-long-key=and-its-value"));
+    must(controller_do(controller, "until committed a-rather-long-key=and-its-value"));
+    must_say(controller_do(controller, "remove S1"), "remove", "the last voter");
+    controller_free(controller);
+    session_free(session);
+}
+
+static void a_session_opens_but_names_the_line_that_it_has_not_obeyed(void **state)
+{
+    static const char *const files[][2] = {
+        {"# two\ncrash S1 S2\n", "line 2, \"crash S1 S2\": \"S2\" is too much"},
+        {"pre-vote off\nmembers 5\n",
+         "line 2, \"members 5\": \"members\" starts the cluster again, which undoes line 1"},
+    };
+    (void)state;
+    struct session *session = BEGIN("seed 1");
+    struct error *slip;
+    for (size_t i = 0; i < COUNT(files); i++) {
+        must(session_read_with_slip(session, files[i][0], &slip));
+        must_say(slip, files[i][0], files[i][1]);
+    }
+    must(session_read_with_slip(session, "rule majority off\nmembers 4 # even\nuntil leader  # wait\n",
+                                &slip));
+    assert_null(slip);
+    assert_true(holds(session, "off majority and members = 4 and leader"));
+    session_free(session);
+}
+
+static void write_random_line(struct rng *rng, struct buf *line)
+{
+    static const char *const words[] = {"S1",    "S2",    "S3",       "S1,S2",    "leader", "follower",
+                                        "x=1",   "x",     "2",        "5",        "off",    "next",
+                                        "200ms", "plain", "majority", "one-vote", "#"};
+    const struct lab_command *command = lab_command_at(rng_below(rng, lab_command_count()));
+    bool is_rare = command->kind == LAB_SETUP && rng_chance(rng, 2, 3);
+    buf_clear(line);
+    if (command->kind == LAB_SCREEN || is_rare || strcmp(command->name, "find") == 0 ||
+        strcmp(command->name, "until") == 0) {
+        buf_append_string(line, "run 400ms");
+        return;
+    }
+    buf_append_string(line, command->name);
+    for (uint64_t i = rng_below(rng, 3); i > 0; i--)
+        buf_printf(line, " %s", words[rng_below(rng, COUNT(words))]);
+}
+
+static uint64_t runs = 4;
+
+static void whatever_is_typed_is_saved_and_replayed_to_the_same_state(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= runs; seed++) {
+        char path[] = "/tmp/test-lab-XXXXXX";
+        struct rng rng;
+        struct buf line = {0};
+        struct error *slip;
+        struct session *first = BEGIN("timers off"), *second = BEGIN("seed 1");
+        struct controller *controller = controller_new(first, glyphs_get(false));
+        rng_init(&rng, seed);
+        buf_printf(&line, "members %d\nseed %d\nrule %s off\ntimeout S1\nrun 400ms",
+                   (int)(seed % LAB_MEMBERS_MAX + 1), (int)seed, lab_rule_name(seed % LAB_RULES));
+        must(session_read(first, buf_string(&line)));
+        for (int i = 0; i < 60; i++) {
+            write_random_line(&rng, &line);
+            error_free(controller_do(controller, buf_string(&line)));
+        }
+        write_file(path, "");
+        buf_clear(&line);
+        buf_printf(&line, "save \"%s\"", path);
+        must(controller_do(controller, buf_string(&line)));
+        buf_clear(&line);
+        must(plain_text_read(path, &line));
+        unlink(path);
+        must(session_read_with_slip(second, buf_string(&line), &slip));
+        const struct lab_frame *one = session_frame(first), *other = session_frame(second);
+        if (slip != NULL || one->trace != other->trace || one->event != other->event ||
+            one->rules_off != other->rules_off || memcmp(one->cut, other->cut, sizeof(one->cut)) != 0)
+            fail_msg("seed %d: %s\n%s", (int)seed, slip != NULL ? slip->text : "", buf_string(&line));
+        assert_memory_equal(one->member, other->member, sizeof(one->member));
+        buf_deinit(&line);
+        controller_free(controller);
+        session_free(first);
+        session_free(second);
+    }
+}
+
+/* ---- lessons ---- */
+
+static void a_lesson_may_be_laid_out_in_other_ways(void **state)
+{
+    (void)state;
+    struct lesson *lesson = NULL;
+    must(lesson_parse(
+        "    Title : T\n    do: members 5 # five\n    page: 1\n      text：one\n# a\n        # b\n\n"
+        "        #2 # c\n      ask: Why?\n",
+        &lesson));
+    assert_null(lesson->slip);
+    assert_string_equal(lesson->start.lines[0], "members 5");
+    assert_string_equal(lesson->pages[0].text.text[LAB_ENGLISH], "one #2 # c");
+    assert_string_equal(lesson->pages[0].ask.text[LAB_ENGLISH], "Why?");
+    lesson_free(lesson);
+}
+
+static void a_slip_in_a_lesson_is_named_with_its_line(void **state)
+{
+    static const char *const lessons[][2] = {
+        {"do: crash S1 S2\npage:\ntext: x", "line 2: \"S2\" is too much"},
+        {"do: rule majority off\ndo: members 5\npage:\ntext: x",
+         "line 3: \"members\" starts the cluster again, which undoes line 2"},
+        {"page: Welcome\ntext: x", "line 2: \"Welcome\" is not shown"},
+        {"page:\ntext: x\npage:", "line 4: page 2: the page is empty"},
+        {"page:\ntext:", "line 3: nothing follows"},
+        {"page:\ntext: { leader }", "line 3: { leader } would be shown"},
+        {"page:\ntxet: x", "line 3: there is no key \"txet\""},
+        {"page:\nhints: x", "did you mean \"hint\""},
+        {"page:\nhomework: yes", "line 3: \"homework\" belongs before"},
+        {"page:\nplay: leader\ndo: put x=1", "line 4: do is carried out before play"},
+        {"page:\ntext: x\nmust: term three", "line 4: \"three\" does not fit"},
+        {"page:\ntext: x\nmust: not down S5", "line 4: page 1: \"S5\" is no member"},
+        {"page:\ntask: x\ncheck: down\nlost: down S4\nshow: crash S1", "line 5: page 1: \"S4\" is no member"},
+        {"page:\ntext: x\npage:\ndo: restart S1", "line 5: page 2: \"restart S1\": S1 is up already"},
+        {"page:\nask: x\ntask: x\ncheck: up S1\nshow: heal", "line 5: page 1: the task is done before"},
+        {"page:\ntask: x\ncheck: down\nlimit: actions = 0\nshow: crash S1",
+         "line 5: page 1: the limit is not kept"},
+    };
+    (void)state;
+    struct session *session = BEGIN("seed 1");
+    for (size_t i = 0; i < COUNT(lessons); i++) {
+        char path[] = "/tmp/test-lab-XXXXXX", text[256];
+        snprintf(text, sizeof(text), "title: T\n%s\n", lessons[i][0]);
+        write_file(path, text);
+        must(session_do(session, "members 3"));
+        struct error *error = lesson_check(session, path, NULL);
+        unlink(path);
+        assert_true(error == NULL || strstr(error->text, path) != NULL);
+        must_say(error, text, lessons[i][1]);
+    }
+    session_free(session);
+}
+
+static void a_solution_that_is_not_saved_is_never_lost_at_the_first_try(void **state)
+{
+    static const char *const leaving[] = {"again", "quit", "members 3", "reset", "again"};
+    (void)state;
+    char path[] = "/tmp/test-lab-XXXXXX";
+    write_file(path, "title: T\nhomework: yes\npage:\ntask: x\ncheck: down\n");
+    struct session *session = BEGIN("seed 1");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_open_lesson(controller, path));
+    unlink(path);
+    must(controller_do(controller, "run 100ms"));
+    must(controller_do(controller, "crash S1"));
+    must(controller_do(controller, "to 0"));
+    for (size_t i = 0; i < COUNT(leaving); i++)
+        must_say(controller_do(controller, leaving[i]), leaving[i], "is not saved");
+    must(controller_do(controller, "again"));
+    controller_handle(controller, &(const struct input){.key = INPUT_CONTROL('C')});
+    assert_true(controller_has_quit(controller));
+    controller_free(controller);
+    session_free(session);
+}
+
+/* ---- options ---- */
+
+static void an_option_without_effect_is_refused(void **state)
+{
+    static const char *const lines[][2] = {
+        {"--grade d --members 5", "--members does not go with --grade"},
+        {"--grade d --export x", "--export does not go"},
+        {"--attach --seed 2", "--seed does not go with --attach"},
+        {"--attach d run", "the file run does not go"},
+        {"--export x.html --theme light", "--theme does not go with --export x.html"},
+        {"--check --lesson 1 run", "the file run does not go with --check"},
+        {"--lesson 1 --lesson=2", "given twice"},
+        {"--lesson 1 own.lesson", "one lesson"},
+        {"--export=", "needs a value"},
+        {"--export --check", "needs a value"},
+        {"--export out/", "the name of a file"},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(lines); i++) {
+        struct arena *arena = arena_new();
+        struct lab_options options;
+        char *words[8], *rest = arena_string(arena, bytes_from_string(lines[i][0]));
+        int count = 0;
+        while (rest != NULL) words[count++] = strsep(&rest, " ");
+        must_say(lab_options_read(&options, arena, count, words), lines[i][0], lines[i][1]);
+        arena_free(arena);
+    }
+}
+
+/* An argument is the number of random runs. */
+int main(int count, char **arguments)
+{
+    if (setlocale(LC_CTYPE, "C.UTF-8") == NULL) return 77;
+    setenv("LC_ALL", "C.UTF-8", 1);
+    if (count > 1) runs = strtoull(arguments[1], NULL, 10);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_line_that_would_not_do_what_it_says_is_refused),
+        cmocka_unit_test(a_session_opens_but_names_the_line_that_it_has_not_obeyed),
+        cmocka_unit_test(whatever_is_typed_is_saved_and_replayed_to_the_same_state),
+        cmocka_unit_test(a_lesson_may_be_laid_out_in_other_ways),
+        cmocka_unit_test(a_slip_in_a_lesson_is_named_with_its_line),
+        cmocka_unit_test(a_solution_that_is_not_saved_is_never_lost_at_the_first_try),
+        cmocka_unit_test(an_option_without_effect_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

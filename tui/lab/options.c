@@ -1,0 +1,193 @@
+#include "tui/lab/options.h"
+
+#include "base/flag.h"
+#include "tui/lab/session/command.h"
+#include "tui/screen/screen.h"
+
+#include <langinfo.h>
+#include <locale.h>
+#include <stdlib.h>
+
+#define QUICKSTART_FOLDER ".run/cluster"
+
+enum {
+    EXPORTS = LAB_MODE_FILM | LAB_MODE_PAGE,
+    PLAYS = LAB_MODE_SCREEN | EXPORTS | LAB_MODE_CHECK,
+    DRAWS = LAB_MODE_SCREEN | LAB_MODE_ATTACH | LAB_MODE_FILM,
+};
+
+static const struct option {
+    struct flag flag;
+    enum lab_text help;
+    unsigned modes;
+} table[] = {
+    {{"lesson", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_LESSON, PLAYS | LAB_MODE_GRADE},
+    {{"members", 0, FLAG_INT, "3", "", NULL}, SAY_OPTION_MEMBERS, PLAYS},
+    {{"seed", 0, FLAG_UINT, "1", "", NULL}, SAY_OPTION_SEED, PLAYS},
+    {{"language", 0, FLAG_STRING, "", "", "en zh"}, SAY_OPTION_LANGUAGE, PLAYS | DRAWS | LAB_MODE_GRADE},
+    {{"attach", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_ATTACH, LAB_MODE_ATTACH},
+    {{"export", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_EXPORT, EXPORTS},
+    {{"check", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_CHECK, EXPORTS | LAB_MODE_CHECK},
+    {{"grade", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_GRADE, LAB_MODE_GRADE},
+    {{"theme", 0, FLAG_STRING, "dark", "", "dark light mono colour-blind"}, SAY_OPTION_THEME, DRAWS},
+    {{"ascii", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_ASCII, DRAWS},
+};
+
+enum { OPTIONS = sizeof(table) / sizeof(table[0]) };
+
+void lab_options_help(struct buf *out)
+{
+    setlocale(LC_CTYPE, "C.UTF-8"); /* for the widths of characters */
+    lab_say(out, SAY_USAGE);
+    for (size_t i = 0; i < OPTIONS; i++) {
+        buf_printf(out, "      --%-10s ", table[i].flag.name);
+        lab_say(out, table[i].help, QUICKSTART_FOLDER);
+        buf_append_byte(out, '\n');
+    }
+    lab_say(out, SAY_HEADING_LESSONS);
+    lesson_list(out);
+    lab_say(out, SAY_HEADING_KEYS);
+    lab_command_help(false, out);
+}
+
+bool lab_options_have_screen(const struct lab_options *options)
+{
+    return options->mode == LAB_MODE_SCREEN || options->mode == LAB_MODE_ATTACH;
+}
+
+static enum lab_language language_of_locale(void)
+{
+    static const char *const variables[] = {"LC_ALL", "LC_MESSAGES", "LANG"};
+    enum lab_language language = LAB_ENGLISH;
+    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
+        const char *value = getenv(variables[i]);
+        if (value == NULL || value[0] == 0) continue;
+        lab_language_parse(value, &language);
+        break;
+    }
+    return language;
+}
+
+/* Gives its default to an --attach that no folder follows. */
+static void complete_attach(struct words *words)
+{
+    for (size_t i = 0; i < words->count; i++) {
+        bool has_value = i + 1 < words->count && word_string(words, i + 1)[0] != '-';
+        if (!has_value && strcmp(word_string(words, i), "--attach") == 0)
+            words->items[i] = BYTES_LITERAL("--attach=" QUICKSTART_FOLDER);
+    }
+}
+
+/* Of two values, the parser would keep the last. */
+static struct error *check_once(const struct words *words, const char *name)
+{
+    size_t count = 0, size = strlen(name);
+    for (size_t i = 0; i < words->count; i++) {
+        const char *word = word_string(words, i);
+        count += strncmp(word, "--", 2) == 0 && strcspn(word + 2, "=") == size &&
+                 strncmp(word + 2, name, size) == 0;
+    }
+    return count <= 1 ? NULL : lab_error(ERROR_INVALID, SAY_OPTION_TWICE, name);
+}
+
+/* Sets the mode, and returns the words that have chosen it. */
+static const char *choose_mode(struct lab_options *options, struct arena *arena)
+{
+    options->mode = options->attach[0] != 0                       ? LAB_MODE_ATTACH
+                    : options->grade[0] != 0                      ? LAB_MODE_GRADE
+                    : options->exports.paths[EXPORT_PAGE] != NULL ? LAB_MODE_PAGE
+                    : options->export[0] != 0                     ? LAB_MODE_FILM
+                    : options->check                              ? LAB_MODE_CHECK
+                                                                  : LAB_MODE_SCREEN;
+    if ((options->mode & EXPORTS) != 0) return arena_printf(arena, "--export %s", options->export);
+    return options->mode == LAB_MODE_ATTACH  ? "--attach"
+           : options->mode == LAB_MODE_GRADE ? "--grade"
+                                             : "--check";
+}
+
+static struct error *check_options(const struct lab_options *options, const char *mode,
+                                   const struct flag_set *set, const struct words *words)
+{
+    for (size_t i = 0; i < OPTIONS; i++) {
+        const struct flag_value *value = flag_find(set, table[i].flag.name);
+        const char *name = value->flag->name;
+        if (!value->changed || (value->flag->type == FLAG_BOOL && !value->boolean)) continue;
+        TRY(check_once(words, name));
+        if (value->flag->type == FLAG_STRING &&
+            (value->string[0] == 0 || strncmp(value->string, "--", 2) == 0))
+            return lab_error(ERROR_INVALID, SAY_OPTION_NEEDS_VALUE, name);
+        if ((table[i].modes & options->mode) == 0)
+            return lab_error(ERROR_INVALID, SAY_OPTION_WITHOUT_EFFECT, name, mode);
+    }
+    if (options->check && options->lesson[0] == 0) return lab_error(ERROR_INVALID, SAY_CHECK_NEEDS_LESSON);
+    if (options->file[0] != 0 && (options->check || (options->mode & PLAYS) == 0))
+        return lab_error(ERROR_INVALID, SAY_FILE_WITHOUT_EFFECT, options->file,
+                         options->check ? "--check" : mode);
+    const char *slash = strrchr(options->export, '/'), *name = slash != NULL ? slash + 1 : options->export;
+    if (options->export[0] != 0 && (name[strspn(name, ".")] == 0 || strcmp(name, "-") == 0))
+        return lab_error(ERROR_INVALID, SAY_EXPORT_NEEDS_NAME, options->export);
+    return NULL;
+}
+
+static struct error *take_file(struct lab_options *options, const struct words *rest)
+{
+    if (rest->count > 1) return lab_error(ERROR_INVALID, SAY_ONE_FILE);
+    options->file = rest->count == 1 ? word_string(rest, 0) : "";
+    const char *ending = strrchr(options->file, '.');
+    if (ending == NULL || strcmp(ending, ".lesson") != 0) return NULL;
+    if (options->lesson[0] != 0) return lab_error(ERROR_INVALID, SAY_ONE_LESSON);
+    options->lesson = options->file;
+    options->file = "";
+    return NULL;
+}
+
+static struct error *take_looks(struct lab_options *options, const struct flag_set *set)
+{
+    const char *no_colour = getenv("NO_COLOR");
+    const struct theme *theme = theme_find(flag_string(set, "theme"));
+    if (theme == NULL) return lab_error(ERROR_INVALID, SAY_BAD_THEME);
+    screen_set_theme(theme);
+    options->colour = no_colour == NULL || no_colour[0] == 0;
+    if (!lab_options_have_screen(options)) setlocale(LC_CTYPE, "C.UTF-8"); /* files are UTF-8 in any locale */
+    options->ascii = flag_bool(set, "ascii") ||
+                     (lab_options_have_screen(options) && strcmp(nl_langinfo(CODESET), "UTF-8") != 0);
+    if (!options->ascii || lab_spoken() == LAB_ENGLISH) return NULL;
+    lab_speak(LAB_ENGLISH); /* Chinese cannot be drawn in ASCII */
+    return flag_changed(set, "language") ? lab_error(ERROR_INVALID, SAY_NEEDS_UTF8) : NULL;
+}
+
+struct error *lab_options_read(struct lab_options *options, struct arena *arena, int count, char **arguments)
+{
+    struct flag flags[OPTIONS + 1] = {{0}};
+    struct flag_set set;
+    struct words rest, words = words_from(arena, count, arguments);
+    struct buf reason = {0};
+    enum lab_language language = language_of_locale();
+    for (size_t i = 0; i < OPTIONS; i++) flags[i] = table[i].flag;
+    lab_speak(language);
+    complete_attach(&words);
+    flag_set_init(&set, arena, flags, "lab", NULL);
+    enum flag_outcome outcome = flag_set_parse(&set, &words, &rest, &reason);
+    struct error *error =
+        outcome == FLAG_MISTAKE ? error_new(ERROR_INVALID, "%s", buf_string(&reason)) : NULL;
+    buf_deinit(&reason);
+    if (error != NULL) return error;
+    if (flag_changed(&set, "language") && !lab_language_parse(flag_string(&set, "language"), &language))
+        return lab_error(ERROR_INVALID, SAY_BAD_LANGUAGE);
+    lab_speak(language);
+    *options = (struct lab_options){.export = flag_string(&set, "export"),
+                                    .attach = flag_string(&set, "attach"),
+                                    .grade = flag_string(&set, "grade"),
+                                    .lesson = flag_string(&set, "lesson"),
+                                    .members = (uint64_t)flag_int(&set, "members"),
+                                    .seed = flag_uint(&set, "seed"),
+                                    .has_members = flag_changed(&set, "members"),
+                                    .has_seed = flag_changed(&set, "seed"),
+                                    .check = flag_bool(&set, "check"),
+                                    .wants_help = outcome == FLAG_HELP};
+    if (options->wants_help) return NULL;
+    if (options->export[0] != 0) options->exports = export_files_of(arena, options->export);
+    TRY(take_file(options, &rest));
+    TRY(check_options(options, choose_mode(options, arena), &set, &words));
+    return take_looks(options, &set);
+}

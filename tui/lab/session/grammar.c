@@ -1,0 +1,143 @@
+#include "tui/lab/session/grammar.h"
+
+#include "tui/lab/frame/condition.h"
+#include "tui/lab/session/command.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+void grammar_strip_comment(char *line)
+{
+    char *word = line + strspn(line, " "), *end = line;
+    for (size_t number = 1; *word != 0; number++) {
+        size_t size = strcspn(word, " ");
+        if (*word == '#' && (number != 2 || size == 1)) break;
+        end = word + size;
+        word = end + strspn(end, " ");
+    }
+    *end = 0;
+}
+
+/* ---- conditions ---- */
+
+static struct error *check_action_name(const char *name)
+{
+    const struct lab_command *command = NULL;
+    TRY(lab_command_find(name, &command));
+    return command->kind == LAB_CHANGE ? NULL : lab_error(ERROR_INVALID, SAY_NO_ACTION, name);
+}
+
+struct error *grammar_check_condition(const char *text, size_t members)
+{
+    return condition_check(text, members, check_action_name);
+}
+
+/* ---- the words of a command ---- */
+
+/* The command's line in the help says how many words it takes. Those in brackets may be left out. */
+static struct error *check_count(const struct lab_command *command, const struct lab_words *words)
+{
+    static const char *const of_any_length[] = {"CONDITION", "FILE", "NAME", "..."};
+    size_t least = 0, most = 0;
+    for (const char *at = command->arguments; *at != 0; at += strspn(at, " ")) {
+        least += least == most && *at != '[';
+        most++;
+        at += strcspn(at, " ");
+    }
+    for (size_t i = 0; i < sizeof(of_any_length) / sizeof(of_any_length[0]); i++)
+        if (strstr(command->arguments, of_any_length[i]) != NULL) most = SIZE_MAX;
+    if (words->count < least)
+        return lab_error(ERROR_INVALID, SAY_WORD_MISSING, command->name, command->arguments);
+    if (words->count <= most) return NULL;
+    return lab_error(ERROR_INVALID, SAY_WORD_TOO_MANY, words->items[most], command->name, command->arguments);
+}
+
+static bool is_called(const struct lab_command *command, const char *name)
+{
+    return strcmp(command->name, name) == 0;
+}
+
+static bool is_about_links(const struct lab_command *command)
+{
+    return is_called(command, "cut") || is_called(command, "heal") || is_called(command, "slow");
+}
+
+static struct error *check_words(const struct lab_command *command, struct lab_words *words)
+{
+    const char *first = lab_word(words, 0);
+    if (is_called(command, "put")) {
+        struct lab_request request;
+        TRY(lab_parse_put(words, &request));
+        if (request.value == NULL && (words->count > 1 || !condition_is_member_name(request.member)))
+            return lab_error(ERROR_INVALID, SAY_PUT_NEEDS);
+    }
+    if (is_called(command, "get") && words->count == 1 && !isdigit((unsigned char)*first) &&
+        condition_is_member_name(first))
+        return lab_error(ERROR_INVALID, SAY_GET_NEEDS, first);
+    if ((is_about_links(command) || is_called(command, "joint")) && strstr(words->rest, ", ") != NULL)
+        return lab_error(ERROR_INVALID, SAY_BLANK_IN_GROUP);
+    return check_count(command, words);
+}
+
+/* ---- what is possible at present ---- */
+
+static struct error *check_links(const struct lab_command *command, const struct lab_words *words,
+                                 const struct lab_frame *frame)
+{
+    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX], has_link = false, has_whole_link = false;
+    TRY(lab_parse_groups(frame, words, is_called(command, "slow"), one, other));
+    for (size_t a = 0; a < frame->members; a++)
+        for (size_t b = 0; b < frame->members; b++) {
+            if (a == b || !one[a] || !other[b]) continue;
+            has_link = true;
+            has_whole_link |= !frame->cut[a][b] || !frame->cut[b][a];
+        }
+    if (!has_link) return lab_error(ERROR_INVALID, SAY_NO_LINK);
+    return is_called(command, "cut") && !has_whole_link ? lab_error(ERROR_INVALID, SAY_CUT_ALREADY) : NULL;
+}
+
+static struct error *check_member(const struct lab_command *command, const char *name,
+                                  const struct lab_frame *frame)
+{
+    size_t number, voters = 0;
+    TRY(lab_parse_member(frame, name, &number));
+    const struct lab_member *member = &frame->member[number];
+    for (size_t i = 0; i < frame->members; i++) voters += frame->member[i].is_voter;
+    enum lab_text objection = SAY_NOTHING;
+    if (member->life == LAB_REMOVED)
+        objection = SAY_WAS_REMOVED;
+    else if (member->life == LAB_FROZEN && (is_called(command, "freeze") || is_called(command, "timeout")))
+        objection = SAY_IS_FROZEN;
+    else if (is_called(command, "remove") && member->is_voter && voters == 1)
+        objection = SAY_IS_LAST_VOTER;
+    else if (is_called(command, "transfer") && (int)number == condition_newest_leader(frame))
+        objection = SAY_IS_THE_LEADER;
+    else if (is_called(command, "promote") && member->is_voter)
+        objection = SAY_IS_VOTER;
+    return objection == SAY_NOTHING ? NULL : lab_error(ERROR_INVALID, objection, lab_name((int)number));
+}
+
+/* A member that is being added is not in the frame yet. */
+static size_t count_members(const struct lab_frame *frame)
+{
+    if (frame == NULL) return LAB_MEMBERS_MAX;
+    for (size_t i = 0; i < frame->tally.kinds; i++)
+        if (strcmp(frame->tally.used[i].command, "add") == 0)
+            return frame->members + frame->tally.used[i].count;
+    return frame->members;
+}
+
+struct error *grammar_check_command(const char *line, const struct lab_frame *frame)
+{
+    const struct lab_command *command = NULL;
+    struct lab_words words;
+    if (strlen(line) >= LAB_LINE_MAX)
+        return lab_error(ERROR_LIMIT, SAY_LINE_SIZE, LAB_NUMBER(LAB_LINE_MAX - 1));
+    TRY(lab_command_find(line, &command));
+    lab_words_split(line, &words);
+    TRY(check_words(command, &words));
+    if (is_called(command, "until")) return grammar_check_condition(words.rest, count_members(frame));
+    if (frame == NULL || words.count == 0) return NULL;
+    if (strcmp(command->arguments, "MEMBER") == 0) return check_member(command, words.items[0], frame);
+    return is_about_links(command) ? check_links(command, &words, frame) : NULL;
+}
