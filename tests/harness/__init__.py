@@ -41,5 +41,5 @@ os.environ.update(UBSAN_OPTIONS="print_stacktrace=1", XDG_CONFIG_HOME=_settings.
 os.environ["HOST_ROOT"] = os.path.join(_settings.name, "no-host")
 # Between calls, grpc looks at a channel that reconnects only so often. With its default, that takes 10 s or times out.
 os.environ["GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS"] = "50"
-# Before a fork, grpc would wait for its threads, at times for ever. Our children only start a program.
+# grpc does not survive every fork, not even with this setting. subprocess and Terminal start programs without one.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"

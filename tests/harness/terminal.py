@@ -3,9 +3,12 @@ import base64
 import os
 import re
 import select
+import signal
+import termios
 import time
 
 import pexpect
+import ptyprocess
 import pyte
 import pytest
 
@@ -51,6 +54,20 @@ class Stream(pyte.ByteStream):
     events = pyte.ByteStream.events | {"scroll_up", "scroll_down"}
 
 
+class Child(pexpect.spawn):
+    """Starts the program without fork(). grpc's handlers for a fork abort or hang when they meet a channel that is closing."""
+
+    def _spawnpty(self, args, env, dimensions, **_):
+        ours, theirs = os.openpty()
+        try:
+            termios.tcsetwinsize(ours, dimensions)
+            streams = [(os.POSIX_SPAWN_OPEN, 0, os.ttyname(theirs), os.O_RDWR, 0), (os.POSIX_SPAWN_DUP2, 0, 1), (os.POSIX_SPAWN_DUP2, 0, 2)]
+            pid = os.posix_spawn(args[0], args, env, file_actions=streams, setsid=True, setsigdef=[signal.SIGPIPE])
+        finally:
+            os.close(theirs)
+        return ptyprocess.PtyProcess(pid, ours)
+
+
 class Terminal:
     """Further keywords are variables of the environment."""
 
@@ -63,8 +80,8 @@ class Terminal:
         self._stream = Stream(self._screen)
         self._drawn = self._expected = 0  # offsets in raw
         env = {**os.environ, "TERM": "screen-256color", "LC_ALL": "C.UTF-8", "HOME": sandbox.folder, **env}
-        self.child = pexpect.spawn(str(program), list(map(str, arguments)), dimensions=(height, width), timeout=LIMIT,
-                                   env={name: str(value) for name, value in env.items() if value is not None})
+        self.child = Child(str(program), list(map(str, arguments)), dimensions=(height, width), timeout=LIMIT,
+                           env={name: str(value) for name, value in env.items() if value is not None})
         self.child.delaybeforesend = None
         sandbox.defer(self.close)
         self.settle()

@@ -25,12 +25,13 @@ def unexpected_skips_fail(cases, listing):
 
 
 def print_failure(test):
-    """pytest's log has a part for the failures; of another log, the end will do."""
+    """pytest's log has a part for the failures, and before it the stack of a worker that crashed. Of another log, the end will do."""
     log = Path(f"{test}.log")
     text = log.read_text(errors="replace") if log.exists() else ""
     part = re.search(r"^=+ (ERRORS|FAILURES) =+$", text, re.M)
     lines = text[part.start():].splitlines()[:300] if part else text.splitlines()[-40:]
-    print(f"\nFrom {log.absolute()}:", *(line[:400] for line in lines), sep="\n")
+    crash = re.search(r"(.*\n)?.*(Fatal Python error|Timeout \(\d).*\n(.*\n){0,40}", text) if part and "crashed" in text else None
+    print(f"\nFrom {log.absolute()}:", *(line[:400] for line in (crash[0].splitlines() if crash else []) + lines), sep="\n")
 
 
 def main():
