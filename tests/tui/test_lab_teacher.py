@@ -223,6 +223,12 @@ def test_every_mode_names_the_line_of_a_broken_lesson(tmp_path, mode):
     assert [path.name for path in tmp_path.iterdir()] == ["own.lesson"]
 
 
+def test_a_goal_that_held_before_the_homework_began_does_not_count(tmp_path):
+    (tmp_path / "own.lesson").write_text("title: Own\nhomework: yes\ndo: run 1s\ndo: crash S1\npage:\ntask: Start.\ncheck: up S1\n")
+    (tmp_path / "run").write_text("task own\nrun 1s\ncrash S1\nbegin\nto 0\n")
+    assert run_lab("own.lesson", "--grade", "run", cwd=tmp_path).stdout.endswith("0 of 1 passed\n")
+
+
 def test_an_option_that_the_lesson_overrides_is_refused(tmp_path):
     assert 'says "members 5"' in run_lab("--lesson", "1", "--members", "3", "--export", "film", cwd=tmp_path, status=2).stderr
 

@@ -48,6 +48,7 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         {"transfer S1", "leads already"},
         {"promote S1", "a voter already"},
         {"chrash S1", "did you mean \"crash\""},
+        {"kill S1", "did you mean \"crash\""},
         {"Put x=1", "did you mean \"put\""},
         {"rule one_vote off", "did you mean \"one-vote\""},
         {"until comitted x=1", "did you mean \"committed\""},
@@ -90,9 +91,11 @@ static void a_session_opens_but_names_the_line_that_it_has_not_obeyed(void **sta
         must(session_read_with_slip(session, files[i][0], &slip));
         must_say(slip, files[i][0], files[i][1]);
     }
-    must(session_read_with_slip(session, "rule majority off\nmembers 4 # even\nuntil leader  # wait\n",
+    must(session_read_with_slip(session,
+                                "task week #2\nrule majority off\nmembers 4 # even\nuntil leader  # wait\n",
                                 &slip));
     assert_null(slip);
+    assert_string_equal(session_history(session)->task, "week #2");
     assert_true(holds(session, "off majority and members = 4 and leader"));
     session_free(session);
 }
@@ -111,6 +114,10 @@ static void write_random_line(struct rng *rng, struct buf *line)
         return;
     }
     buf_append_string(line, command->name);
+    if (strcmp(command->arguments, "MEMBER") == 0) {
+        buf_printf(line, " %s", lab_name((int)rng_below(rng, 4)));
+        return;
+    }
     for (uint64_t i = rng_below(rng, 3); i > 0; i--)
         buf_printf(line, " %s", words[rng_below(rng, COUNT(words))]);
 }
@@ -175,11 +182,19 @@ static void a_lesson_may_be_laid_out_in_other_ways(void **state)
 static void a_slip_in_a_lesson_is_named_with_its_line(void **state)
 {
     static const char *const lessons[][2] = {
-        {"do: crash S1 S2\npage:\ntext: x", "line 2: \"S2\" is too much"},
+        {"do: crash S1 S2\npage:\ntext: x", "\"S2\" is too much"},
         {"do: rule majority off\ndo: members 5\npage:\ntext: x",
-         "line 3: \"members\" starts the cluster again, which undoes line 2"},
+         "line 3: \"members 5\" starts the cluster again, which undoes line 2"},
         {"page: Welcome\ntext: x", "line 2: \"Welcome\" is not shown"},
         {"page:\ntext: x\npage:", "line 4: page 2: the page is empty"},
+        {"page:\ntext: One\nand two. So: three", "line 4: \"and two. So\" is no"},
+        {"page:\ntext: x\ndo: cut S1 S1", "line 4: page 1: \"cut S1 S1\": there is no link"},
+        {"page:\ntask: x\ncheck: down\nshow: crash S1\ndone: {leader} is gone",
+         "line 6: page 1: done is not shown"},
+        {"page:\nask: x\nchoice: a\nchoice: b\nchoice: c\nchoice.zh: 一\nchoice.zh: 二\nright: 1",
+         "different numbers"},
+        {"homework: yes\npage:\ntext: x\nlimit: actions < 2\npage:\ntask: x\ncheck: down",
+         "line 3: page 1: only the limits"},
         {"page:\ntext:", "line 3: nothing follows"},
         {"page:\ntext: { leader }", "line 3: { leader } would be shown"},
         {"page:\ntxet: x", "line 3: there is no key \"txet\""},
@@ -247,6 +262,7 @@ static void an_option_without_effect_is_refused(void **state)
         {"--export=", "needs a value"},
         {"--export --check", "needs a value"},
         {"--export out/", "the name of a file"},
+        {"--export /tmp", "the name of a file"},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(lines); i++) {

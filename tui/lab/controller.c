@@ -49,6 +49,11 @@ void controller_set_screen(struct controller *controller, void (*draw)(void *con
     controller->draw_context = context;
 }
 
+void controller_be_strict(struct controller *controller)
+{
+    controller->is_strict = true;
+}
+
 void controller_tell_list(struct controller *controller, enum lab_text text, const char *const *values)
 {
     struct buf said = {0};
@@ -366,6 +371,8 @@ static struct error *run_on_cluster(struct controller *controller, const char *l
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
+    if (controller->is_strict && command->kind == LAB_CHANGE)
+        TRY(grammar_check_command(line, session_frame(controller->session)));
     if (strcmp(command->name, "find") == 0) show_searching(controller);
     struct error *error = run(controller->session, line);
     const struct lab_frame *frame = session_frame(controller->session);

@@ -19,6 +19,9 @@ void controller_free(struct controller *controller); /* Accepts NULL. */
 /* `draw` is called before a command that takes seconds, so that the screen can say so. NULL: there is no screen. */
 void controller_set_screen(struct controller *controller, void (*draw)(void *context), void *context);
 
+/* From now on, the actions of a lesson are refused where those of a user would be (grammar.h). */
+void controller_be_strict(struct controller *controller);
+
 /* Runs one line as if the user had entered it. An error is shown on the screen, too. */
 struct error *controller_do(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));
@@ -65,6 +68,9 @@ const char *controller_unmet(const struct controller *controller);
 const char *controller_failed_line(const struct controller *controller);
 /* Says to its author why the lesson is CONTROLLER_ASTRAY on its own way. */
 void controller_detour_text(const struct controller *controller, struct buf *out);
+/* Whether the lesson's premises and these hold, and the members exist that the phrase names. */
+bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
+                        const struct lesson_lines *premises);
 /* Whether digits choose a prediction now. */
 bool controller_offers_choices(const struct controller *controller);
 /* Only while it does; `choice` is one of them, from 1. */

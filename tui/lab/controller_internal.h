@@ -39,7 +39,7 @@ struct button {
 struct controller {
     struct session *session;
     const struct glyphs *glyphs;
-    bool has_quit;
+    bool has_quit, is_strict;
     void (*draw)(void *context); /* may be NULL */
     void *draw_context;
 
@@ -111,9 +111,6 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail);
 struct detour controller_detour(const struct controller *controller);
 /* A checksum of what is said about the detour; 0: there is none. */
 uint32_t controller_complaint(const struct controller *controller);
-/* Whether the lesson's premises and these hold, and the members exist that the phrase names. */
-bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
-                        const struct lesson_lines *premises);
 /* The member for {candidate} in a text; LAB_NOBODY: there is none. */
 int controller_candidate(const struct controller *controller);
 /* Enter: skips the scene, shows the answer, turns the page, or leads back. */

@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum column { FILE_NAME, TASK, RESULT, ACTIONS, SECONDS, PREDICTIONS, REMARK, COLUMNS };
 
@@ -33,6 +34,7 @@ static struct error *read_run(struct session *session, const char *path, struct 
 {
     const struct history *history = session_history(session);
     struct stat status;
+    if (access(path, R_OK) != 0) return error_system(errno, "%s", path);
     if (stat(path, &status) == 0 && !S_ISREG(status.st_mode))
         return lab_error(ERROR_INVALID, S_ISDIR(status.st_mode) ? SAY_GRADE_EMPTY_FOLDER : SAY_GRADE_NO_FILE);
     TRY(plain_text_read(path, text));
@@ -65,6 +67,7 @@ static struct error *judge(const struct lesson *lesson, const struct lab_frame *
     const struct lesson_lines goal = {.lines = {page->check}, .count = 1};
     const char *missed = lesson_unmet(&goal, frame), *limit = lesson_unmet(&page->limits, frame);
     if (limit == NULL) limit = lesson_unmet(&lesson->must, frame);
+    if (!frame->tally.has_begun) return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_START);
     if (missed == NULL && limit == NULL) return NULL;
     struct buf wanted = {0};
     condition_say_missing(missed != NULL ? missed : limit, frame, &wanted);
@@ -232,8 +235,8 @@ static struct error *list_files(const char *path, const struct visit *outer, str
         if (at->status.st_dev == visit.status.st_dev && at->status.st_ino == visit.status.st_ino) return NULL;
     bool is_folder = exists && S_ISDIR(visit.status.st_mode);
     int found = is_folder ? scandir(path, &entries, is_visible, alphasort) : 0;
-    struct error *error = found < 0 ? error_system(errno, "%s", path) : NULL;
-    if (found == 0 && (outer != NULL || !is_folder)) {
+    struct error *error = found < 0 && outer == NULL ? error_system(errno, "%s", path) : NULL;
+    if (found <= 0 && (outer != NULL || !is_folder)) {
         buf_append_bytes(&listing->paths, bytes_of(path, strlen(path) + 1));
         listing->count++;
     }

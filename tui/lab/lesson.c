@@ -107,6 +107,7 @@ static struct error *add_phrase(struct lesson_phrases *phrases, enum lab_languag
             return lab_error(ERROR_LIMIT, SAY_TOO_MANY_LINES, LAB_NUMBER(LESSON_PHRASES_MAX));
         gap = ++phrases->count;
     }
+    phrases->is_in_blocks |= gap < phrases->count;
     for (; gap < phrases->count; gap++)
         phrases->items[gap - 1].text[language] = phrases->items[gap].text[language];
     phrases->items[phrases->count - 1].text[language] = text;
@@ -226,7 +227,8 @@ static struct error *no_such_key(const char *name, bool has_page)
     lab_guess_offer(&guess, "page");
     for (const struct line_key *key = has_page ? page_keys : lesson_keys; key->name != NULL; key++)
         lab_guess_offer(&guess, key->name);
-    return lab_guess_error(&guess, SAY_NO_KEY);
+    return lab_guess_error(&guess, guess.nearest == NULL && strchr(name, ' ') != NULL ? SAY_NO_KEY_AND_VALUE
+                                                                                      : SAY_NO_KEY);
 }
 
 static bool is_phrase(const struct line_key *key)
@@ -234,18 +236,21 @@ static bool is_phrase(const struct line_key *key)
     return key != NULL && (key->kind == LINE_PHRASE || key->kind == LINE_PHRASES);
 }
 
+static bool is_setup(const char *line)
+{
+    const struct lab_command *command = NULL;
+    error_free(lab_command_find(line, &command));
+    return command != NULL && command->kind == LAB_SETUP;
+}
+
 /* A command that starts the cluster again undoes those before it. */
 static struct error *check_order(const struct lesson *lesson, const struct lesson_lines *earlier,
                                  const char *line)
 {
-    const struct lab_command *command = NULL, *other = NULL;
-    TRY(lab_command_find(line, &command));
-    for (size_t i = 0; i < earlier->count && command->kind == LAB_SETUP; i++) {
-        TRY(lab_command_find(earlier->lines[i], &other));
-        if (other->kind != LAB_SETUP)
-            return lab_error(ERROR_INVALID, SAY_UNDOES_LINE, command->name,
+    for (size_t i = 0; i < earlier->count && is_setup(line); i++)
+        if (!is_setup(earlier->lines[i]))
+            return lab_error(ERROR_INVALID, SAY_UNDOES_LINE, line,
                              LAB_NUMBER(line_of(lesson, earlier->lines[i])));
-    }
     return NULL;
 }
 
@@ -262,6 +267,8 @@ static struct error *find_slip(const struct lesson *lesson, const struct line_ke
     if (key->kind == LINE_CONDITION || key->kind == LINE_CONDITIONS)
         return grammar_check_condition(value, LAB_MEMBERS_MAX);
     if (key->kind != LINE_COMMAND) return NULL;
+    if (page != NULL && lesson->is_homework && is_setup(value))
+        return lab_error(ERROR_INVALID, SAY_HOMEWORK_STARTS_ONCE);
     if (page != NULL && place == &page->start && page->play != NULL)
         return lab_error(ERROR_INVALID, SAY_DO_AFTER_PLAY);
     TRY(grammar_check_command(value, NULL));
@@ -281,6 +288,8 @@ static struct error *begin_page(struct lesson *lesson, unsigned line, const char
 static struct error *take_line(struct lesson *lesson, unsigned line, char *name, char *value)
 {
     enum lab_language language;
+    /* The dot in a sentence is not that of a language. */
+    if (strchr(name, ' ') != NULL) return no_such_key(name, lesson->page_count > 0);
     TRY(split_language(name, &language));
     bool has_page = lesson->page_count > 0;
     const struct line_key *key = find_key(has_page ? page_keys : lesson_keys, name);
@@ -382,7 +391,15 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
     return error;
 }
 
-static struct error *find_slip_of_page(const struct lesson_page *page)
+/* If a block of translations lacks one, nobody can tell which. */
+static bool lacks_translation(const struct lesson_phrases *phrases)
+{
+    for (size_t i = 0; i < phrases->count * LAB_LANGUAGES && phrases->is_in_blocks; i++)
+        if (phrases->items[i / LAB_LANGUAGES].text[i % LAB_LANGUAGES] == NULL) return true;
+    return false;
+}
+
+static struct error *find_slip_of_page(const struct lesson *lesson, const struct lesson_page *page)
 {
     bool has_task = lesson_say(&page->task) != NULL, has_question = lesson_say(&page->ask) != NULL;
     if ((page->check != NULL) != has_task) return lab_error(ERROR_INVALID, SAY_TASK_NEEDS);
@@ -394,6 +411,10 @@ static struct error *find_slip_of_page(const struct lesson_page *page)
     if (!has_task && !has_question && lesson_say(&page->text) == NULL && page->play == NULL &&
         page->start.count == 0)
         return lab_error(ERROR_INVALID, SAY_EMPTY_PAGE);
+    if (!has_task && lesson->is_homework && page->limits.count > 0)
+        return lab_error(ERROR_INVALID, SAY_LIMIT_NOT_GRADED);
+    if (lacks_translation(&page->choices) || lacks_translation(&page->hints))
+        return lab_error(ERROR_INVALID, SAY_TRANSLATIONS_DIFFER);
     for (size_t i = 0; i < page->choices.count; i++) {
         const char *choice = lesson_say(&page->choices.items[i]);
         for (size_t earlier = 0; earlier < i; earlier++)
@@ -429,7 +450,7 @@ static struct error *check_whole(struct lesson *lesson)
     for (const struct lesson_page *page = lesson->pages; page < lesson->pages + lesson->page_count; page++) {
         struct error *error = check_page(lesson, page);
         if (error != NULL) return lesson_error_at(lesson, page, NULL, error);
-        if (lesson->slip == NULL) error = find_slip_of_page(page);
+        if (lesson->slip == NULL) error = find_slip_of_page(lesson, page);
         if (error != NULL) lesson->slip = lesson_error_at(lesson, page, NULL, error);
     }
     return NULL;
@@ -463,11 +484,8 @@ struct error *lesson_parse(const char *text, struct lesson **lesson)
 
 bool lesson_sets_up(const struct lesson *lesson)
 {
-    for (size_t i = 0; i < lesson->start.count; i++) {
-        const struct lab_command *command = NULL;
-        error_free(lab_command_find(lesson->start.lines[i], &command));
-        if (command->kind == LAB_SETUP) return true;
-    }
+    for (size_t i = 0; i < lesson->start.count; i++)
+        if (is_setup(lesson->start.lines[i])) return true;
     return lesson->is_homework;
 }
 

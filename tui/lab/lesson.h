@@ -33,6 +33,7 @@ struct lab_phrase {
 struct lesson_phrases {
     struct lab_phrase items[LESSON_PHRASES_MAX];
     size_t count;
+    bool is_in_blocks; /* several translations follow together */
 };
 
 /* Commands, or conditions of which all must hold. */

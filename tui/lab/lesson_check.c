@@ -92,8 +92,12 @@ static struct error *solve(struct trial *trial, const struct lesson_page *page)
     TRY(check_premises(trial));
     if (controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK)
         return blame(trial, page->check, lab_error(ERROR_INVALID, SAY_SHOW_FAILS));
-    const char *unmet = trial->is_strict ? lesson_unmet(&page->then, session_frame(trial->session)) : NULL;
-    return unmet == NULL ? NULL : blame(trial, unmet, lab_error(ERROR_OTHER, SAY_PREMISE_FAILS, unmet));
+    if (!trial->is_strict) return NULL;
+    const char *unmet = lesson_unmet(&page->then, session_frame(trial->session)),
+               *done = lesson_say(&page->done);
+    if (unmet != NULL) return blame(trial, unmet, lab_error(ERROR_OTHER, SAY_PREMISE_FAILS, unmet));
+    if (done == NULL || controller_may_say(controller, &page->done, &page->then)) return NULL;
+    return blame(trial, done, lab_error(ERROR_OTHER, SAY_DONE_NOT_SAID));
 }
 
 /* Does what the page waits for, until the next one is open. */
@@ -134,6 +138,7 @@ static struct error *play(struct trial *trial, const char *name)
 static struct error *try_lesson(struct trial trial, const char *name)
 {
     trial.controller = controller_new(trial.session, glyphs_get(false));
+    if (trial.is_strict) controller_be_strict(trial.controller);
     struct error *error = play(&trial, name);
     controller_free(trial.controller);
     canvas_deinit(&trial.canvas);

@@ -7,6 +7,7 @@
 #include <langinfo.h>
 #include <locale.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define QUICKSTART_FOLDER ".run/cluster"
 
@@ -124,7 +125,9 @@ static struct error *check_options(const struct lab_options *options, const char
         return lab_error(ERROR_INVALID, SAY_FILE_WITHOUT_EFFECT, options->file,
                          options->check ? "--check" : mode);
     const char *slash = strrchr(options->export, '/'), *name = slash != NULL ? slash + 1 : options->export;
-    if (options->export[0] != 0 && (name[strspn(name, ".")] == 0 || strcmp(name, "-") == 0))
+    struct stat status;
+    bool is_no_file = stat(options->export, &status) == 0 && !S_ISREG(status.st_mode);
+    if (options->export[0] != 0 && (is_no_file || *name == 0 || strcmp(name, "-") == 0))
         return lab_error(ERROR_INVALID, SAY_EXPORT_NEEDS_NAME, options->export);
     return NULL;
 }

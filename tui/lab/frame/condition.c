@@ -658,6 +658,7 @@ static struct error *read_part(char *text, const struct lab_frame *frame, struct
     for (size_t i = 0; i < CONDITIONS; i++)
         if (strcmp(conditions[i].name, name) == 0) part->condition = &conditions[i];
     const struct condition *condition = part->condition;
+    if (*name == '(') return lab_error(ERROR_INVALID, SAY_NO_BRACKETS);
     if (condition == NULL) {
         struct lab_guess guess = {.word = name};
         for (size_t i = 0; i < CONDITIONS; i++) lab_guess_offer(&guess, conditions[i].name);

@@ -584,6 +584,12 @@ static const struct lab_command commands[] = {
 
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 
+/* What people type who know other programs, and what they are offered. */
+static const char *const other_names[][2] = {{"q", "quit"},        {"exit", "quit"},     {"kill", "crash"},
+                                             {"stop", "crash"},    {"start", "restart"}, {"wake", "restart"},
+                                             {"partition", "cut"}, {"isolate", "cut"},   {"set", "put"},
+                                             {"wait", "run"},      {"sleep", "run"},     {"undo", "back"}};
+
 size_t lab_command_count(void)
 {
     return COMMANDS;
@@ -607,6 +613,8 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
     snprintf(name, sizeof(name), "%.*s", (int)size, line);
     struct lab_guess guess = {.word = name};
     for (size_t i = 0; i < COMMANDS; i++) lab_guess_offer(&guess, commands[i].name);
+    for (size_t i = 0; i < sizeof(other_names) / sizeof(other_names[0]); i++)
+        if (strcmp(name, other_names[i][0]) == 0) guess.nearest = other_names[i][1];
     return lab_guess_error(&guess, SAY_NO_COMMAND);
 }
 
