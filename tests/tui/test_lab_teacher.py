@@ -229,8 +229,16 @@ def test_a_goal_that_held_before_the_homework_began_does_not_count(tmp_path):
     assert run_lab("own.lesson", "--grade", "run", cwd=tmp_path).stdout.endswith("0 of 1 passed\n")
 
 
+def test_a_limit_that_was_broken_for_a_while_is_not_kept(lab, tmp_path):
+    own = tmp_path / "own.lesson"
+    own.write_text("title: Own\nhomework: yes\npage:\ntask: Elect.\ncheck: leader\nlimit: not down\n")
+    lab(own).send("k:run 1s", ENTER, "r:until leader", ENTER, f":save {tmp_path}/run", ENTER).wait("An earlier action", "saved, but")
+    assert "a limit is not kept: it needs that no member is down" in run_lab(own, "--grade", tmp_path / "run").stdout
+    lab(own, tmp_path / "run").wait("An earlier action")
+
+
 def test_an_option_that_the_lesson_overrides_is_refused(tmp_path):
-    assert 'says "members 5"' in run_lab("--lesson", "1", "--members", "3", "--export", "film", cwd=tmp_path, status=2).stderr
+    assert 'runs with "members 5"' in run_lab("--lesson", "1", "--members", "3", "--export", "film", cwd=tmp_path, status=2).stderr
 
 
 def test_a_search_is_stopped(lab):

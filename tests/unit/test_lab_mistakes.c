@@ -236,6 +236,8 @@ static void a_solution_that_is_not_saved_is_never_lost_at_the_first_try(void **s
     unlink(path);
     must(controller_do(controller, "run 100ms"));
     must(controller_do(controller, "crash S1"));
+    must(controller_do(controller, "go"));
+    must_say(controller_do(controller, "again"), "at the end", "is not saved");
     must(controller_do(controller, "to 0"));
     for (size_t i = 0; i < COUNT(leaving); i++)
         must_say(controller_do(controller, leaving[i]), leaving[i], "is not saved");
@@ -247,6 +249,20 @@ static void a_solution_that_is_not_saved_is_never_lost_at_the_first_try(void **s
 }
 
 /* ---- options ---- */
+
+static void the_pager_cuts_no_line_of_the_help(void **state)
+{
+    (void)state;
+    const struct canvas canvas = {.glyphs = glyphs_get(false)};
+    struct buf help = {0};
+    for (unsigned i = LAB_LANGUAGES; i-- > 0;) {
+        lab_speak(i);
+        lab_command_help(false, &help);
+    }
+    for (const char *at = buf_string(&help); *at != 0; at += strcspn(at, "\n") + 1)
+        if (canvas_text_width(&canvas, bytes_of(at, strcspn(at, "\n"))) > 79) fail_msg("%.100s", at);
+    buf_deinit(&help);
+}
 
 static void an_option_without_effect_is_refused(void **state)
 {
@@ -289,6 +305,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_lesson_may_be_laid_out_in_other_ways),
         cmocka_unit_test(a_slip_in_a_lesson_is_named_with_its_line),
         cmocka_unit_test(a_solution_that_is_not_saved_is_never_lost_at_the_first_try),
+        cmocka_unit_test(the_pager_cuts_no_line_of_the_help),
         cmocka_unit_test(an_option_without_effect_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

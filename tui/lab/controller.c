@@ -387,17 +387,27 @@ struct error *controller_run(struct controller *controller, const char *line)
     return run_on_cluster(controller, line, session_do);
 }
 
-static void remember_action(struct controller *controller, const struct lab_command *command,
-                            const char *line, uint32_t complaint)
+void controller_remember_action(struct controller *controller, const char *line, size_t number,
+                                uint32_t complaint)
 {
     const struct journal *journal = session_journal(controller->session);
-    struct pupil_action action = {.number = command->kind == LAB_CHANGE ? journal->count : 0,
-                                  .complaint = complaint};
+    struct pupil_action action = {.number = number, .complaint = complaint};
     snprintf(action.line, sizeof(action.line), "%s", line);
     if (action.number != 0) action.entry = journal->actions[action.number - 1];
+    if (action.number != 0 && controller->lesson != NULL && controller->lesson->is_homework)
+        action.broken_limit = lesson_broken_limit(controller->lesson, session_frame(controller->session));
     controller->actions = mem_realloc(controller->actions, (controller->action_count + 1) * sizeof(action));
     controller->actions[controller->action_count++] = action;
-    controller->has_unsaved_work |= !controller->solved.is_set;
+}
+
+bool controller_is_in_effect(const struct controller *controller, const struct pupil_action *action)
+{
+    const struct journal *journal = session_journal(controller->session);
+    if (action->number == 0) return true;
+    if (action->number > journal->count) return false;
+    const struct journal_action *entry = &journal->actions[action->number - 1];
+    return entry->event == action->entry.event && entry->event <= session_frame(controller->session)->event &&
+           strcmp(entry->line, action->entry.line) == 0;
 }
 
 static void tell_search(struct controller *controller)
@@ -446,8 +456,11 @@ static struct error *do_line(struct controller *controller, char *line)
     struct error *error = run_on_cluster(controller, line, session_do_keeping_rules);
     controller->is_own_way = false;
     if (error == NULL && command->kind == LAB_SETUP) controller->has_unsaved_solution = false;
-    if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0)
-        remember_action(controller, command, line, complaint);
+    if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0) {
+        size_t number = command->kind == LAB_CHANGE ? session_journal(controller->session)->count : 0;
+        controller_remember_action(controller, line, number, complaint);
+        controller->has_unsaved_work |= !controller->solved.is_set;
+    }
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
     /* Even while a command has waited in vain, the task may have been fulfilled. */
     controller_look_at_lesson(controller, true);

@@ -50,23 +50,13 @@ static void add_phrase(const struct panel *panel, enum style style, const char *
     controller_phrase(panel->controller, phrase, out);
 }
 
-/* Going back in time, or to another branch, undoes an action. */
-static bool is_in_effect(const struct panel *panel, const struct pupil_action *action)
-{
-    const struct journal *journal = session_journal(panel->controller->session);
-    if (action->number == 0) return true;
-    if (action->number > journal->count) return false;
-    const struct journal_action *entry = &journal->actions[action->number - 1];
-    return entry->event == action->entry.event && entry->event <= panel->frame->event &&
-           strcmp(entry->line, action->entry.line) == 0;
-}
-
 static void say_wanted(const struct controller *controller, struct detour detour, struct buf *out)
 {
     const struct lab_frame *frame = session_frame(controller->session);
     if (detour.condition == NULL)
         buf_append_string(out, controller->failure);
-    else if (detour.reason == SAY_DETOUR_LOST || controller->dead_end.reason != SAY_NOTHING)
+    else if (detour.reason == SAY_DETOUR_LOST || detour.reason == SAY_DETOUR_EARLIER_LIMIT ||
+             controller->dead_end.reason != SAY_NOTHING)
         condition_say(detour.condition, frame, out);
     else
         condition_say_missing(detour.condition, frame, out);
@@ -114,7 +104,7 @@ static void list_actions(const struct panel *panel, struct buf *out)
     uint32_t after = controller_complaint(controller);
     for (size_t i = controller->action_count; i-- > 0;) {
         const struct pupil_action *action = &controller->actions[i];
-        if (!is_in_effect(panel, action)) continue;
+        if (!controller_is_in_effect(controller, action)) continue;
         listed[count].line = action->line;
         listed[count].is_cause = after != 0 && action->complaint != after && causes < ACTIONS_SHOWN;
         causes += listed[count++].is_cause;

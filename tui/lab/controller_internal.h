@@ -26,6 +26,7 @@ struct pupil_action {
     size_t number;               /* in the journal, from 1; 0: it is not written there */
     struct journal_action entry; /* what was written there */
     uint32_t complaint;          /* before it */
+    const char *broken_limit;    /* of homework, right after it; NULL: none */
 };
 
 /* What covers the screen. In lists, digits choose. */
@@ -100,6 +101,11 @@ struct error *controller_run(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));
 /* Called before homework is left or begun again. Fails once if its solution is not saved. */
 struct error *controller_check_saved(struct controller *controller) __attribute__((warn_unused_result));
+/* Called right after the action. The arguments are those of struct pupil_action. */
+void controller_remember_action(struct controller *controller, const char *line, size_t number,
+                                uint32_t complaint);
+/* Going back in time, or to another branch, undoes an action. */
+bool controller_is_in_effect(const struct controller *controller, const struct pupil_action *action);
 /* The message that is explained; NULL: none is shown. */
 const struct lab_message *controller_explained(const struct controller *controller);
 

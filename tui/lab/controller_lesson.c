@@ -94,6 +94,11 @@ struct detour controller_detour(const struct controller *controller)
     /* Its questions are about the cluster as it is handed out. */
     if (controller->lesson->is_homework && controller->state != PAGE_TASK && frame->tally.kinds > 0)
         return (struct detour){SAY_DETOUR_TOO_EARLY, "actions = 0"};
+    for (size_t i = 0; i < controller->action_count; i++) {
+        const struct pupil_action *action = &controller->actions[i];
+        if (action->broken_limit != NULL && controller_is_in_effect(controller, action))
+            return (struct detour){SAY_DETOUR_EARLIER_LIMIT, action->broken_limit};
+    }
     if (controller->is_spent) return (struct detour){SAY_DETOUR_SPENT, page->check};
     bool is_lost = page->lost != NULL && holds(controller, page->lost);
     return (struct detour){is_lost ? SAY_DETOUR_LOST : SAY_NOTHING, is_lost ? page->lost : NULL};
@@ -158,6 +163,12 @@ static void play_until(struct controller *controller, const char *condition)
         give_up(controller, SAY_DETOUR_SCENE, condition);
 }
 
+static void keep_limits(struct controller *controller)
+{
+    const char *limit = lesson_broken_limit(controller->lesson, session_frame(controller->session));
+    if (limit != NULL) give_up(controller, SAY_DETOUR_LIMIT, limit);
+}
+
 /* Runs the next commands of the page's own solution. While it waits, time runs visibly. */
 static void show_on(struct controller *controller)
 {
@@ -167,8 +178,8 @@ static void show_on(struct controller *controller)
         const char *line = page->show.lines[controller->shown++];
         if (strncmp(line, until, sizeof(until) - 1) == 0)
             play_until(controller, line + sizeof(until) - 1);
-        else
-            run(controller, line);
+        else if (run(controller, line) && controller->lesson->is_homework)
+            keep_limits(controller);
     }
     if (!controller->shows || controller->play_until != NULL) return;
     controller->shows = false;
@@ -319,6 +330,7 @@ static void take_lesson(struct controller *controller, struct lesson *lesson)
 {
     lesson_free(controller->lesson);
     controller->lesson = lesson;
+    controller->action_count = 0;
     controller->solved.is_set = controller->has_unsaved_solution = false;
     if (lesson->slip != NULL) controller_warn(controller, lesson->slip->text);
     open_page(controller, lesson->page_count); /* none is open yet */
@@ -344,6 +356,22 @@ struct error *controller_open_lesson(struct controller *controller, const char *
     return error;
 }
 
+/* Plays a saved run of homework again, to learn what the pupil has done and which limits were kept. */
+static struct error *recall_actions(struct controller *controller)
+{
+    const struct journal *journal = session_journal(controller->session);
+    uint64_t end = session_frame(controller->session)->event;
+    bool has_begun = false;
+    for (size_t i = 0; i < journal->count && journal->actions[i].event <= end; i++) {
+        if (has_begun) {
+            TRY(run_with(controller, "to", LAB_NUMBER(journal->actions[i].event)));
+            controller_remember_action(controller, journal->actions[i].line, i + 1, 0);
+        }
+        has_begun |= strcmp(journal->actions[i].line, "begin") == 0;
+    }
+    return run_with(controller, "to", LAB_NUMBER(end));
+}
+
 struct error *controller_resume(struct controller *controller, const char *name)
 {
     struct lesson *lesson = NULL;
@@ -358,15 +386,17 @@ struct error *controller_resume(struct controller *controller, const char *name)
         open_page(controller, 0);
     else
         return_to_task(controller);
+    TRY(recall_actions(controller));
     controller_look_at_lesson(controller, false);
     return NULL;
 }
 
 struct error *controller_lead_back(struct controller *controller)
 {
-    if (controller_page_open(controller) == NULL) return lab_error(ERROR_INVALID, SAY_NO_PAGE_OPEN);
+    if (controller->lesson == NULL) return lab_error(ERROR_INVALID, SAY_NO_PAGE_OPEN);
     TRY(controller_check_saved(controller));
-    return go_own_way(controller, controller->page, true);
+    /* After the end of the lesson, it is the last page. */
+    return go_own_way(controller, controller->page - (controller_page_open(controller) == NULL), true);
 }
 
 /* Called at the end of a lesson. */

@@ -25,7 +25,7 @@ struct run {
     struct journal journal;
     char task[JOURNAL_LINE_MAX];
     uint8_t predictions[JOURNAL_PAGES_MAX];
-    int64_t ends;
+    uint64_t end; /* its last event */
 };
 
 /* ---- one run ---- */
@@ -42,93 +42,78 @@ static struct error *read_run(struct session *session, const char *path, struct 
     run->journal = history->journal;
     memcpy(run->task, history->task, sizeof(run->task));
     memcpy(run->predictions, history->predictions, sizeof(run->predictions));
-    run->ends = session_frame(session)->now;
+    run->end = session_frame(session)->event;
     return run->task[0] == 0 ? lab_error(ERROR_INVALID, SAY_GRADE_NO_TASK) : NULL;
 }
 
-static struct error *check_start(struct session *session, const struct lesson *lesson, const struct run *run,
-                                 uint64_t *event)
+static struct error *check_start(struct session *session, const struct lesson *lesson, const struct run *run)
 {
     if (strcmp(lesson->name, run->task) != 0 || !lesson->is_homework)
         return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK);
     TRY(session_read(session, "members 3\nseed 1\nreset\n"));
     for (size_t i = 0; i < lesson->start.count; i++) TRY(session_do(session, lesson->start.lines[i]));
     TRY(session_do(session, "begin"));
-    *event = session_frame(session)->event;
-    return journal_begins_with(&run->journal, session_journal(session))
+    return journal_begins_with(&run->journal, session_journal(session)) &&
+                   run->end >= session_frame(session)->event
                ? NULL
                : lab_error(ERROR_INVALID, SAY_GRADE_OTHER_START);
+}
+
+static struct error *missing(enum lab_text why, const char *condition, const struct lab_frame *frame)
+{
+    if (condition == NULL) return NULL;
+    struct buf wanted = {0};
+    condition_say_missing(condition, frame, &wanted);
+    struct error *error = lab_error(ERROR_OTHER, why, buf_string(&wanted));
+    buf_deinit(&wanted);
+    return error;
 }
 
 /* Judges the present moment. */
 static struct error *judge(const struct lesson *lesson, const struct lab_frame *frame)
 {
-    const struct lesson_page *page = &lesson->pages[lesson->page_count - 1];
-    const struct lesson_lines goal = {.lines = {page->check}, .count = 1};
-    const char *missed = lesson_unmet(&goal, frame), *limit = lesson_unmet(&page->limits, frame);
-    if (limit == NULL) limit = lesson_unmet(&lesson->must, frame);
-    if (!frame->tally.has_begun) return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_START);
-    if (missed == NULL && limit == NULL) return NULL;
-    struct buf wanted = {0};
-    condition_say_missing(missed != NULL ? missed : limit, frame, &wanted);
-    struct error *error =
-        lab_error(ERROR_OTHER, missed != NULL ? SAY_GRADE_GOAL : SAY_GRADE_LIMIT, buf_string(&wanted));
-    buf_deinit(&wanted);
-    return error;
+    const struct lesson_lines goal = {.lines = {lesson->pages[lesson->page_count - 1].check}, .count = 1};
+    TRY(missing(SAY_GRADE_GOAL, lesson_unmet(&goal, frame), frame));
+    return missing(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame);
 }
 
 static void write_effort(const struct lab_frame *frame, struct row *row)
 {
     unsigned actions = 0;
     for (size_t i = 0; i < frame->tally.kinds; i++) actions += frame->tally.used[i].count;
-    buf_clear(&row->cells[ACTIONS]);
-    buf_clear(&row->cells[SECONDS]);
     buf_printf(&row->cells[ACTIONS], "%u", actions);
     buf_printf(&row->cells[SECONDS], "%.1f", (double)(frame->now - frame->tally.since) / 1e9);
 }
 
-static bool has_passed_now(struct session *session, const struct lesson *lesson, const char *lines)
+static bool has_passed_now(const struct session *session, const struct lesson *lesson)
 {
-    struct error *error = session_read(session, lines);
-    if (error == NULL) error = judge(lesson, session_frame(session));
+    struct error *error = judge(lesson, session_frame(session));
     error_free(error);
     return error == NULL;
 }
 
-/* Looks for the first moment of success up to the event `end`: as time passes, or else right after an action. */
-static bool has_passed_earlier(struct session *session, const struct lesson *lesson, const struct run *run,
-                               uint64_t start, uint64_t end)
+/* Goes on to the event `end`, or to a moment of success on the way there. */
+static struct error *go_on(struct session *session, const struct lesson *lesson, uint64_t end)
 {
-    char *lines = mem_printf("to %" PRIu64 "\ntime %" PRId64 " %s", start, run->ends,
-                             lesson->pages[lesson->page_count - 1].check);
-    bool has_passed = has_passed_now(session, lesson, lines) && session_frame(session)->event <= end;
-    free(lines);
-    if (has_passed) return true;
-    error_free(check_start(session, lesson, run, &start));
-    for (size_t i = session_journal(session)->count;
-         i < run->journal.count && run->journal.actions[i].event <= end && !has_passed; i++) {
-        lines = mem_printf("to %" PRIu64 "\n%s", run->journal.actions[i].event, run->journal.actions[i].line);
-        has_passed = has_passed_now(session, lesson, lines);
-        free(lines);
-    }
-    return has_passed;
+    char line[32];
+    TRY(session_go_until(session, end, lesson->pages[lesson->page_count - 1].check));
+    snprintf(line, sizeof(line), "to %" PRIu64, end);
+    return has_passed_now(session, lesson) ? NULL : session_do(session, line);
 }
 
-/* A pupil may have played on after reaching the goal. So the end counts, or else an earlier moment. */
-static struct error *replay(struct session *session, const struct lesson *lesson, const char *text,
-                            const struct run *run, struct row *row)
+/* A pupil may have played on after reaching the goal, so the first moment of success counts. */
+static struct error *replay(struct session *session, const struct lesson *lesson, const struct run *run)
 {
     const struct lab_frame *frame = session_frame(session);
-    uint64_t start = 0;
-    TRY(check_start(session, lesson, run, &start));
-    TRY(session_read(session, "members 3\nseed 1\nreset\n"));
-    TRY(session_read(session, text));
-    write_effort(frame, row);
-    struct error *at_end = judge(lesson, frame);
-    if (at_end == NULL || !has_passed_earlier(session, lesson, run, start, frame->event)) return at_end;
-    write_effort(frame, row);
-    error_free(at_end);
-    return NULL;
+    for (size_t i = session_journal(session)->count;
+         i < run->journal.count && run->journal.actions[i].event <= run->end; i++) {
+        TRY(go_on(session, lesson, run->journal.actions[i].event));
+        if (has_passed_now(session, lesson)) return NULL;
+        TRY(session_do(session, run->journal.actions[i].line));
+        TRY(missing(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame));
+    }
+    TRY(go_on(session, lesson, run->end));
+    return judge(lesson, frame);
 }
 
 /* A pupil's file must not make the teacher open other files. */
@@ -164,7 +149,11 @@ static bool grade_file(const char *path, const struct lesson *given, struct row 
     const struct lesson *lesson = given != NULL ? given : named;
     if (error == NULL && lesson != NULL) {
         if (strcmp(lesson->name, run->task) == 0) write_predictions(lesson, run, &row->cells[PREDICTIONS]);
-        error = replay(session, lesson, buf_string(&text), run, row);
+        error = check_start(session, lesson, run);
+    }
+    if (error == NULL && lesson != NULL) {
+        error = replay(session, lesson, run);
+        write_effort(session_frame(session), row);
     }
     bool has_passed = error == NULL;
     buf_append_string(&row->cells[TASK], run->task);

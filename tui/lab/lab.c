@@ -12,6 +12,7 @@
 #include "tui/screen/terminal.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -90,12 +91,11 @@ static struct error *check_effect(const struct session *session, const struct co
     const struct stage_options *set = &session_journal(session)->options;
     const struct lesson *lesson = controller_lesson_open(controller);
     bool is_own = lesson != NULL && lesson_sets_up(lesson);
+    const char *source = lesson != NULL && (is_own || options->file[0] == 0) ? lesson->path : options->file;
     if (options->has_members && set->members != options->members)
-        return lab_error(ERROR_INVALID, SAY_OPTION_OVERRIDDEN, "members",
-                         is_own ? lesson->path : options->file, LAB_NUMBER(set->members));
+        return lab_error(ERROR_INVALID, SAY_OPTION_OVERRIDDEN, "members", source, LAB_NUMBER(set->members));
     if (options->has_seed && set->seed != options->seed)
-        return lab_error(ERROR_INVALID, SAY_OPTION_OVERRIDDEN, "seed", is_own ? lesson->path : options->file,
-                         LAB_NUMBER(set->seed));
+        return lab_error(ERROR_INVALID, SAY_OPTION_OVERRIDDEN, "seed", source, LAB_NUMBER(set->seed));
     if (is_own && options->file[0] != 0 && !lab_options_have_screen(options))
         return lab_error(ERROR_INVALID, SAY_RUN_OR_LESSON, options->file);
     return NULL;
@@ -321,6 +321,7 @@ int lab_open(const struct stage_guest *guest, int count, char **arguments)
         print_help();
     else if (error == NULL)
         error = open_session(guest, &options, &status);
+    if (error == NULL && (fflush(stdout) != 0 || ferror(stdout))) error = error_system(errno, "stdout");
     if (error != NULL) {
         print_error(error);
         status = EXIT_USAGE;

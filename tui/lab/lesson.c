@@ -508,6 +508,12 @@ const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab
     return NULL;
 }
 
+const char *lesson_broken_limit(const struct lesson *homework, const struct lab_frame *frame)
+{
+    const char *limit = lesson_unmet(&homework->pages[homework->page_count - 1].limits, frame);
+    return limit != NULL ? limit : lesson_unmet(&homework->must, frame);
+}
+
 const char *lesson_say(const struct lab_phrase *phrase)
 {
     const char *text = phrase->text[lab_spoken()];
@@ -628,7 +634,7 @@ void lesson_list(struct buf *out)
         char *path = mem_printf("%s/%s", folder, names[i]);
         struct bytes name = name_of(names[i]);
         struct error *error = open_file(path, &lesson);
-        buf_printf(error == NULL && lesson->is_homework ? &homework : out, "  %2lu  %-14.*s %s\n",
+        buf_printf(error == NULL && lesson->is_homework ? &homework : out, "  %2lu  %-17.*s %s\n",
                    strtoul(names[i], NULL, 10), (int)name.size, (const char *)name.data,
                    error != NULL ? error->text : lesson_say(&lesson->title));
         error_free(error);

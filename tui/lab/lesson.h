@@ -85,6 +85,8 @@ struct error *lesson_error_at(const struct lesson *lesson, const struct lesson_p
 bool lesson_sets_up(const struct lesson *lesson);
 /* Returns the first of the conditions that does not hold; NULL: all do. */
 const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame);
+/* The first limit of the homework that is not kept now; NULL: none. A run must keep them after each action. */
+const char *lesson_broken_limit(const struct lesson *homework, const struct lab_frame *frame);
 /* Returns the text in the spoken language, or in English if it is missing; NULL if both are. */
 const char *lesson_say(const struct lab_phrase *phrase);
 

@@ -13,6 +13,7 @@ struct trial {
     struct session *session;
     struct controller *controller;
     bool is_strict, has_ended;
+    enum lab_language user_language;
     struct canvas canvas;
     struct buf *out;
     const char *culprit; /* the line that an error is about; NULL: its page */
@@ -32,7 +33,10 @@ static struct error *look(struct trial *trial, struct buf *out)
         canvas_row_text(&trial->canvas, y, out);
         buf_append_byte(out, '\n');
     }
-    return controller_is_text_cut(trial->controller) ? lab_error(ERROR_INVALID, SAY_NO_ROOM) : NULL;
+    if (!controller_is_text_cut(trial->controller)) return NULL;
+    const char *drawn = lab_text(SAY_LANGUAGE_TAG);
+    lab_speak(trial->user_language);
+    return lab_error(ERROR_INVALID, SAY_NO_ROOM, drawn);
 }
 
 static struct error *press(struct controller *controller, uint32_t key)
@@ -156,7 +160,9 @@ struct error *lesson_check(struct session *session, const char *name, struct buf
         if (i > 0) error = session_read(session, start);
         lab_speak((spoken + i) % LAB_LANGUAGES);
         if (error == NULL)
-            error = try_lesson((struct trial){.session = session, .is_strict = true, .out = out}, name);
+            error = try_lesson(
+                (struct trial){.session = session, .is_strict = true, .user_language = spoken, .out = out},
+                name);
     }
     lab_speak(spoken);
     free(start);

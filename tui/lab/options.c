@@ -1,6 +1,7 @@
 #include "tui/lab/options.h"
 
 #include "base/flag.h"
+#include "tui/lab/picture/paragraph.h"
 #include "tui/lab/session/command.h"
 #include "tui/screen/screen.h"
 
@@ -34,16 +35,18 @@ static const struct option {
     {{"ascii", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_ASCII, DRAWS},
 };
 
-enum { OPTIONS = sizeof(table) / sizeof(table[0]) };
+enum { OPTIONS = sizeof(table) / sizeof(table[0]), HELP_INDENT = 19 };
 
 void lab_options_help(struct buf *out)
 {
     setlocale(LC_CTYPE, "C.UTF-8"); /* for the widths of characters */
     lab_say(out, SAY_USAGE);
     for (size_t i = 0; i < OPTIONS; i++) {
+        struct buf help = {0};
+        lab_say(&help, table[i].help, QUICKSTART_FOLDER);
         buf_printf(out, "      --%-10s ", table[i].flag.name);
-        lab_say(out, table[i].help, QUICKSTART_FOLDER);
-        buf_append_byte(out, '\n');
+        paragraph_append(out, HELP_INDENT, buf_string(&help));
+        buf_deinit(&help);
     }
     lab_say(out, SAY_HEADING_LESSONS);
     lesson_list(out);
@@ -132,15 +135,16 @@ static struct error *check_options(const struct lab_options *options, const char
     return NULL;
 }
 
-static struct error *take_file(struct lab_options *options, const struct words *rest)
+static struct error *take_files(struct lab_options *options, const struct words *rest)
 {
-    if (rest->count > 1) return lab_error(ERROR_INVALID, SAY_ONE_FILE);
-    options->file = rest->count == 1 ? word_string(rest, 0) : "";
-    const char *ending = strrchr(options->file, '.');
-    if (ending == NULL || strcmp(ending, ".lesson") != 0) return NULL;
-    if (options->lesson[0] != 0) return lab_error(ERROR_INVALID, SAY_ONE_LESSON);
-    options->lesson = options->file;
     options->file = "";
+    for (size_t i = 0; i < rest->count; i++) {
+        const char *name = word_string(rest, i), *ending = strrchr(name, '.');
+        bool is_lesson = ending != NULL && strcmp(ending, ".lesson") == 0;
+        const char **place = is_lesson ? &options->lesson : &options->file;
+        if (**place != 0) return lab_error(ERROR_INVALID, is_lesson ? SAY_ONE_LESSON : SAY_ONE_FILE);
+        *place = name;
+    }
     return NULL;
 }
 
@@ -190,7 +194,7 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
                                     .wants_help = outcome == FLAG_HELP};
     if (options->wants_help) return NULL;
     if (options->export[0] != 0) options->exports = export_files_of(arena, options->export);
-    TRY(take_file(options, &rest));
+    TRY(take_files(options, &rest));
     TRY(check_options(options, choose_mode(options, arena), &set, &words));
     return take_looks(options, &set);
 }

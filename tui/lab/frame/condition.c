@@ -556,9 +556,9 @@ void condition_help(struct buf *out)
     for (size_t i = 0; i < CONDITIONS; i++) {
         buf_clear(&form);
         write_form(&conditions[i], &form);
-        buf_printf(out, "  %-25s %s\n", buf_string(&form), lab_text(conditions[i].help));
+        buf_printf(out, "  %-24s %s\n", buf_string(&form), lab_text(conditions[i].help));
     }
-    buf_printf(out, "  %-25s %s\n", "count CONDITION >= N", lab_text(SAY_ABOUT_COUNT));
+    buf_printf(out, "  %-24s %s\n", "count CONDITION >= N", lab_text(SAY_ABOUT_COUNT));
     buf_deinit(&form);
 }
 

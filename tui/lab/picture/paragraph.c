@@ -51,3 +51,14 @@ int paragraph_draw(struct canvas *canvas, int y, int rows, enum style style, con
     }
     return row;
 }
+
+void paragraph_append(struct buf *out, int indent, const char *text)
+{
+    enum { COLUMNS = 79 };
+    for (bool is_first = true; text[0] != 0; is_first = false) {
+        const char *line = text;
+        size_t size =
+            lab_wrap(&(const struct canvas){.glyphs = glyphs_get(false)}, line, COLUMNS - indent, &text);
+        buf_printf(out, "%*s%.*s\n", is_first ? 0 : indent, "", (int)size, line);
+    }
+}

@@ -667,17 +667,6 @@ static void append_column(struct buf *out, const char *text, size_t width, bool 
     for (; columns < width; columns++) buf_append_byte(out, ' ');
 }
 
-/* Wraps the text, so that a line of it and the columns before it fit into 80. */
-static void append_help(struct buf *out, const char *text)
-{
-    for (bool is_first = true; text[0] != 0; is_first = false) {
-        const char *line = text;
-        size_t size =
-            lab_wrap(&(const struct canvas){.glyphs = glyphs_get(false)}, line, 80 - HELP_INDENT, &text);
-        buf_printf(out, "%*s%.*s\n", is_first ? 0 : HELP_INDENT, "", (int)size, line);
-    }
-}
-
 void lab_command_help(bool ascii, struct buf *out)
 {
     for (size_t i = 0; i < COMMANDS; i++) {
@@ -688,17 +677,17 @@ void lab_command_help(bool ascii, struct buf *out)
         append_column(out, line, HELP_INDENT - HELP_KEYS - 2, ascii);
         /* After a long command, the text begins on the next line. */
         if (strlen(line) >= HELP_INDENT - HELP_KEYS - 2) buf_printf(out, "\n%*s", HELP_INDENT, "");
-        append_help(out, lab_text(commands[i].help));
+        paragraph_append(out, HELP_INDENT, lab_text(commands[i].help));
     }
     lab_say(out, SAY_HEADING_RULES);
     for (enum lab_rule i = 0; i < LAB_RULES; i++) {
         buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_rule_name(i));
-        append_help(out, lab_rule_text(i));
+        paragraph_append(out, HELP_INDENT, lab_rule_text(i));
     }
     lab_say(out, SAY_HEADING_PROPERTIES);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++) {
         buf_printf(out, "  %-*s", HELP_INDENT - 2, lab_property_name(i));
-        append_help(out, lab_property_text(i));
+        paragraph_append(out, HELP_INDENT, lab_property_text(i));
     }
     lab_say(out, SAY_HEADING_CONDITIONS);
     condition_help(out);

@@ -138,8 +138,6 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     TRY(check_words(command, &words));
     if (is_called(command, "until")) return grammar_check_condition(words.rest, count_members(frame));
     if (frame == NULL || words.count == 0) return NULL;
-    if (is_called(command, "drop") && frame->message_count == 0 && !frame->is_live)
-        return lab_error(ERROR_NOT_FOUND, SAY_NO_MESSAGE_UNDER_WAY);
     if (strcmp(command->arguments, "MEMBER") == 0) return check_member(command, words.items[0], frame);
     return is_about_links(command) ? check_links(command, &words, frame) : NULL;
 }

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "tui/lab/frame/condition.h"
 #include "tui/lab/session/command.h"
 #include "tui/lab/words/words.h"
 
@@ -116,6 +117,19 @@ struct error *player_go(struct player *player, uint64_t event)
     while (stage_event(player->stage) < event)
         if (!stage_next(player->stage, INT64_MAX - 1, NULL)) break;
     do_what_is_due(player);
+    return NULL;
+}
+
+struct error *player_go_until(struct player *player, uint64_t event, const char *condition)
+{
+    bool is_new = true, holds = false;
+    do {
+        struct lab_frame frame;
+        if (!is_new) continue;
+        stage_observe(player->stage, &frame);
+        TRY(condition_test(condition, &frame, &holds));
+    } while (!holds && stage_event(player->stage) < event &&
+             stage_next(player->stage, INT64_MAX - 1, &is_new));
     return NULL;
 }
 

@@ -21,6 +21,9 @@ struct history *player_history(struct player *player);
 struct error *player_do(struct player *player, const char *line) __attribute__((warn_unused_result));
 /* Moves to the moment directly after that event. */
 struct error *player_go(struct player *player, uint64_t event) __attribute__((warn_unused_result));
+/* Moves forward to that event, but stops where the condition holds. */
+struct error *player_go_until(struct player *player, uint64_t event, const char *condition)
+    __attribute__((warn_unused_result));
 
 /* These two look into the future, in a copy of the process. The first finds out what becomes of the messages in
  * flight, if the history is in shared memory. The second returns whether `until` would reach the condition. */

@@ -26,7 +26,7 @@
 enum { PATIENCE_MS = 30000, SEARCH_PATIENCE_MS = 600000, LOOK_MS = 100, REASON_MAX = 1024 };
 
 /* What the child is to do with a line. */
-enum request { REQUEST_DO, REQUEST_FORESEE, REQUEST_WOULD_REACH };
+enum request { REQUEST_DO, REQUEST_FORESEE, REQUEST_WOULD_REACH, REQUEST_GO_UNTIL };
 
 /* The memory that both processes share. */
 struct shared {
@@ -36,6 +36,7 @@ struct shared {
     enum request request;
     enum lab_language language;
     bool would_reach;
+    uint64_t target;     /* the event of REQUEST_GO_UNTIL */
     uint64_t safe_event; /* the event before the current command */
     size_t safe_count;
     bool failed;
@@ -86,6 +87,7 @@ static struct error *carry_out(struct shared *shared, const struct show *show, c
         return live_do(show->live, command->name, line);
     }
     if (shared->request == REQUEST_DO) return player_do(show->player, line);
+    if (shared->request == REQUEST_GO_UNTIL) return player_go_until(show->player, shared->target, line);
     if (shared->request == REQUEST_FORESEE)
         player_foresee(show->player);
     else
@@ -326,6 +328,12 @@ static struct error *ask(struct session *session, enum request request, const ch
 struct error *session_do(struct session *session, const char *line)
 {
     return ask(session, REQUEST_DO, line);
+}
+
+struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
+{
+    session->shared->target = event;
+    return ask(session, REQUEST_GO_UNTIL, condition);
 }
 
 void session_foresee(struct session *session)

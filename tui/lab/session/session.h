@@ -23,6 +23,9 @@ struct error *session_do(struct session *session, const char *line) __attribute_
 /* The same, but rules that are off stay so if the line starts the cluster again, except by `reset`. */
 struct error *session_do_keeping_rules(struct session *session, const char *line)
     __attribute__((warn_unused_result));
+/* Goes forward to that event, but stops where the condition holds. */
+struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
+    __attribute__((warn_unused_result));
 /* The state after the last command. */
 const struct lab_frame *session_frame(const struct session *session);
 const struct history *session_history(const struct session *session);
