@@ -119,7 +119,8 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     (tmp_path / "busy").write_text(good.replace("begin\n", "begin\nheal S3 S4\nheal S3 S4\nheal S3 S4\n"))
     (tmp_path / "idle").write_text(good[:good.index("begin\n")].replace("predicted 1 2", "predicted 1 1") + "begin\n")
     (tmp_path / "other-start").write_text(good.replace("put x=1 S1", "put y=1 S1"))
-    (tmp_path / "odd\x1b[2J").write_text("fly \x1b[31m\n")
+    (tmp_path / "odd\x1b[2J").write_text("members 3\nfly \x1b[31m\n")
+    (tmp_path / "class.zip").write_bytes(b"PK\0")
     (tmp_path / "bo/week-1").mkdir(parents=True)
     (tmp_path / "bo/week-1/run").write_text(good)
     (tmp_path / "bo/circle").symlink_to(tmp_path)
@@ -130,6 +131,7 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     rows = {line.split()[0]: " ".join(line.split()[1:]) for line in printed.splitlines() if line}
     assert re.fullmatch(r"lose-an-entry passed 2 \S+ 1/1", rows["ada"])
     assert rows["bo/week-1/run"] == rows["di/run"] == rows["ada"]
+    assert rows["class.zip"].startswith("failed it is no run")
     assert rows["cy"] == "failed the folder is empty"
     assert "events into the future" in rows["a-far-end"]
     assert rows["played-on"].startswith("lose-an-entry passed 2 ")
@@ -138,7 +140,7 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     assert "does not begin as the homework does" in rows["other-start"]
     assert "names no homework" in rows["peeked"]
     assert "\x1b" not in printed
-    assert printed.endswith("4 of 11 passed\n")
+    assert printed.endswith("4 of 12 passed\n")
     assert run_lab("--grade", tmp_path / "ada").stdout.endswith("1 of 1 passed\n")
 
 

@@ -30,6 +30,20 @@ struct run {
 
 /* ---- one run ---- */
 
+/* Pupils hand in all kinds of files. A run begins as history_write does, or names its homework. */
+static struct error *read_text(const char *path, struct buf *text)
+{
+    struct error *error = plain_text_read(path, text);
+    if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
+    const char *lines = buf_string(text);
+    bool is_run = error == NULL && (bytes_starts_with(buf_bytes(text), BYTES_LITERAL("members ")) ||
+                                    bytes_starts_with(buf_bytes(text), BYTES_LITERAL("task ")) ||
+                                    strstr(lines, "\ntask ") != NULL);
+    bool is_empty = error == NULL && text->size == 0;
+    error_free(error);
+    return is_run ? NULL : lab_error(ERROR_INVALID, is_empty ? SAY_GRADE_EMPTY_FILE : SAY_GRADE_NO_RUN);
+}
+
 static struct error *read_run(struct session *session, const char *path, struct buf *text, struct run *run)
 {
     const struct history *history = session_history(session);
@@ -37,7 +51,7 @@ static struct error *read_run(struct session *session, const char *path, struct 
     if (access(path, R_OK) != 0) return error_system(errno, "%s", path);
     if (stat(path, &status) == 0 && !S_ISREG(status.st_mode))
         return lab_error(ERROR_INVALID, S_ISDIR(status.st_mode) ? SAY_GRADE_EMPTY_FOLDER : SAY_GRADE_NO_FILE);
-    TRY(plain_text_read(path, text));
+    TRY(read_text(path, text));
     TRY(session_read(session, buf_string(text)));
     run->journal = history->journal;
     memcpy(run->task, history->task, sizeof(run->task));

@@ -280,7 +280,7 @@ static struct error *run_mode(struct session *session, struct controller *contro
     }
     if (fault != NULL) return fault;
     if (controller_mistake(controller) != NULL)
-        print_error(error_new(ERROR_OTHER, "%s", controller_mistake(controller)));
+        print_error(lab_error(ERROR_OTHER, SAY_WARNING, controller_mistake(controller)));
     controller_warn(controller, "");
     if (options->mode == LAB_MODE_GRADE) return grade_folder(options->grade, options->lesson, stdout);
     return options->mode == LAB_MODE_CHECK ? NULL : export(session, controller, options);
