@@ -9,6 +9,7 @@
 #include "server/process/allocator.h"
 #include "server/process/descriptors.h"
 #include "server/proxy/proxy.h"
+#include "server/refused_start.h"
 #include "server/server.h"
 
 #include <dirent.h>
@@ -200,7 +201,10 @@ static int start(struct options_parsed *parsed, int argc, char **argv, int *sign
     }
     if (error == NULL) error = options_complete(parsed);
     if (error == NULL) error = open_log(&parsed->options, &logger);
-    if (error != NULL) return refuse(parsed, error);
+    if (error != NULL) {
+        refused_start_tell(argc, argv, environ, error);
+        return refuse(parsed, error);
+    }
     log_arguments(logger, parsed->memory, argc, argv);
     log_notes(logger, parsed);
     return run(parsed, logger, signal_number);

@@ -603,7 +603,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     *failure =
         error == NULL ? "the member has failed" : startup_name_failure(error, server->is_bootstrapping);
     if (error != NULL) {
-        vitals_fail_to_start(server, error);
+        vitals_fail_to_start(options, server->security.dial, error);
         return error; /* the process ends, and the operating system cleans up */
     }
     events_catch_signals(server);

@@ -7,6 +7,7 @@
 #include "server/conditions/conditions.h"
 #include "server/process/descriptors.h"
 #include "server/server_internal.h"
+#include "wal/wal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -44,6 +45,15 @@ static void count_inodes(const char *path, struct vitals_inodes *fewest)
         *fewest = (struct vitals_inodes){disk.f_favail, disk.f_files};
 }
 
+static struct error *find_log(const char *folder)
+{
+    bool exists = true;
+    struct error *error = wal_exists(fs_real(), folder, &exists);
+    bool is_gone = error == NULL && !exists;
+    error_free(error); /* such as a lack of descriptors, which says nothing about the files */
+    return is_gone ? error_new(ERROR_NOT_FOUND, "the log in %s was removed or moved", folder) : NULL;
+}
+
 /* The log, the snapshots and the database, which may be a link, can each be on a volume of their own. */
 static void look_at_disks(uv_work_t *work)
 {
@@ -59,6 +69,7 @@ static void look_at_disks(uv_work_t *work)
         count_inodes(paths[i], &server->vitals.inodes_seen);
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
+        if (error == NULL && paths[i] == directory->wal) error = find_log(paths[i]);
         if (error != NULL && may_warn) {
             log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
             server->vitals.warned_at = now;
@@ -214,20 +225,20 @@ void vitals_start(struct server *server)
 }
 
 /* A member that has not yet met the others knows them only from --initial-cluster. */
-static void tell_others(const struct server *server, uint64_t cluster_id, bool has_failed)
+static void tell_others(const struct options *options, const struct tls *dial, uint64_t cluster_id,
+                        bool has_failed)
 {
     struct arena *arena = arena_new();
     struct cluster_initial initial = {0};
     struct buf urls = {0};
     buf_append_string(&urls, conditions_listeners(arena));
-    if (urls.size == 0 && has_failed)
-        error_free(cluster_initial_parse(server->options->initial_cluster, &initial));
+    if (urls.size == 0 && has_failed) error_free(cluster_initial_parse(options->initial_cluster, &initial));
     for (size_t i = 0; i < initial.count; i++) {
         const struct cluster_initial_member *other = &initial.items[i];
-        if (strcmp(other->name, server->options->name) != 0 && other->peer_urls.count > 0)
+        if (strcmp(other->name, options->name) != 0 && other->peer_urls.count > 0)
             buf_printf(&urls, "%s%s", urls.size > 0 ? "," : "", other->peer_urls.items[0]);
     }
-    peers_tell_last_words(buf_string(&urls), tls_security(server->security.dial), cluster_id);
+    peers_tell_last_words(buf_string(&urls), dial == NULL ? NULL : tls_security(dial), cluster_id);
     buf_deinit(&urls);
     cluster_initial_deinit(&initial);
     arena_free(arena);
@@ -236,7 +247,7 @@ static void tell_others(const struct server *server, uint64_t cluster_id, bool h
 void vitals_stop(struct server *server)
 {
     loop_timer_clear(server->control, &server->vitals.pulse);
-    tell_others(server, server->member.cluster_id, false);
+    tell_others(server->options, server->security.dial, server->member.cluster_id, false);
     while (server->vitals.is_at_disks) loop_run_once(server->control, 10 * MILLISECOND);
     runs_end(&server->vitals.runs, NULL);
 }
@@ -244,16 +255,15 @@ void vitals_stop(struct server *server)
 void vitals_fail(struct server *server, const struct error *error)
 {
     conditions_set_last_words(error->text);
-    tell_others(server, server->member.cluster_id, true);
+    tell_others(server->options, server->security.dial, server->member.cluster_id, true);
     runs_end(&server->vitals.runs, error->text);
 }
 
-void vitals_fail_to_start(struct server *server, const struct error *error)
+void vitals_fail_to_start(const struct options *options, const struct tls *dial, const struct error *error)
 {
-    if (server->security.dial == NULL) return; /* its TLS settings were refused */
     Cetcdpb__Report report = CETCDPB__REPORT__INIT;
-    report.name = (char *)(uintptr_t)server->options->name;
+    report.name = (char *)(uintptr_t)options->name;
     conditions_set_vitals(&report);
     conditions_set_last_words(error->text);
-    tell_others(server, 0, true);
+    tell_others(options, dial, 0, true);
 }

@@ -7,7 +7,9 @@
 #include "net/loop.h"
 #include "server/conditions/runs.h"
 
+struct options;
 struct server;
+struct tls;
 
 struct vitals {
     struct loop_timer pulse; /* how late it is shows how long the process did not run */
@@ -31,7 +33,7 @@ void vitals_measure(struct server *server);
 void vitals_stop(struct server *server);
 /* The process is about to end on this error: tells the other members and the next run. Any thread. */
 void vitals_fail(struct server *server, const struct error *error);
-/* Tells the other members why this one does not start. */
-void vitals_fail_to_start(struct server *server, const struct error *error);
+/* Tells the other members why this one does not start. Without `dial`, only those with plain peer URLs. */
+void vitals_fail_to_start(const struct options *options, const struct tls *dial, const struct error *error);
 
 #endif

@@ -380,6 +380,7 @@ void accounting_stream_sent(struct accounting_stream *stream, const struct watch
     if (stream->account == NULL) return;
     /* The entry of a new event has just told the time. */
     if (message->is_history) ledger_advance(stream->accounting->ledger, clock_monotonic());
+    if (message->is_compacted) ledger_stream_failed(stream->accounting->ledger, stream->account);
     ledger_stream_sent(stream->accounting->ledger, stream->account, message->size);
 }
 

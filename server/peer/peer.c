@@ -432,6 +432,8 @@ static void peer_leaves(struct peer *peer)
 static void update_peer(struct peer *peer, const struct cluster_urls *urls)
 {
     if (cluster_urls_equal(&peer->urls, urls)) return;
+    peer_conditions_stop(peer);
+    peer->link_state.has_moved = true;
     cluster_urls_copy(&peer->urls, urls);
     peer->url = 0;
     peer_streams_hurry(peer);

@@ -59,7 +59,7 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
         conditions_milliseconds(now - (link->heard_at > link->begun ? link->heard_at : link->begun));
     told->packets = (uint32_t)(link->packets + 0.5);
     told->packets_lost = (uint32_t)(link->packets_lost + 0.5);
-    told->dial_error = link->dial_error;
+    told->dial_error = link->dial_error[0] != 0 ? link->dial_error : link->move_error;
     if (peer->writers[PEER_STREAM_MESSAGE].exchange == NULL)
         told->send_error =
             arena_printf(arena, "%s", link->send_error[0] ? link->send_error : "it has not connected");
@@ -87,6 +87,8 @@ static void on_told(struct http1_client_request *request, const struct error *er
 {
     struct peer_link *link = http1_client_request_context(request);
     link->has_failed = error != NULL;
+    link->has_moved &= link->has_failed;
+    snprintf(link->move_error, sizeof(link->move_error), "%s", link->has_moved ? error->text : "");
     link->round_trip = error == NULL ? clock_monotonic() - link->told_at : 0;
 }
 

@@ -121,7 +121,10 @@ struct peer_prober {
 /* What is known about the connections to a member, for reports. Times are monotonic. */
 struct peer_link {
     int64_t begun, measured_at;
-    int64_t heard_at;                      /* when its last message or keepalive arrived */
+    int64_t heard_at; /* when its last message or keepalive arrived */
+    /* Open streams outlast a change of the peer's URLs, so until the new ones have worked, reports try them. */
+    bool has_moved;
+    char move_error[200];
     char dial_error[200], send_error[100]; /* the last ones of the reader and the writer of messages */
     struct peer_socket {
         uint32_t packets, packets_lost; /* the kernel's counters at the last look */

@@ -199,7 +199,8 @@ static void reader_attached(struct peer_reader *reader)
     struct peer *peer = reader->peer;
     reader->attached = true;
     peer->rejects = false;
-    if (reader->stream == PEER_STREAM_MESSAGE) peer->link_state.dial_error[0] = 0;
+    if (reader->stream == PEER_STREAM_MESSAGE)
+        peer->link_state.dial_error[0] = peer->link_state.move_error[0] = 0;
     peer->link_state.heard_at = reader->heard_at;
     peer_conditions_hurry(peer->peers);
     reader->attached_at = reader->heard_at;

@@ -288,6 +288,12 @@ void ledger_stream_watches(struct ledger *ledger, struct ledger_stream *stream, 
     stream->kind = both;
 }
 
+void ledger_stream_failed(struct ledger *ledger, struct ledger_stream *stream)
+{
+    meter_all(ledger_row(ledger, stream->client, &stream->kind), stream->connection, stream->client,
+              ledger->second, (struct cost){{[COST_ERRORS] = 1}});
+}
+
 void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, size_t bytes)
 {
     if (stream->unmetered == 0 && bytes > 0) LIST_INSERT_HEAD(&ledger->unmetered, stream, unmetered_link);

@@ -66,6 +66,8 @@ void ledger_stream_close(struct ledger *ledger, struct ledger_stream *stream);
 /* A watcher was asked for. What a stream sends counts under the prefix that all its watchers have had. */
 void ledger_stream_watches(struct ledger *ledger, struct ledger_stream *stream, const struct kind *kind);
 void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, size_t bytes);
+/* A watcher that was accepted has ended with an error. */
+void ledger_stream_failed(struct ledger *ledger, struct ledger_stream *stream);
 
 /* ---- questions ---- */
 

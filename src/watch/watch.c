@@ -196,6 +196,7 @@ static void send_control(struct watch_stream *stream, enum watch_message_kind ki
         message->size = message->parts[0]->size;
     }
     message->kind = kind;
+    message->is_compacted = head->compact_revision != 0;
     finish_message(message, head);
     count_unsent(stream, message->size);
     stream->control_since += message->size;

@@ -55,7 +55,8 @@ struct watch_message {
     /* Not a response (size 0) but the last message: the client sends requests without reading.
      * Close the stream. */
     bool overflow;
-    bool is_history; /* its events were read from the store, for a watcher that was behind */
+    bool is_history;   /* its events were read from the store, for a watcher that was behind */
+    bool is_compacted; /* it ends a watcher whose revision is compacted */
     uint8_t head_size;
     uint8_t head[WATCH_HEAD_MAX];
     size_t part_count;
