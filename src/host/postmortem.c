@@ -84,6 +84,26 @@ static const struct reason {
      "make sure that nobody is working on it", true},
 };
 
+/* Why a member that waits at its start does not get together with the others. The first row counts. */
+static const struct reason hindrances[] = {
+    {"cluster ID mismatch", "it and other members take themselves for different clusters",
+     "they were founded or restored with different --initial-cluster or --initial-cluster-token. Give all "
+     "the same; "
+     "a data directory keeps its first ones, so move it away if the cluster has never run",
+     false},
+    {"x509|tls: |server gave HTTP response", "TLS fails between it and other members",
+     "compare the schemes of the peer URLs, and check that each peer certificate is valid, has its member's "
+     "address, "
+     "allows serverAuth and clientAuth, and is signed by --peer-trusted-ca-file",
+     false},
+    {"no such host|lookup ", "the name of another member does not resolve",
+     "run getent hosts with the names in --initial-cluster", false},
+    {"connection refused", "nothing listens at the peer URL of another member",
+     "start the others; if they run, compare their --listen-peer-urls with --initial-cluster", false},
+    {"i/o timeout|no route to host|network is unreachable", "the host of another member does not answer",
+     "check that the other hosts are up, and that no firewall blocks their peer ports", false},
+};
+
 struct inquest {
     const struct host *host;
     const struct host_member *member;
@@ -91,6 +111,7 @@ struct inquest {
     struct member_log log;
     size_t run; /* the first line of the last run */
     struct buf evidence;
+    const char *state; /* of the member, in a word */
 };
 
 static void add_line(struct buf *out, const char *label, const char *text)
@@ -114,15 +135,21 @@ static const char *text_of(struct arena *arena, const struct member_log_line *li
     return line->error[0] == 0 ? line->message : arena_printf(arena, "%s: %s", line->message, line->error);
 }
 
+static bool has_sign(struct arena *arena, const char *text, const char *signs)
+{
+    for (const char *at = signs; *at != 0;) {
+        size_t size = strcspn(at, "|");
+        if (strcasestr(text, arena_string(arena, bytes_of(at, size))) != NULL) return true;
+        at += size + (at[size] != 0);
+    }
+    return false;
+}
+
 static const struct reason *reason_of(struct arena *arena, const struct member_log_line *line)
 {
     const char *text = text_of(arena, line);
     for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
-        for (const char *at = reasons[i].signs; *at != 0;) {
-            size_t size = strcspn(at, "|");
-            if (strcasestr(text, arena_string(arena, bytes_of(at, size))) != NULL) return &reasons[i];
-            at += size + (at[size] != 0);
-        }
+        if (has_sign(arena, text, reasons[i].signs)) return &reasons[i];
     return NULL;
 }
 
@@ -195,6 +222,24 @@ static const struct member_log_line *sign_of_waiting(const struct inquest *inque
                 found = line;
     }
     return found;
+}
+
+/* Looks through the recent warnings about other members, and sets `*shown` to the one that tells. NULL: none does. */
+static const struct reason *find_hindrance(const struct inquest *inquest,
+                                           const struct member_log_line **shown)
+{
+    struct arena *arena = inquest->arena;
+    for (size_t k = 0; k < sizeof(hindrances) / sizeof(hindrances[0]); k++)
+        for (size_t i = inquest->log.count; i-- > inquest->run;) {
+            const struct member_log_line *line = &inquest->log.lines[i];
+            if (line->level < LOG_WARN || clock_wall() - line->wall >= MINUTE / 2 ||
+                strstr(line->message, "on client endpoint") != NULL ||
+                !has_sign(arena, text_of(arena, line), hindrances[k].signs))
+                continue;
+            *shown = line;
+            return &hindrances[k];
+        }
+    return NULL;
 }
 
 static void show_line(struct inquest *inquest, const char *label, const struct member_log_line *line)
@@ -454,13 +499,31 @@ static const char *how_to_start(struct arena *arena, const struct host_member *m
     return ", then start it again";
 }
 
+/* Another process of this host that runs on the member's data directory; 0: none is seen. */
+static int find_rival(const struct inquest *inquest)
+{
+    const char *directory = inquest->member->settings[HOST_DATA_DIR];
+    for (size_t i = 0; i < inquest->host->count && directory[0] != 0; i++) {
+        const struct host_member *other = &inquest->host->members[i];
+        if (other != inquest->member && other->pid != 0 &&
+            strcmp(other->settings[HOST_DATA_DIR], directory) == 0)
+            return other->pid;
+    }
+    return 0;
+}
+
 /* For a member whose process is there. The text is NULL if the host tells nothing. */
 static struct verdict judge_running(struct inquest *inquest, const struct postmortem_subject *subject)
 {
     struct arena *arena = inquest->arena;
     int pid = inquest->member->pid;
     const struct member_log_line *waits =
-        subject->is_guess && subject->is_mute ? sign_of_waiting(inquest) : NULL;
+        subject->is_guess && subject->is_mute && subject->is_late ? sign_of_waiting(inquest) : NULL;
+    const struct reason *hindrance = waits == NULL ? NULL : find_hindrance(inquest, &waits);
+    inquest->state = inquest->member->is_stopped ? "stopped"
+                     : waits != NULL             ? "waits"
+                     : subject->is_refused       ? "down"
+                                                 : "hangs";
     if (inquest->log.count > 0)
         show_line(inquest, waits != NULL ? "it logged" : "last line",
                   waits != NULL ? waits : &inquest->log.lines[inquest->log.count - 1]);
@@ -468,11 +531,27 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
         return (struct verdict){
             arena_printf(arena, "hangs: its process %d is stopped", pid), "SIGSTOP, Control-Z or a debugger",
             arena_printf(arena, "unless somebody is working on it, let it go on: kill -CONT %d", pid), false};
+    const struct member_log *log = &inquest->log;
+    int rival = find_rival(inquest);
+    bool is_locked_out =
+        rival != 0 || (log->count > 0 && strstr(log->lines[log->count - 1].message, "is flocked") != NULL);
+    if (waits == NULL && subject->is_mute && subject->is_late && is_locked_out) {
+        inquest->state = "waits";
+        return (struct verdict){
+            "runs on this host, but waits for its data directory",
+            rival != 0 ? arena_printf(arena, "process %d runs on the same one", rival)
+                       : "another process has locked its database, or opening that takes long",
+            "stop one of the two, or give each its own --data-dir; fuser -v on member/snap/db names them",
+            false};
+    }
+    if (hindrance != NULL)
+        return (struct verdict){"runs on this host, but waits for the other members", hindrance->text,
+                                hindrance->advice, false};
     if (waits != NULL)
         return (struct verdict){"runs on this host, but waits for the other members",
                                 "after its start it serves no client until it reaches a majority of them",
                                 "start the others, or mend the way to their peer ports", false};
-    if (subject->is_guess && subject->is_mute && inquest->log.count > 0)
+    if (subject->is_guess && subject->is_mute && subject->is_late && inquest->log.count > 0)
         return (
             struct verdict){arena_printf(arena,
                                          "hangs: its process %d runs on this host, but does not answer", pid),
@@ -497,7 +576,7 @@ static struct verdict judge_ended(struct inquest *inquest, const struct postmort
 static bool explain(const struct host *host, const struct host_member *member,
                     const struct postmortem_subject *subject, struct buf *out)
 {
-    struct inquest inquest = {.host = host, .member = member, .arena = arena_new()};
+    struct inquest inquest = {.host = host, .member = member, .arena = arena_new(), .state = "down"};
     struct arena *arena = inquest.arena;
     member_log_read(&inquest.log, host, member);
     for (size_t i = 0; i < inquest.log.count; i++)
@@ -507,6 +586,8 @@ static bool explain(const struct host *host, const struct host_member *member,
     if (verdict.text != NULL) {
         add_line(out, "text", arena_printf(arena, "%s %s", member->settings[HOST_NAME], verdict.text));
         buf_append_bytes(out, buf_bytes(&inquest.evidence));
+        add_line(out, "state", inquest.state);
+        add_line(out, "brief", arena_printf(arena, "local member %s", inquest.state));
         add_line(out, "cause", verdict.cause);
         add_line(out, "advice",
                  arena_printf(arena, "%s%s", verdict.advice,
@@ -528,6 +609,7 @@ static void explain_stranger(const struct host *host, const char *endpoint, stru
     if (listener != NULL && strstr(listener, "etcd") == NULL) {
         add_line(out, "text",
                  arena_printf(arena, "no member answers at %s: %s has that port", endpoint, listener));
+        add_line(out, "brief", "no member there");
         add_line(out, "cause", "that is another program, or it forwards to a member that does not answer");
         add_line(out, "advice",
                  "if a member belongs at this port, stop that process and start the member; otherwise give "
@@ -540,12 +622,22 @@ static void explain_obstacle(const struct host *host, const char *obstacle, stru
 {
     add_line(out, "text", obstacle);
     if (host->mistake != NULL && host_starts_with(obstacle, "the manifest")) {
+        add_line(out, "brief", "wrong manifest");
         add_line(out, "cause", "the kubelet does not run a pod whose manifest it cannot read");
         add_line(out, "advice", "correct the file; the kubelet then starts the member by itself");
         return;
     }
-    add_line(out, "cause", "no endpoint was given, and this host does not tell all that a connection needs");
     add_line(out, "check", "the report lists the members");
+    if (host_starts_with(obstacle, "several")) {
+        add_line(out, "brief", "choose a member");
+        add_line(out, "state", "not chosen");
+        add_line(out, "cause",
+                 "they may belong to different clusters, and none has the default address; none was asked");
+        add_line(out, "advice", "run this again with --endpoints and one of these URLs");
+        return;
+    }
+    add_line(out, "brief", strstr(obstacle, "sudo") != NULL ? "sudo needed" : "no access");
+    add_line(out, "cause", "no endpoint was given, and this host does not tell all that a connection needs");
     add_line(out, "advice",
              strstr(obstacle, "sudo") != NULL
                  ? "run this again with sudo, or give --endpoints, --cacert, --cert and --key"
@@ -562,15 +654,16 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
     refuses |= strncasecmp(member->endpoint, "unix", 4) == 0 &&
                strcasestr(member->status.why, "no such file") != NULL;
     bool lacks_tls = strstr(member->status.why, "does not look like a TLS handshake") != NULL;
-    struct postmortem_subject subject = {.serial = member->serial,
-                                         .is_silent = is_silent,
-                                         .is_mute =
-                                             is_silent && !refuses && member->status.answered == 0 &&
-                                             (lacks_tls || trouble == MODEL_HANGS ||
-                                              trouble == MODEL_UNREACHABLE || trouble == MODEL_OTHER_TROUBLE),
-                                         .is_refused = is_silent && refuses,
-                                         .is_guess =
-                                             is_silent && member->from_user && model->members_up == 0};
+    struct postmortem_subject subject = {
+        .serial = member->serial,
+        .is_silent = is_silent,
+        .is_mute = is_silent && !refuses && member->status.answered == 0 &&
+                   (lacks_tls || trouble == MODEL_HANGS || trouble == MODEL_UNREACHABLE ||
+                    trouble == MODEL_OTHER_TROUBLE),
+        .is_late =
+            is_silent && (trouble == MODEL_HANGS || trouble == MODEL_UNREACHABLE) && !member->metrics.good,
+        .is_refused = is_silent && refuses,
+        .is_guess = is_silent && member->from_user && model->members_up == 0};
     memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));
     memcpy(subject.peer_url, member->peer_url, sizeof(subject.peer_url));
     return subject;

@@ -2,8 +2,8 @@
  * processes that it has killed, its disk and its data directory.
  *
  * A cause is named only if the member's last run shows it. The result is text, so that it can be recorded and
- * packed as it is: a line "text: ...", then any of "evidence: ...", "cause: ...", "advice: ..." and
- * "check: ...". */
+ * packed as it is: a line "text: ...", then any of "evidence: ...", "cause: ...", "advice: ...",
+ * "check: ...", "brief: ..." and "state: ...", for the fields of a finding with these names. */
 #ifndef HOST_POSTMORTEM_H
 #define HOST_POSTMORTEM_H
 
@@ -18,6 +18,7 @@ struct postmortem_subject {
     bool is_silent;  /* otherwise there is nothing to explain */
     bool is_refused; /* nothing listens there */
     bool is_mute;    /* something does, but it has never answered as a member does */
+    bool is_late;    /* what listens there says nothing at all */
     bool is_guess;   /* it is an endpoint from the command line, and no member answers */
 };
 

@@ -15,6 +15,7 @@ const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind)
         [ANSWER_CONDITIONS] = &cetcdpb__conditions_response__descriptor,
         [ANSWER_USAGE] = &cetcdpb__usage_response__descriptor,
         [ANSWER_CLIENTS] = &cetcdpb__client_list_response__descriptor,
+        [ANSWER_ALIAS] = &etcdserverpb__member_list_response__descriptor,
     };
     assert(kind < ANSWER_KINDS);
     return descriptors[kind];
@@ -40,6 +41,10 @@ static void apply_failure(const struct answer *answer, struct model *model)
         break;
     case ANSWER_ADVERTISED:
         model_fail_advertised(model, answer->serial, answer->failure);
+        break;
+    case ANSWER_ALIAS:
+        model_apply_alias(model, answer->serial,
+                          &(Etcdserverpb__MemberListResponse)ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT);
         break;
     case ANSWER_LOCAL:
         model_apply_local(model, answer->serial, answer->failure.why);
@@ -97,6 +102,9 @@ void answer_apply(const struct answer *answer, struct model *model)
         break;
     case ANSWER_CONDITIONS:
         model_apply_conditions(model, answer->serial, message, answer->now);
+        break;
+    case ANSWER_ALIAS:
+        model_apply_alias(model, answer->serial, message);
         break;
     case ANSWER_USAGE:
         model_apply_usage(model, message);

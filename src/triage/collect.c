@@ -46,6 +46,7 @@ struct question {
     struct client_call *call;   /* ANSWER_STATUS */
     struct buf cancel_reason;   /* ANSWER_STATUS: why we canceled it; empty: we did not */
     enum model_trouble trouble; /* the kind of that reason */
+    bool was_plain;             /* ANSWER_METRICS: it was asked without TLS, before a probe took over */
     bool is_over;               /* it is answered */
     struct buf connection;      /* ANSWER_METRICS: what the connection showed, as metrics lines */
     LIST_ENTRY(question) all;
@@ -57,10 +58,11 @@ struct scraper {
     char *endpoint;
     struct http1_client *http;
     bool is_plain;
-    struct http1_client *probe; /* with TLS, to the same port; NULL: none was needed */
-    int64_t begun;              /* monotonic */
-    int64_t certificate_end;    /* seconds since 1970; 0: no TLS */
-    int64_t asked;              /* monotonic; when the metrics were last requested */
+    struct http1_client
+        *probe;    /* to the same port, with TLS if `http` has none and the reverse; NULL: none was needed */
+    int64_t begun; /* monotonic */
+    int64_t certificate_end; /* seconds since 1970; 0: no TLS */
+    int64_t asked;           /* monotonic; when the metrics were last requested */
     LIST_ENTRY(scraper) all;
 };
 
@@ -404,12 +406,25 @@ static void ask_access(struct collector *collector, const char *endpoint)
                 question_new(collector, ANSWER_ACCESS, 0));
 }
 
+static void ask_aliases(struct collector *collector)
+{
+    const struct model *model = collector->model;
+    for (size_t i = 0; i < model->alias_count; i++) {
+        if (is_asked(collector, ANSWER_ALIAS, model->aliases[i].serial)) continue;
+        Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+        struct client_call_options options = bounded(model->aliases[i].endpoint);
+        client_call(collector->client, CLIENT_MEMBER_LIST, &request.base, &options, on_reply,
+                    question_new(collector, ANSWER_ALIAS, model->aliases[i].serial));
+    }
+}
+
 /* Where the user's endpoint differs from the URL that the member advertises, checks that the advertised URL
  * leads to the same member. Not so for a socket, whose path means something else in each directory and container. */
 static void ask_advertised(struct collector *collector)
 {
     struct model *model = collector->model;
     if (model->member_list.answered == 0 || !is_due(&collector->advertised_asked, ADVERTISED_PERIOD)) return;
+    ask_aliases(collector);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!model_member_is_ours(model, member) || member->client_url[0] == 0 ||
@@ -585,16 +600,20 @@ static void on_probe_done(struct http1_client_request *request, const struct err
 {
     struct question *question = http1_client_request_context(request);
     struct model_failure failure = {question->trouble, buf_string(&question->connection)};
-    if (error == NULL || strstr(error->text, "protocol version") != NULL)
+    if (!question->was_plain) {
+        if (error == NULL && http1_client_request_status(request) == 200)
+            failure = (struct model_failure){MODEL_TLS, FAILURE_LACKS_TLS};
+    } else if (error == NULL || strstr(error->text, "protocol version") != NULL) {
         failure = (struct model_failure){MODEL_TLS, FAILURE_WANTS_TLS};
-    else if (strstr(error->text, "remote error: tls") != NULL)
+    } else if (strstr(error->text, "remote error: tls") != NULL) {
         failure = (struct model_failure){MODEL_TLS, FAILURE_WANTS_CERTIFICATE};
+    }
     if (!question->collector->closed) fail_metrics(question->collector, question, failure);
     question_free(question);
 }
 
-/* A port with TLS just hangs up on a plain request. So the question goes on as a request with TLS, which carries
- * no certificate and trusts anybody. Returns false if that cannot tell more than the error does. */
+/* A port with TLS just hangs up on a plain request, and the reverse. So the question goes on the other way, as a
+ * request that carries no certificate and trusts anybody. Returns false if that cannot tell more than the error does. */
 static bool probe_tls(struct collector *collector, struct question *question, const struct error *error)
 {
     static const struct http1_client_handler handler = {.on_done = on_probe_done};
@@ -603,17 +622,20 @@ static bool probe_tls(struct collector *collector, struct question *question, co
     struct endpoint endpoint;
     bool has_hung_up = error->kind != ERROR_REFUSED && error->kind != ERROR_TIMEOUT &&
                        error->kind != ERROR_CANCELED && strstr(error->text, "dial ") == NULL;
-    if (!has_hung_up || member == NULL || member->status.good || scraper == NULL || !scraper->is_plain)
-        return false;
+    if (!has_hung_up || member == NULL || member->status.good || scraper == NULL) return false;
+    if (!scraper->is_plain && failure_is_of_connection(failure_of_request(error))) return false;
     /* With TLS 1.3 a missing certificate is refused after the handshake, and that alert is often lost. */
     const struct tls_config trusting = {.role = TLS_CLIENT, .skip_verify = true, .maximum = TLS_VERSION_1_2};
     if (collector->probe_tls == NULL) error_free(tls_new(&trusting, &collector->probe_tls));
     if (collector->probe_tls == NULL || !endpoint_parse(scraper->endpoint, &endpoint)) return false;
     const struct http1_client_config config = {.address = endpoint.address,
-                                               .security = tls_http1_security(collector->probe_tls),
+                                               .security = scraper->is_plain
+                                                               ? tls_http1_security(collector->probe_tls)
+                                                               : NULL,
                                                .connect_timeout = CONNECT_TIMEOUT};
     if (scraper->probe == NULL) scraper->probe = http1_client_new(collector->loop, &config);
     endpoint_deinit(&endpoint);
+    question->was_plain = scraper->is_plain;
     question->trouble = failure_of_request(error);
     buf_clear(&question->connection);
     buf_append_string(&question->connection, error->text);
@@ -637,7 +659,7 @@ static void refuse_page(struct collector *collector, const struct question *ques
         fail_metrics(collector, question, (struct model_failure){MODEL_TLS, FAILURE_WANTS_TLS});
         return;
     }
-    snprintf(why, sizeof(why), "HTTP status %d", status);
+    snprintf(why, sizeof(why), FAILURE_HTTP_STATUS " %d", status);
     fail_metrics(collector, question, (struct model_failure){MODEL_OTHER_TROUBLE, why});
 }
 

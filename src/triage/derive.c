@@ -156,7 +156,9 @@ static void derive_experience(const struct model *model, struct model_member *me
 {
     struct experience *experience = &member->experience;
     const struct scrape *scrapes[MODEL_WINDOW];
-    size_t count = member->has_metrics && !member->is_foreign ? member->scrape_count : 0;
+    /* The member counts our own refused logins among the calls that fail. */
+    bool counts = member->has_metrics && !member->is_foreign && member->trouble != MODEL_LOGIN_REFUSED;
+    size_t count = counts ? member->scrape_count : 0;
     for (size_t age = 0; age < count; age++) scrapes[age] = model_scrape(member, age);
     experience_derive(experience, scrapes, count, model->now, model->interval);
     ring_push(&member->read_history, experience->read_last);
@@ -199,7 +201,10 @@ static void derive_leader(struct model *model)
 {
     uint64_t term, leader, before = model->leader;
     find_leader(model, &term, &leader);
-    if (term > model->term) model->term = term;
+    if (leader != 0) model->term = term;
+    for (size_t i = 0; i < model->member_count && leader == 0; i++)
+        if (model->members[i]->is_up && model->members[i]->term > model->term)
+            model->term = model->members[i]->term;
     if (leader == before) return;
     const struct model_member *new = model_find(model, leader), *old = model_find(model, before);
     struct model_label new_label = {"?"}, old_label = {"none"};

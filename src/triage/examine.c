@@ -41,7 +41,10 @@ struct error *examine_open(const struct client_options *options, int64_t interva
     examination->loop = loop_new();
     examination->interval = interval;
     if (handler != NULL) examination->handler = *handler;
-    struct error *error = client_new(examination->loop, options, &examination->client);
+    /* The findings say what the client would warn of. */
+    struct client_options quiet = *options;
+    if (quiet.logger != NULL && !log_wants(quiet.logger, LOG_DEBUG)) quiet.logger = NULL;
+    struct error *error = client_new(examination->loop, &quiet, &examination->client);
     if (error != NULL) {
         loop_free(examination->loop);
         free(examination);

@@ -17,7 +17,9 @@ bool failure_is_of_connection(enum model_trouble trouble);
 /* The text for people: why there was no connection, else the server's message. */
 const char *failure_words(const struct client_error *error);
 
-/* The words for a port that was asked without TLS. */
+/* The collector's words for what it has found at a port. */
+#define FAILURE_HTTP_STATUS       "HTTP status"
+#define FAILURE_LACKS_TLS         "the port does not speak TLS"
 #define FAILURE_WANTS_TLS         "the port wants TLS"
 #define FAILURE_WANTS_CERTIFICATE FAILURE_WANTS_TLS " and a client certificate"
 

@@ -26,6 +26,8 @@ static const struct {
     bool can_explain;
 } rules[] = {
     {"two-clusters", rule_two_clusters, RESOURCE(SETTINGS), false},
+    {"twins", rule_twins, RESOURCE(DATA), false},
+    {"same-name", rule_same_name, RESOURCE(SETTINGS), false},
     {"two-leaders", rule_two_leaders, RESOURCE(DATA), true},
     {"member-removed", rule_member_removed, RESOURCE(SETTINGS), true},
     {"local-member", rule_local_member, RESOURCE(PROCESS), true},
@@ -77,6 +79,7 @@ static const struct {
     {"lease-storm", rule_lease_storm, RESOURCE(CLIENTS), true},
     {"slow-requests", rule_slow_requests, RESOURCE(CLIENTS), true},
     {"calls-refused", rule_calls_refused, RESOURCE(CLIENTS), true},
+    {"client-fails", rule_client_fails, RESOURCE(CLIENTS), false},
     {"leader-flaps", rule_leader_flaps, RESOURCE(UNSPECIFIED), false},
     {"behind", rule_behind, RESOURCE(UNSPECIFIED), true},
     {"certificate-expires", rule_certificate_expires, RESOURCE(CERTIFICATES), false},
@@ -119,12 +122,21 @@ const char *findings_resource_name(Cetcdpb__Resource resource)
 
 /* ---- Helpers for the rules ---- */
 
-/* Truncates to fit: names, addresses and errors come from the network. */
+/* Truncates to fit, visibly: names, addresses and errors come from the network. */
+__attribute__((format(printf, 3, 0))) static void write_cut(char *out, size_t size, const char *format,
+                                                            va_list arguments)
+{
+    if ((size_t)vsnprintf(out, size, format, arguments) < size || size < sizeof("...")) return;
+    size_t end = size - sizeof("...");
+    while (end > 0 && ((uint8_t)out[end] & 0xc0) == 0x80) end--;
+    memcpy(out + end, "...", sizeof("..."));
+}
+
 void triage_write(char *out, size_t size, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(out, size, format, arguments);
+    write_cut(out, size, format, arguments);
     va_end(arguments);
 }
 
@@ -144,7 +156,7 @@ struct model_finding *triage_add(struct triage *triage, enum model_severity seve
                                .since = triage->model->wall};
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(finding->text, sizeof(finding->text), format, arguments);
+    write_cut(finding->text, sizeof(finding->text), format, arguments);
     va_end(arguments);
     return finding;
 }
@@ -154,7 +166,7 @@ void triage_show(struct model_finding *finding, const char *format, ...)
     if (finding->evidence_count == MODEL_EVIDENCE_MAX) return;
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(finding->evidence[finding->evidence_count++], MODEL_TEXT, format, arguments);
+    write_cut(finding->evidence[finding->evidence_count++], MODEL_TEXT, format, arguments);
     va_end(arguments);
 }
 
@@ -171,14 +183,23 @@ Cetcdpb__Resource triage_resource_of(const char *error)
         const char *part;
         Cetcdpb__Resource resource;
     } signs[] = {
-        {"cluster ID mismatch", RESOURCE(DATA)},   {"status 412", RESOURCE(DATA)},
-        {"x509", RESOURCE(CERTIFICATES)},          {"tls", RESOURCE(CERTIFICATES)},
-        {"certificate", RESOURCE(CERTIFICATES)},   {"lookup ", RESOURCE(NAMES)},
-        {"no such host", RESOURCE(NAMES)},         {"no space", RESOURCE(DISK)},
-        {"input/output error", RESOURCE(DISK)},    {"read-only file", RESOURCE(DISK)},
-        {"quota exceeded", RESOURCE(DISK)},        {"too many open files", RESOURCE(DESCRIPTORS)},
-        {"allocate memory", RESOURCE(MEMORY)},     {"file too large", RESOURCE(DISK)},
-        {"already in use", RESOURCE(SETTINGS)},    {"assign requested address", RESOURCE(SETTINGS)},
+        {"refuses its settings", RESOURCE(SETTINGS)},
+        {"cluster ID mismatch", RESOURCE(DATA)},
+        {"status 412", RESOURCE(DATA)},
+        {"x509", RESOURCE(CERTIFICATES)},
+        {"tls", RESOURCE(CERTIFICATES)},
+        {"certificate", RESOURCE(CERTIFICATES)},
+        {"lookup ", RESOURCE(NAMES)},
+        {"no such host", RESOURCE(NAMES)},
+        {"no space", RESOURCE(DISK)},
+        {"input/output error", RESOURCE(DISK)},
+        {"read-only file", RESOURCE(DISK)},
+        {"quota exceeded", RESOURCE(DISK)},
+        {"too many open files", RESOURCE(DESCRIPTORS)},
+        {"allocate memory", RESOURCE(MEMORY)},
+        {"file too large", RESOURCE(DISK)},
+        {"already in use", RESOURCE(SETTINGS)},
+        {"assign requested address", RESOURCE(SETTINGS)},
         {"permission denied", RESOURCE(SETTINGS)},
     };
     /* The address that follows may contain any of the words. */
@@ -312,8 +333,9 @@ static void remember(struct model *model, struct triage *triage)
         struct model_finding *finding = &triage->found[triage->count++];
         *finding = episode->finding;
         finding->severity = MODEL_WARNING;
-        finding->explains_symptoms = false;
-        finding->command[0] = 0; /* it was meant for the time of the fault */
+        finding->explains_symptoms = finding->is_split = false;
+        /* These were meant for the time of the fault. */
+        finding->command[0] = finding->brief[0] = finding->state[0] = 0;
         SAY(finding, text, "now and then, %s", episode->finding.text);
         mark_intermittent(finding, episode, model->wall);
     }

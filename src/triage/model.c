@@ -222,6 +222,11 @@ static struct model_member *identify(struct model *model, struct model_member *m
         return member;
     }
     if (other->from_user) {
+        if (member->from_user && model->alias_count < MODEL_ALIASES_MAX) {
+            struct model_alias *alias = &model->aliases[model->alias_count++];
+            *alias = (struct model_alias){.serial = member->serial, .id = id};
+            set_text(alias->endpoint, sizeof(alias->endpoint), member->endpoint);
+        }
         remove_member(model, member);
         return other;
     }
@@ -317,6 +322,10 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL) return;
+    /* Whoever shows the error names the member. */
+    size_t size = strlen(member->endpoint);
+    if (strncmp(failure.why, member->endpoint, size) == 0 && strncmp(failure.why + size, ": ", 2) == 0)
+        failure.why += size + 2;
     model_fail(&member->status, failure);
     if (failure.trouble == MODEL_REFUSED) experience_forget(&member->experience);
 }
@@ -504,6 +513,28 @@ void model_fail_advertised(struct model *model, uint64_t serial, struct model_fa
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member != NULL) model_fail(&member->advertised, failure);
+}
+
+/* A member publishes its name and client URL to its own cluster. If those differ, so do the clusters. */
+static bool is_twin_of(const struct model_member *member, const Etcdserverpb__Member *listed)
+{
+    char name[sizeof(member->name)];
+    if (listed->n_clienturls == 0 || member->client_url[0] == 0) return false;
+    set_text(name, sizeof(name), listed->name);
+    make_harmless(name);
+    return strcmp(name, member->name) != 0 ||
+           strncmp(listed->clienturls[0], member->client_url, sizeof(member->client_url) - 1) != 0;
+}
+
+void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list)
+{
+    for (struct model_alias *alias = model->aliases; alias < model->aliases + model->alias_count; alias++) {
+        const struct model_member *member = model_find(model, alias->id);
+        if (alias->serial != serial) continue;
+        alias->is_twin = false;
+        for (size_t i = 0; i < list->n_members && member != NULL && member->status.good; i++)
+            alias->is_twin |= list->members[i]->id == alias->id && is_twin_of(member, list->members[i]);
+    }
 }
 
 static struct model_share share_of(struct bytes path, bool is_rest, struct usage usage)

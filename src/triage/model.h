@@ -41,6 +41,7 @@ enum {
     MODEL_EVIDENCE_MAX = 8,
     MODEL_EPISODES_MAX = 16,
     MODEL_STARTS_MAX = 8,
+    MODEL_ALIASES_MAX = 8,
 };
 
 /* Why a question was not answered. Recordings store these numbers (tui/data/recording.h): add new kinds at
@@ -167,11 +168,18 @@ struct model_member {
     struct ring watcher_history, event_history, sent_history, grant_history;
 };
 
+/* An endpoint from the command line that has no row, because its member has answered at another one, too. */
+struct model_alias {
+    uint64_t serial, id;
+    char endpoint[MODEL_TEXT];
+    bool is_twin; /* another process answers there, which has the same id in a cluster of its own */
+};
+
 enum model_health {
     MODEL_UNKNOWN,  /* no member could be asked */
     MODEL_HEALTHY,  /* works, and nothing needs attention */
     MODEL_DEGRADED, /* works, but something is wrong */
-    MODEL_CRITICAL, /* writes are refused or blocked */
+    MODEL_CRITICAL, /* writes are refused or blocked, or go into separate copies of the data */
 };
 
 enum model_answer { MODEL_NOT_KNOWN, MODEL_YES, MODEL_NO };
@@ -215,6 +223,7 @@ struct model_finding {
     uint64_t member;            /* the serial of the member at fault; 0: none, or not one alone */
     bool can_explain;           /* such a fault can make clients suffer */
     bool explains_symptoms;     /* clients suffer from it */
+    bool is_split;              /* writes succeed, but into separate copies of the data */
     bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
     int64_t since;              /* wall */
     uint64_t subject;           /* tells findings of one rule apart: a member's serial or cluster id, or 0 */
@@ -225,6 +234,9 @@ struct model_finding {
     char advice[MODEL_TEXT * 2];  /* what to do */
     char command[MODEL_TEXT * 2]; /* the next command, as arguments of etcdctl; "": none */
     char check[MODEL_TEXT * 2];   /* how to see that it worked */
+    /* These keep the rest of a report in step with the finding; "": it knows no better. */
+    char brief[32]; /* for the top line, while the health is unknown */
+    char state[16]; /* for the row of the member at fault, while that does not answer */
 };
 
 /* The memory of a finding that has been there lately. */
@@ -246,6 +258,8 @@ struct model {
 
     struct model_member *members[MODEL_MEMBERS_MAX]; /* sorted by name; those without one come last */
     size_t member_count;
+    struct model_alias aliases[MODEL_ALIASES_MAX];
+    size_t alias_count;
     uint64_t next_serial;
     size_t endpoints_dropped; /* endpoints beyond MODEL_MEMBERS_MAX */
 
@@ -318,6 +332,8 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
 void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
                             int64_t now);
 void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure);
+/* Takes the member list as it is told at an alias. */
+void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list);
 void model_apply_usage(struct model *model, const Cetcdpb__UsageResponse *response);
 void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash);
 /* The result of a linearizable read at the member. failure.why is NULL if it succeeded. */
@@ -340,8 +356,8 @@ bool model_is_fresh(const struct model *model, const struct model_fetch *fetch);
 bool model_is_from_start(const struct model *model, int64_t wall);
 /* Age of the last answer in nanoseconds; negative if there was none. */
 int64_t model_age(const struct model *model, const struct model_fetch *fetch);
-/* One or two words, for a table column. */
-const char *model_trouble_name(enum model_trouble trouble);
+/* The member's role, or why it does not answer: one or two words, for a table column. */
+const char *model_member_state(const struct model *model, const struct model_member *member);
 const char *model_health_name(enum model_health health);
 /* Whether the member is known to be etcd itself, which tells less than this program does. */
 bool model_member_is_original(const struct model_member *member);

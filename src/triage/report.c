@@ -81,8 +81,7 @@ const char *report_limit(const struct model *model, size_t index)
     }
     const char *const limits[] = {
         has_original ? "etcd itself does not tell why a link fails, how a run has ended, its free disk "
-                       "space, its timers, "
-                       "or whether it gets the CPU"
+                       "space, its timers, whether it gets the CPU, or whether it refuses watches"
                      : NULL,
         is_idle ? "nothing is being written, so a slow or hanging disk would not show" : NULL,
         has_hidden ? "what clients experience at members that do not answer here" : NULL,
@@ -139,21 +138,18 @@ static void say_verdict(const struct model *model, struct buf *out)
 
 static void say_member(const struct model *model, const struct model_member *member, struct buf *out)
 {
-    say_text(out, model_member_label(member).text);
+    say_text(out, member->name[0] != 0 || member->has_id ? model_member_label(member).text : "?");
     buf_append_string(out, "  ");
     say_text(out, member->endpoint[0] == 0 ? "no client URL" : member->endpoint);
     if (member->is_foreign)
         buf_printf(out, "  member of cluster %" PRIx64, member->cluster_id);
     else if (!member->is_up)
-        buf_printf(out, "  %s", model_trouble_name(member->trouble));
+        buf_printf(out, "  %s", model_member_state(model, member));
     else
         buf_printf(out, "  %s  %s  term %" PRIu64 "  index %" PRIu64 "  lag %s  fsync %s  db %s  quota %s",
-                   member->id == model->leader ? "leader"
-                   : member->is_learner        ? "learner"
-                                               : "follower",
-                   member->version, member->term, member->index, units_count(member->lag).text,
-                   units_seconds(member->fsync_typical).text, units_bytes((double)member->db_size).text,
-                   units_percent(member->quota_used).text);
+                   model_member_state(model, member), member->version, member->term, member->index,
+                   units_count(member->lag).text, units_seconds(member->fsync_typical).text,
+                   units_bytes((double)member->db_size).text, units_percent(member->quota_used).text);
     if (member->is_up && member->experience.reads > 0)
         buf_printf(out, "  read %s",
                    member->experience.cannot_read ? "fails"

@@ -123,6 +123,7 @@ static json_t *member_json(const struct model *model, const struct model_member 
     json_object_set_new(out, "error", member->status.why[0] != 0 ? string(member->status.why) : json_null());
     json_object_set_new(out, "answered_seconds_ago", age(model, &member->status));
     json_object_set_new(out, "role", role == NULL ? json_null() : json_string(role));
+    json_object_set_new(out, "state", string(model_member_state(model, member)));
     json_object_set_new(out, "version", fresh ? string(member->version) : json_null());
     json_object_set_new(out, "raft_term", integer(fresh, (int64_t)member->term));
     json_object_set_new(out, "raft_index", integer(fresh, (int64_t)member->index));

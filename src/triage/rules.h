@@ -93,17 +93,19 @@ bool triage_blame(struct triage *triage, struct model_finding *finding, enum mea
 struct model_finding *triage_find_reader(struct triage *triage);
 struct model_finding *triage_find_slow_watcher(struct triage *triage);
 struct model_finding *triage_find_lease_storm(struct triage *triage);
+rule_fn rule_client_fails;
 /* Whether events wait for a client that is not yet known to be too slow for them. */
 bool triage_has_backlog(const struct model *model);
 /* Whether clients have done so much since the last refresh that their rates may become a finding. */
 bool triage_has_load(const struct model *model);
 
+/* rules_access.c: whether we are let in. */
+rule_fn rule_two_clusters, rule_login_needed, rule_login_blocked, rule_login_slow, rule_certificate_expired,
+    rule_certificate_refused;
 /* rules_reach.c: which members answer us. */
-rule_fn rule_two_clusters, rule_local_member, rule_login_needed, rule_login_blocked, rule_login_slow,
-    rule_certificate_expired, rule_certificate_refused, rule_members_unknown, rule_quorum_lost,
-    rule_nothing_reachable, rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted,
-    rule_client_path, rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out,
-    rule_endpoint_dead;
+rule_fn rule_local_member, rule_members_unknown, rule_quorum_lost, rule_nothing_reachable,
+    rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted, rule_client_path,
+    rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out, rule_endpoint_dead;
 /* rules_links.c: which members reach each other. One analysis serves all of its rows. */
 rule_fn rule_other_cluster, rule_peer_certificate, rule_peer_name, rule_peer_url_wrong, rule_partition,
     rule_link_lossy, rule_link_slow;
@@ -118,8 +120,9 @@ rule_fn rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_lead
     rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers, rule_watch_leak,
     rule_lease_storm;
 /* rules_shape.c: members, versions and certificates. */
-rule_fn rule_two_leaders, rule_member_removed, rule_learner_ready, rule_even_voters, rule_versions_mixed,
-    rule_version_held_back, rule_certificate_expires, rule_metrics_unread, rule_members_dropped;
+rule_fn rule_twins, rule_same_name, rule_two_leaders, rule_member_removed, rule_learner_ready,
+    rule_even_voters, rule_versions_mixed, rule_version_held_back, rule_certificate_expires,
+    rule_metrics_unread, rule_members_dropped;
 /* symptoms.c: gives each symptom to the finding that explains it, and makes a finding of each that is left. */
 rule_fn rule_calls_refused, rule_unexplained;
 

@@ -9,7 +9,9 @@
 #define READ_BUSY    0.2   /* of a node's time */
 #define READ_LARGE   200e3 /* bytes of an answer */
 #define BACKLOG_SOME 16384 /* bytes of events */
-#define GRANTS_HIGH  30    /* leases per second for one client */
+#define ERRORS_HIGH  0.7   /* per second for one kind of request: a loop that retries, and no person */
+#define ERRORS_LEAST 4
+#define GRANTS_HIGH  30 /* leases per second for one client */
 
 /* NULL: no client has any of it. */
 static const Cetcdpb__Client *heaviest(const Cetcdpb__ClientListResponse *sum, enum measure_id id)
@@ -185,4 +187,55 @@ struct model_finding *triage_find_lease_storm(struct triage *triage)
                 units_count((double)client->load->total->lease_grants).text);
     blame(triage, finding, client, MEASURE_GRANTS);
     return finding;
+}
+
+/* ---- a client whose requests keep failing ---- */
+
+static bool keeps_failing(const Cetcdpb__RequestKind *kind)
+{
+    double errors = measure_of(kind->load, MEASURE_ERRORS);
+    /* To a check of health, a read that is denied is a good answer. */
+    if (kind->exact_key && strcmp(kind->prefix, "health") == 0) return false;
+    return errors >= ERRORS_HIGH && kind->load->total->errors >= ERRORS_LEAST &&
+           errors >= 0.4 * measure_of(kind->load, MEASURE_CALLS);
+}
+
+static void report_failing(struct triage *triage, const Cetcdpb__Client *client,
+                           const Cetcdpb__RequestKind *kind)
+{
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, 0, "a client's %s requests keep failing: %s a second", kind->method,
+                   load_text(kind->load, MEASURE_ERRORS).text);
+    bool is_watch = strcmp(kind->method, "Watch") == 0;
+    SAY(finding, cause, "%s",
+        is_watch ? "it watches from a revision that is compacted, or it may not read those keys"
+        : strncmp(kind->method, "Lease", strlen("Lease")) == 0
+            ? "it uses a lease that has expired or exists already, or it lacks a permission"
+        : strcmp(kind->method, "Authenticate") == 0
+            ? "a wrong name or password, or authentication is not enabled"
+            : "one of: a missing login or permission, an expired lease, a compacted revision, a request "
+              "above a limit");
+    SAY(finding, advice, "%s",
+        is_watch ? "its own log says which. After a compaction it must read the keys again, and watch from "
+                   "that revision"
+                 : "its own log should have the error");
+    SAY(finding, check, "this finding disappears");
+    blame(triage, finding, client, MEASURE_ERRORS);
+}
+
+/* The metrics hide one such client among many others, and count no watch that is refused. If the cluster is in
+ * trouble itself, the client is not to blame. */
+void rule_client_fails(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    const Cetcdpb__ClientListResponse *sum = model->clients.now;
+    if (sum == NULL || triage->explained != 0 || model->verdict.writes != MODEL_YES ||
+        triage_has_symptoms(model))
+        return;
+    for (size_t i = 0; i < sum->n_clients; i++)
+        for (size_t k = 0; k < sum->clients[i]->n_requests && sum->clients[i]->idle_seconds <= 1; k++) {
+            if (!keeps_failing(sum->clients[i]->requests[k])) continue;
+            report_failing(triage, sum->clients[i], sum->clients[i]->requests[k]);
+            return;
+        }
 }

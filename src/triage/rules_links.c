@@ -121,6 +121,13 @@ static int suspicion(const struct triage *triage, size_t at)
     int links = 0;
     for (enum fault fault = 0; fault < NO_FAULT; fault++)
         links += __builtin_popcountll(faulty_links(triage, at, fault));
+    /* Who answers in another's place refuses its callers, but is not refused by them. */
+    for (size_t i = 0; i < triage->model->member_count; i++) {
+        const struct model_member *other = triage->model->members[i];
+        if (fault_of_error(link_of(triage->model, other, member).error) == OTHER_CLUSTER &&
+            link_of(triage->model, member, other).error[0] == 0)
+            links += 2;
+    }
     return 4 * links + 2 * (member->experience.is_bad || !member->is_up) +
            (member->id != triage->model->leader);
 }

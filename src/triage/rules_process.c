@@ -58,6 +58,7 @@ static void advise_by_resource(struct model_finding *finding, const struct model
 static const struct known_end {
     const char *part, *text, *advice;
 } known_ends[] = {
+    {"refuses its settings", "it refuses its settings", NULL},
     {"no free inodes", "its disk has no inodes left",
      "look at df -i on its host; remove files there that are not etcd's, however small, then start it"},
     {"no space", "its disk is full", NULL},
@@ -81,6 +82,20 @@ static const struct known_end *known_end_of(const char *error)
     return NULL;
 }
 
+/* Advice for lost data can do harm, so the words must point there. */
+static Cetcdpb__Resource resource_of_end(const char *words)
+{
+    static const char *const of_data[] = {"wal",     "snap",         "database",     "data dir",
+                                          "member/", "take no part", "bootstrapped", "corrupt",
+                                          "damaged", "checksum",     "crc",          "removed or moved"};
+    Cetcdpb__Resource resource =
+        strncmp(words, "--", 2) == 0 ? RESOURCE(SETTINGS) : triage_resource_of(words);
+    if (resource != RESOURCE(UNSPECIFIED)) return resource;
+    for (size_t i = 0; i < sizeof(of_data) / sizeof(of_data[0]); i++)
+        if (strcasestr(words, of_data[i]) != NULL) return RESOURCE(DATA);
+    return strstr(words, "--") != NULL || strstr(words, "option") != NULL ? RESOURCE(SETTINGS) : resource;
+}
+
 void rule_member_failed(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -96,9 +111,7 @@ void rule_member_failed(struct triage *triage)
                        known != NULL ? known->text
                        : has_run     ? "it has stopped on an error"
                                      : "it does not start");
-        finding->resource = triage_resource_of(report->last_words);
-        if (strncmp(report->last_words, "--", 2) == 0) finding->resource = RESOURCE(SETTINGS);
-        if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(DATA);
+        finding->resource = resource_of_end(report->last_words);
         triage_show(finding, "%s ago it told the others: %s", units_age(model->now - member->reported).text,
                     report->last_words);
         SAY(finding, cause, "%s", report->last_words);
@@ -150,7 +163,7 @@ static void say_last_end(struct model_finding *finding, const Cetcdpb__Run *run)
         SAY(finding, cause, "it crashes or is killed; how a run has ended, etcd says only in its log");
     } else if (run->end == CETCDPB__RUN__END__FAILED) {
         SAY(finding, cause, "its last run ended on an error: %s", run->error);
-        finding->resource = triage_resource_of(run->error);
+        finding->resource = resource_of_end(run->error);
     } else if (run->end == CETCDPB__RUN__END__OUT_OF_MEMORY) {
         SAY(finding, cause,
             "lack of memory: it was killed, and the OOM killer of its host has struck in that run");
@@ -446,6 +459,16 @@ static void report_error(struct triage *triage, const struct model_member *membe
     finding->resource = condition->resource;
     if (condition->resource == RESOURCE(DISK))
         SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
+    if (strstr(condition->message, "rejected connection") != NULL) {
+        SAY(finding, cause, "%s",
+            strstr(condition->detail, "remote error") != NULL
+                ? "the caller refuses the member's certificate: it lacks the authority, or uses a name that "
+                  "is not in it"
+            : strstr(condition->detail, "does not look like") != NULL
+                ? "the caller does not use TLS"
+                : "the member refuses the caller's certificate or TLS settings, as the error says");
+        SAY(finding, advice, "find the program at the address in the evidence, and correct its settings");
+    }
     if (condition->resource == RESOURCE(DATA))
         SAY(finding, advice,
             "save a snapshot now, from another member if there is one. Then check that its volume is mounted "

@@ -1,8 +1,9 @@
 /* Rules about which members answer us. */
 #include "base/duration.h"
-#include "triage/failure.h"
+#include "triage/error_signs.h"
 #include "triage/links.h"
 #include "triage/rules.h"
+#include "triage/silent.h"
 #include "triage/units.h"
 
 #include <inttypes.h>
@@ -11,47 +12,6 @@
 
 #define REPORT_LATE 1500 /* ms; members tell each other every second */
 #define STARTING    30   /* seconds */
-
-static bool is_asked(const struct model_member *member)
-{
-    return member->status.asked && !member->is_foreign;
-}
-
-/* Adds evidence such as "m2: connection refused, since 12:04:31". */
-static void show_silence(struct model_finding *finding, const struct model_member *member)
-{
-    const char *why = member->status.why[0] == 0 ? "no answer in time" : member->status.why;
-    if (member->listed && member->endpoint[0] == 0) why = "it was added and has never started";
-    if (member->status.answered == 0)
-        triage_show(finding, "%s: %.110s", LABEL(member), why);
-    else
-        triage_show(finding, "%s: %.90s, since %s", LABEL(member), why, units_clock(member->down_since).text);
-}
-
-/* The members that are silent for this reason and not yet explained, as a bit mask. */
-static uint64_t silent_members(const struct triage *triage, enum model_trouble trouble)
-{
-    uint64_t found = 0;
-    const struct model *model = triage->model;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        if (triage_is_explained(triage, i) || member->is_up || member->trouble != trouble) continue;
-        found |= UINT64_C(1) << i;
-    }
-    return found;
-}
-
-static void name_all(const struct triage *triage, uint64_t which, struct triage_names *names)
-{
-    for (size_t i = 0; i < triage->model->member_count; i++)
-        if ((which >> i & 1) != 0) triage_name(names, triage->model->members[i]);
-}
-
-static void show_all(const struct triage *triage, uint64_t which, struct model_finding *finding)
-{
-    for (size_t i = 0; i < triage->model->member_count; i++)
-        if ((which >> i & 1) != 0) show_silence(finding, triage->model->members[i]);
-}
 
 /* ---- The member on this host ---- */
 
@@ -74,9 +34,11 @@ static void tell_local(struct triage *triage, size_t index)
         if (strncmp(line, "cause: ", label) == 0) SAY(finding, cause, "%.*s", rest, line + label);
         if (strncmp(line, "advice: ", label) == 0) SAY(finding, advice, "%.*s", rest, line + label);
         if (strncmp(line, "check: ", label) == 0) SAY(finding, check, "%.*s", rest, line + label);
+        if (strncmp(line, "brief: ", label) == 0) SAY(finding, brief, "%.*s", rest, line + label);
+        if (strncmp(line, "state: ", label) == 0) SAY(finding, state, "%.*s", rest, line + label);
         line += size;
     }
-    show_silence(finding, member);
+    silent_show(finding, member);
     finding->resource = triage_resource_of(finding->cause);
     if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(PROCESS);
     triage_explain(triage, index);
@@ -87,224 +49,6 @@ void rule_local_member(struct triage *triage)
 {
     for (size_t i = 0; i < triage->model->member_count && triage->model->members_up == 0; i++)
         tell_local(triage, i);
-}
-
-/* ---- Access ---- */
-
-/* If the stranger answers at the URL of one of our members, the endpoints are right. */
-static void blame_data_directory(struct triage *triage, struct model_finding *finding,
-                                 const struct model_member *stranger)
-{
-    for (size_t i = 0; i < triage->model->member_count; i++) {
-        const struct model_member *member = triage->model->members[i];
-        if (!member->listed || member->is_up || member == stranger || member->client_url[0] == 0 ||
-            !model_same_endpoint(member->client_url, stranger->endpoint))
-            continue;
-        finding->member = member->serial;
-        finding->resource = RESOURCE(DATA);
-        SAY(finding, text, "two clusters: a member of another one answers at the address of %s",
-            LABEL(member));
-        SAY(finding, cause,
-            "it was started on another cluster's data directory, or on an empty one with other flags");
-        SAY(finding, advice,
-            "stop it, since its clients see other data; keep that directory, and start it on its own");
-        triage_explain(triage, i);
-    }
-}
-
-void rule_two_clusters(struct triage *triage)
-{
-    const struct model *model = triage->model;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        if (!member->is_foreign || triage_is_explained(triage, i)) continue;
-        struct model_finding *finding =
-            triage_add(triage, MODEL_ALERT, member->cluster_id,
-                       "endpoints of two clusters: %.60s belongs to another one", member->endpoint);
-        for (size_t k = 0; k < model->member_count; k++) {
-            const struct model_member *other = model->members[k];
-            if (!other->from_user || other->cluster_id == 0) continue;
-            triage_show(finding, "%.70s is in cluster %" PRIx64, other->endpoint, other->cluster_id);
-            if (other->cluster_id == member->cluster_id) triage_explain(triage, k);
-        }
-        SAY(finding, cause,
-            "--endpoints or ETCDCTL_ENDPOINTS names a member of another cluster, or that member was "
-            "restarted with an empty data directory");
-        SAY(finding, advice, "remove %.80s from the endpoints; until then only its status is read",
-            member->endpoint);
-        triage_command(triage, finding, "member list -w table");
-        SAY(finding, check, "endpoint status -w json shows the same cluster_id for all endpoints");
-        blame_data_directory(triage, finding, member);
-    }
-}
-
-/* Releases before 3.6 return their status without a login, but nothing else. */
-static bool wants_login(const struct model_fetch *fetch)
-{
-    return fetch->asked && !fetch->good &&
-           (fetch->trouble == MODEL_LOGIN || fetch->trouble == MODEL_LOGIN_REFUSED);
-}
-
-void rule_login_needed(struct triage *triage)
-{
-    const struct model *model = triage->model;
-    uint64_t refused = silent_members(triage, MODEL_LOGIN_REFUSED) | silent_members(triage, MODEL_FORBIDDEN);
-    uint64_t which = silent_members(triage, MODEL_LOGIN) | refused;
-    if (which == 0 && !wants_login(&model->access)) return;
-    bool is_refused = refused != 0 || (which == 0 && model->access.trouble == MODEL_LOGIN_REFUSED);
-    struct model_finding *finding =
-        triage_add(triage, which == 0 ? MODEL_WARNING : MODEL_ALERT, 0, "%s",
-                   is_refused ? "login refused: wrong user or password, or missing permissions"
-                              : "login needed: authentication is enabled, and no user was given");
-    show_all(triage, which, finding);
-    if (which == 0) triage_show(finding, "reading keys: %.120s", model->access.why);
-    SAY(finding, cause, "%s",
-        is_refused ? "a mistyped name or password, or a user without the role root"
-                   : "the cluster has authentication enabled");
-    SAY(finding, advice, "start again with --user=NAME, or set ETCDCTL_USER");
-    triage_command(triage, finding, "--user=root endpoint status -w table");
-    SAY(finding, check, "the top line shows the cluster's health");
-    triage->explained |= which;
-}
-
-bool triage_knows_no_leader(const struct model_member *member)
-{
-    return member->has_metrics && model_scrape(member, 0)->has_leader == 0;
-}
-
-/* Without a login, only the metrics can be read. */
-void rule_login_blocked(struct triage *triage)
-{
-    const struct model *model = triage->model;
-    uint64_t waiting = silent_members(triage, MODEL_LOGIN_SLOW), others = 0;
-    struct triage_names names = {.count = 0};
-    for (size_t i = 0; i < model->member_count; i++) {
-        if ((waiting >> i & 1) != 0 && !triage_knows_no_leader(model->members[i])) return;
-        if ((waiting >> i & 1) == 0 && is_asked(model->members[i])) others |= UINT64_C(1) << i;
-    }
-    if (waiting == 0 || model->members_up > 0) return;
-    name_all(triage, others, &names);
-    struct model_finding *finding =
-        triage_add(triage, MODEL_ALERT, 0, "%s, and a login needs one",
-                   model->verdict.writes == MODEL_NO ? "quorum lost: there is no leader"
-                                                     : "the members at the endpoints know no leader");
-    for (size_t i = 0; i < model->member_count; i++)
-        if ((waiting >> i & 1) != 0)
-            triage_show(finding, "%s runs, and its metrics say that it has no leader",
-                        LABEL(model->members[i]));
-    show_all(triage, others, finding);
-    SAY(finding, cause, "%s",
-        others != 0 ? "too many members are down, hang or cannot be reached"
-                    : "members do not reach each other, or those that are not among the endpoints are down");
-    if (others != 0)
-        SAY(finding, advice, "check etcd on the hosts of %s, and start it", names.text);
-    else
-        SAY(finding, advice,
-            "give the endpoints of all members; if all run, check the network between their peer URLs");
-    SAY(finding, check, "the top line says \"write ok\"");
-    triage->explained |= waiting | others;
-}
-
-void rule_login_slow(struct triage *triage)
-{
-    uint64_t which = silent_members(triage, MODEL_LOGIN_SLOW);
-    if (which == 0) return;
-    struct model_finding *finding =
-        triage_add(triage, MODEL_ALERT, 0, "the login does not end in time, though the members run");
-    for (size_t i = 0; i < triage->model->member_count; i++)
-        if ((which >> i & 1) != 0)
-            triage_show(finding, "%s serves its metrics, which need no login",
-                        LABEL(triage->model->members[i]));
-    SAY(finding, cause,
-        "a high --bcrypt-cost, many logins at once, or a member or disk that is too slow to commit the "
-        "login");
-    SAY(finding, advice, "try again with --dial-timeout=30s");
-    triage_command(triage, finding, "--dial-timeout=30s --command-timeout=30s endpoint status -w table");
-    SAY(finding, check, "the top line shows the cluster's health");
-    triage->explained |= which;
-}
-
-/* The members that still answer on an old connection but accept no new one for this reason. */
-static uint64_t closed_members(const struct triage *triage, enum model_trouble trouble)
-{
-    uint64_t found = 0;
-    for (size_t i = 0; i < triage->model->member_count; i++) {
-        const struct model_member *member = triage->model->members[i];
-        bool is_closed = member->is_up && member->metrics.asked && !member->metrics.good;
-        if (is_closed && member->metrics.trouble == trouble) found |= UINT64_C(1) << i;
-    }
-    return found;
-}
-
-static void report_tls_failure(struct triage *triage, enum model_trouble trouble, const char *what,
-                               const char *cause, const char *advice)
-{
-    struct triage_names names = {.count = 0};
-    uint64_t silent = silent_members(triage, trouble), closed = closed_members(triage, trouble);
-    uint64_t which = silent | closed;
-    if (which == 0) return;
-    name_all(triage, which, &names);
-    struct model_finding *finding = triage_add(triage, MODEL_ALERT, 0, "%s: %s", what, names.text);
-    if (names.count == 1) finding->member = triage->model->members[__builtin_ctzll(which)]->serial;
-    show_all(triage, silent, finding);
-    for (size_t i = 0; i < triage->model->member_count; i++)
-        if ((closed >> i & 1) != 0)
-            triage_show(finding, "%s: %.110s", LABEL(triage->model->members[i]),
-                        triage->model->members[i]->metrics.why);
-    if (closed != 0) triage_show(finding, "clients that are connected go on, but no new ones get in");
-    SAY(finding, cause, "%s", cause);
-    SAY(finding, advice, "%s", advice);
-    triage_command(triage, finding, "--insecure-skip-tls-verify endpoint status -w table");
-    SAY(finding, check, "the member answers without --insecure-skip-tls-verify");
-    triage->explained |= which;
-}
-
-void rule_certificate_expired(struct triage *triage)
-{
-    report_tls_failure(
-        triage, MODEL_EXPIRED, "certificate expired",
-        "it was not renewed in time, or this machine's clock is wrong",
-        "replace the certificate and key files (--cert-file, --key-file); etcd reads them for each "
-        "connection, so no restart is needed");
-}
-
-/* Whether all that fail in TLS have failed with these words. */
-static bool all_fail_with(const struct triage *triage, const char *words)
-{
-    uint64_t silent = silent_members(triage, MODEL_TLS);
-    for (size_t i = 0; i < triage->model->member_count; i++)
-        if ((silent >> i & 1) != 0 && strstr(triage->model->members[i]->status.why, words) == NULL)
-            return false;
-    return silent != 0;
-}
-
-void rule_certificate_refused(struct triage *triage)
-{
-    static const struct {
-        const char *words, *text, *advice;
-    } plain[] = {
-        {FAILURE_WANTS_CERTIFICATE, FAILURE_WANTS_CERTIFICATE,
-         "use https://, and give --cacert, --cert and --key"},
-        {FAILURE_WANTS_TLS, FAILURE_WANTS_TLS,
-         "use https://, and give --cacert unless the system trusts its CA"},
-        {"certificate required", "the port wants a TLS client certificate", "give --cert and --key"},
-    };
-    for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++) {
-        if (!all_fail_with(triage, plain[i].words)) continue;
-        report_tls_failure(triage, MODEL_TLS, plain[i].text,
-                           "the member is set up so, and this client is not", plain[i].advice);
-        struct model_finding *finding = &triage->found[triage->count - 1];
-        SAY(finding, advice, "%s. On the member's own host, leave out --endpoints, or give --local",
-            plain[i].advice);
-        SAY(finding, check, "the member answers");
-        finding->command[0] = 0;
-        return;
-    }
-    report_tls_failure(
-        triage, MODEL_TLS, "the TLS handshake fails",
-        "an untrusted CA, a name that is not in the certificate, a missing client certificate, or "
-        "http:// instead of https://",
-        "compare --cacert, --cert, --key and the scheme of the endpoints with the member's flags");
 }
 
 /* ---- Silent members ---- */
@@ -321,6 +65,12 @@ static bool runs(const struct model *model, const struct model_member *member)
         return is_reached && member->is_connected && member->trouble != MODEL_HANGS;
     return is_reached && member->report != NULL && member->report->age < REPORT_LATE &&
            !member->report->is_stopping;
+}
+
+/* It has told the others that it runs, and that it has not opened its ports for clients. */
+static bool is_waiting(const struct model_member *member)
+{
+    return member->report != NULL && !member->report->is_serving && !member->report->is_stopping;
 }
 
 /* Members behind a load balancer all advertise its address, where any of them may answer. */
@@ -355,7 +105,8 @@ static uint64_t missing_voters(const struct triage *triage)
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (member->listed && !member->is_learner && !member->is_up) missing |= UINT64_C(1) << i;
+        bool counts = member->listed || (model->member_list.answered == 0 && !member->is_foreign);
+        if (counts && !member->is_learner && !member->is_up) missing |= UINT64_C(1) << i;
     }
     return missing;
 }
@@ -384,16 +135,59 @@ bool triage_lacks_members(const struct model *model)
            list->trouble == MODEL_OTHER_TROUBLE;
 }
 
+/* Whether the member's metrics name peers, and it is connected to none of them. */
+static bool reaches_nobody(const struct model_member *member)
+{
+    const struct scrape *scrape = model_scrape(member, 0);
+    size_t lost = 0;
+    for (size_t i = 0; member->has_metrics && i < scrape->peer_count; i++) {
+        if (scrape->peers[i].active > 0) return false;
+        lost += scrape->peers[i].active == 0;
+    }
+    return lost > 0;
+}
+
+/* Without the member list, nobody can say that an endpoint is no member's. */
 void rule_members_unknown(struct triage *triage)
 {
-    if (!triage_lacks_members(triage->model)) return;
+    const struct model *model = triage->model;
+    if (!triage_lacks_members(model)) return;
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0,
                    "the endpoint does not tell who the members are, so they cannot be examined");
-    triage_show(finding, "member list: %.120s", triage->model->member_list.why);
+    triage_show(finding, "member list: %.120s", model->member_list.why);
     SAY(finding, cause, "it is a learner or a gRPC proxy");
     SAY(finding, advice, "give the client URL of a voting member as the endpoint");
     SAY(finding, check, "all members are listed");
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up && silent_is_asked(member)) {
+            silent_show(finding, member);
+            triage_explain(triage, i);
+        }
+        if (!member->is_up || !member->is_learner || !reaches_nobody(member)) continue;
+        finding->severity = MODEL_ALERT;
+        SAY(finding, text, "only a learner answers, and it reaches none of the voters: %s", member->endpoint);
+        SAY(finding, brief, "no voter answers");
+        SAY(finding, cause, "the voters are down, or this learner is cut off from them");
+        SAY(finding, advice,
+            "check etcd on the voters' hosts, and start it; a learner cannot serve clients by itself");
+    }
+}
+
+/* The voters that do not answer were added, and have never run. They cannot be removed without their votes. */
+static void blame_unstarted(const struct model *model, uint64_t missing, struct model_finding *finding)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if ((missing >> i & 1) != 0 && (!model->members[i]->listed || model->members[i]->name[0] != 0))
+            return;
+    SAY(finding, cause, "a member counts for the quorum from the moment of member add, also before it runs");
+    SAY(finding, advice,
+        "start the new member at %.80s, with the settings that member add printed; member remove needs a "
+        "quorum. "
+        "Only if nothing can run at that URL: copy a survivor's data directory, and restart it with "
+        "--force-new-cluster (operator.md)",
+        model->members[__builtin_ctzll(missing)]->peer_url);
 }
 
 void rule_quorum_lost(struct triage *triage)
@@ -405,27 +199,40 @@ void rule_quorum_lost(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++)
         connected +=
             (missing >> i & 1) != 0 && model->members[i]->report != NULL && runs(model, model->members[i]);
-    if (model->verdict.reads != MODEL_NO || model->voters_up + connected > model->voters / 2) return;
+    /* Then the voters are not known, or do not answer for want of a login: rule_login_blocked has said it. */
+    for (size_t i = 0; i < model->member_count && model->members_up == 0; i++)
+        if (triage_knows_no_leader(model->members[i])) return;
+    if (missing == 0 || triage_lacks_members(model) || model->verdict.reads != MODEL_NO ||
+        model->voters_up + connected > model->voters / 2)
+        return;
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "quorum lost: %zu of %zu voters answer, %zu are needed",
                    model->voters_up, model->voters, model->voters / 2 + 1);
-    show_all(triage, missing, finding);
+    silent_show_all(triage, missing, finding);
     /* Members that hang or cannot be reached may well run, so each gets a finding of its own. */
     uint64_t unclear =
         model->members_up == 0
             ? 0
             : missing & (silent_members(triage, MODEL_HANGS) | silent_members(triage, MODEL_UNREACHABLE));
+    uint64_t waiting = 0; /* these run, and need only the others */
+    for (size_t i = 0; i < model->member_count; i++)
+        if (is_waiting(model->members[i])) waiting |= unclear & UINT64_C(1) << i;
+    if (waiting != missing) {
+        missing &= ~waiting;
+        unclear &= ~waiting;
+    }
     SAY(finding, cause, "too many members %s, so writes and linearizable reads wait",
         unclear == 0 ? "are down" : "hang, cannot be reached or are down");
     if (unclear != 0) finding->resource = RESOURCE(UNSPECIFIED);
-    name_all(triage, missing & ~unclear, &down);
-    name_all(triage, unclear, &others);
+    silent_name_all(triage, missing & ~unclear, &down);
+    silent_name_all(triage, unclear, &others);
     SAY(finding, advice,
         "%s%s%s%s%s%s. Only if their data is lost for good: restore the newest snapshot, or restart a "
         "survivor "
         "with --force-new-cluster (operator.md)",
         down.count == 0 ? "" : "start etcd on ", down.text, down.count == 0 || unclear == 0 ? "" : "; ",
         unclear == 0 ? "" : "bring back ", others.text, unclear == 0 ? "" : ", as the next findings say");
+    blame_unstarted(model, missing, finding);
     set_command_for_all(model, finding, "endpoint status -w table");
     SAY(finding, check, "the top line says \"write ok\"");
     triage->explained |= missing & ~unclear;
@@ -438,22 +245,35 @@ void rule_nothing_reachable(struct triage *triage)
     uint64_t which = 0;
     if (model->members_up > 0) return;
     for (size_t i = 0; i < model->member_count; i++)
-        if (is_asked(model->members[i]) && !triage_is_explained(triage, i)) which |= UINT64_C(1) << i;
+        if (silent_is_asked(model->members[i]) && !triage_is_explained(triage, i)) which |= UINT64_C(1) << i;
+    for (uint64_t left = which; left != 0;) {
+        uint64_t alike = silent_take_alike(model, &left);
+        if (error_sign_of(model->members[__builtin_ctzll(alike)])->text != NULL)
+            silent_report_alike(triage, alike);
+    }
+    which &= ~triage->explained;
     if (which == 0) return;
-    struct model_finding *finding =
-        triage_add(triage, MODEL_ALERT, 0, "nothing answers at %s",
-                   model->member_count == 1 ? model->members[0]->endpoint : "any endpoint");
-    show_all(triage, which, finding);
+    struct triage_names names = {.count = 0};
+    silent_name_all(triage, which, &names);
+    struct model_finding *finding = triage_add(triage, MODEL_ALERT, 0, "nothing answers at %s",
+                                               model->member_count == 1 ? model->members[0]->endpoint
+                                               : names.count == model->member_count ? "any endpoint"
+                                                                                    : names.text);
+    silent_show_all(triage, which, finding);
     const char *cause =
         which == silent_members(triage, MODEL_REFUSED)
             ? "etcd is not running there, or it listens on another address (--listen-client-urls)"
         : which == silent_members(triage, MODEL_HANGS)
-            ? "the processes are stopped or stuck, or another program uses the port"
+            ? "connections are taken, so a process is there: it has started and waits for a majority of the "
+              "members, it is stopped or stuck, or it is another program"
             : "a wrong name or address, a firewall, or hosts that are down";
     SAY(finding, cause, "%s", cause);
     SAY(finding, advice,
         "compare --endpoints with the members' --listen-client-urls, then check etcd on a member's host: "
         "systemctl status etcd");
+    if ((which & silent_members(triage, MODEL_HANGS)) != 0)
+        SAY(finding, advice,
+            "run etcdctl diagnose without --endpoints on a member's host, where it reads the member's log");
     set_command_for_all(model, finding, "endpoint health");
     SAY(finding, check, "an endpoint answers; only then is it known whether the cluster works");
     triage->explained |= which;
@@ -478,10 +298,10 @@ void rule_member_joining(struct triage *triage)
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i], *sender = snapshot_sender(model, member);
-        bool is_new = member->name[0] == 0;
+        bool is_new = member->client_url[0] == 0;
         bool is_starting =
             member->report != NULL && !member->report->is_serving && model_uptime(model, member) < STARTING;
-        if (!member->listed || triage_is_explained(triage, i)) continue;
+        if (!member->listed || triage_is_explained(triage, i) || model->leader == 0) continue;
         if (sender == NULL && (member->is_up || !(is_new || is_starting) || !runs(model, member))) continue;
         struct model_finding *finding =
             triage_add(triage, member->is_learner ? MODEL_NOTE : MODEL_WARNING, member->serial,
@@ -492,6 +312,7 @@ void rule_member_joining(struct triage *triage)
                         units_bytes((double)sender->db_size).text);
         else
             triage_show(finding, "the others are connected to it, but it does not serve clients yet");
+        SAY(finding, state, "joining");
         SAY(finding, cause, "it is new, or was away for longer than the log reaches back");
         SAY(finding, advice, "wait; stopping it would make it begin again");
         triage_command(triage, finding, "member list -w table");
@@ -500,31 +321,54 @@ void rule_member_joining(struct triage *triage)
     }
 }
 
+/* A member publishes its client URL when it first serves. So a silent endpoint that is nobody's may be this one's. */
+static void claim_endpoints(struct triage *triage, struct model_finding *finding)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *row = model->members[i];
+        if (row->listed || row->is_up || !silent_is_asked(row) || triage_is_explained(triage, i)) continue;
+        triage_show(finding, "%s may be its address: %s", row->endpoint, error_sign_words(row));
+        triage_explain(triage, i);
+        return;
+    }
+}
+
 void rule_member_unstarted(struct triage *triage)
 {
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!member->listed || member->name[0] != 0 || member->is_up) continue;
-        if (!triage_is_explained(triage, i)) {
-            bool counts = !member->is_learner;
-            struct model_finding *finding =
-                triage_add(triage, counts ? MODEL_WARNING : MODEL_NOTE, member->serial,
-                           "member %" PRIx64 " was added and has never started", member->id);
-            triage_show(finding, "peer URL %.100s; no name, no client URL", member->peer_url);
-            if (counts)
-                triage_show(finding, "it counts as a voter: %zu of %zu are needed, %zu answer",
-                            model->voters / 2 + 1, model->voters, model->voters_up);
-            SAY(finding, cause,
-                "etcd was not started after member add, or its flags do not match the added member");
-            SAY(finding, advice,
-                "start it with --initial-cluster-state=existing and the --initial-cluster that member add "
-                "printed, or "
-                "remove it");
-            triage_command(triage, finding, "member remove %" PRIx64, member->id);
-            SAY(finding, check, "member list shows its name");
-        }
+        if (!member->listed || member->client_url[0] != 0 || member->is_up || triage_is_explained(triage, i))
+            continue;
+        bool counts = !member->is_learner, is_founder = member->name[0] != 0;
+        struct model_finding *finding =
+            triage_add(triage, counts ? MODEL_WARNING : MODEL_NOTE, member->serial, "member %s %s",
+                       LABEL(member),
+                       is_founder ? "has never joined the others" : "was added and has never started");
+        triage_show(finding, "peer URL %.100s; no client URL", member->peer_url);
+        if (counts)
+            triage_show(finding, "it counts as a voter: %zu of %zu are needed, %zu answer",
+                        model->voters / 2 + 1, model->voters, model->voters_up);
+        claim_endpoints(triage, finding);
+        SAY(finding, check, "member list shows its client URL");
         triage_explain(triage, i);
+        if (is_founder) {
+            SAY(finding, cause,
+                "it is in --initial-cluster, but it was not started, does not start, or does not reach the "
+                "others");
+            SAY(finding, advice,
+                "run etcdctl diagnose on its host, or read its log. It needs the same --initial-cluster and "
+                "--initial-cluster-token as the others");
+            triage_command(triage, finding, "member list -w table");
+            continue;
+        }
+        SAY(finding, cause,
+            "etcd was not started after member add, or its flags do not match the added member");
+        SAY(finding, advice,
+            "start it with --initial-cluster-state=existing and the --initial-cluster that member add "
+            "printed, or remove it");
+        triage_command(triage, finding, "member remove %" PRIx64, member->id);
     }
 }
 
@@ -561,7 +405,7 @@ static struct model_finding *report_silent(struct triage *triage, const struct m
     struct model_finding *finding =
         triage_add(triage, at_risk ? MODEL_ALERT : MODEL_WARNING, member->serial, "%s %s%s", LABEL(member),
                    what, at_risk ? ": no other member may fail now" : "");
-    show_silence(finding, member);
+    silent_show(finding, member);
     if (leader != NULL && leader != member && link_of(model, leader, member).state != LINK_UNKNOWN) {
         const char *error = link_of(model, leader, member).error;
         triage_show(finding, "the leader %s %s%s%s", LABEL(leader),
@@ -583,11 +427,12 @@ void rule_client_path(struct triage *triage)
         const struct model_member *member = model->members[i];
         bool is_told = member->report != NULL || member->trouble != MODEL_HANGS;
         bool is_stuck = member->trouble == MODEL_HANGS && member->metrics.good;
-        if (!is_told || is_stuck || !runs(model, member)) which &= ~(UINT64_C(1) << i);
+        if (!is_told || is_stuck || is_waiting(member) || !runs(model, member)) which &= ~(UINT64_C(1) << i);
     }
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         struct model_finding *finding =
             report_silent(triage, member, "works with the others, but cannot be reached from here");
+        SAY(finding, state, "away");
         SAY(finding, cause,
             "a firewall or the network between here and its client port, or it listens on another address");
         SAY(finding, advice,
@@ -620,6 +465,9 @@ void rule_member_down(struct triage *triage)
             : last->is_stopping
                 ? "it was stopped in an orderly way, by a signal"
                 : "it has told the others no error: it was killed, as by the OOM killer, or has crashed");
+        if (strncmp(member->peer_url, "https:", 6) == 0)
+            triage_show(finding,
+                        "a later start that failed on its peer certificate would show only in its log");
     }
 }
 
@@ -629,7 +477,16 @@ void rule_member_hangs(struct triage *triage)
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         struct model_finding *finding =
             report_silent(triage, member, "hangs: it accepts connections but does not answer");
-        if (member->metrics.good) {
+        SAY(finding, state, "hangs");
+        if (is_waiting(member)) {
+            SAY(finding, text, "%s runs, but does not serve clients yet", LABEL(member));
+            SAY(finding, state, "waits");
+            SAY(finding, cause,
+                "after its start it serves no client until it has a leader and has caught up");
+            SAY(finding, advice, "leave it running, and see that it reaches a majority of the members");
+        } else if (member->metrics.good) {
+            SAY(finding, text, "%s runs, but does not answer calls in time", LABEL(member));
+            SAY(finding, state, "busy");
             triage_show(finding, "it serves its metrics, so the process runs");
             SAY(finding, cause,
                 "one of: a disk that does not respond, a defragmentation, a request that keeps it busy");
@@ -678,6 +535,7 @@ void rule_member_unreachable(struct triage *triage)
         if (host_is_silent(model, model->members[i]) == MODEL_YES) which |= hanging & UINT64_C(1) << i;
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         struct model_finding *finding = report_silent(triage, member, "is unreachable");
+        SAY(finding, state, "away");
         bool is_name = triage_resource_of(member->status.why) == RESOURCE(NAMES);
         if (is_name) finding->resource = RESOURCE(NAMES);
         SAY(finding, cause, "%s",
@@ -691,6 +549,7 @@ void rule_member_unreachable(struct triage *triage)
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         struct model_finding *finding = report_silent(triage, member, "does not answer like an etcd member");
         finding->resource = RESOURCE(UNSPECIFIED);
+        if (silent_say_cause(finding, member)) continue;
         SAY(finding, cause, "it is stopping, or something other than this member answers there");
         SAY(finding, advice, "check that it runs, and compare its client URL with its --listen-client-urls");
     }
@@ -704,7 +563,7 @@ static uint64_t dead_endpoints(const struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if ((hidden >> i & 1) != 0 && !member->is_connected) return 0; /* it may be that one's */
-        if (!member->listed && !member->is_up && is_asked(member) && !triage_is_explained(triage, i))
+        if (!member->listed && !member->is_up && silent_is_asked(member) && !triage_is_explained(triage, i))
             dead |= UINT64_C(1) << i;
     }
     return dead;
@@ -725,7 +584,7 @@ void rule_left_out(struct triage *triage)
     if (dead == 0 ||
         (forced == NULL && (voter == NULL || model->voters > 1 || __builtin_popcountll(dead) < 2)))
         return;
-    name_all(triage, dead, &names);
+    silent_name_all(triage, dead, &names);
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, (forced != NULL ? forced : voter)->serial,
                    forced != NULL
@@ -733,7 +592,7 @@ void rule_left_out(struct triage *triage)
                        : "%s is the only member: the other endpoints were left out, or never belonged to it",
                    LABEL(forced != NULL ? forced : voter));
     triage_show(finding, "not in the member list: %s", names.text);
-    show_all(triage, dead, finding);
+    silent_show_all(triage, dead, finding);
     SAY(finding, cause, "%s",
         forced != NULL
             ? "a forced start removes the other members; they exit as soon as they reach it"
@@ -757,11 +616,23 @@ void rule_endpoint_dead(struct triage *triage)
         struct model_finding *finding =
             triage_add(triage, MODEL_WARNING, member->serial,
                        "no member is known at %.100s, and none answers", member->endpoint);
-        show_silence(finding, member);
+        silent_show(finding, member);
         SAY(finding, cause, "a mistyped address, or a member that was removed");
         SAY(finding, advice,
             "remove it from --endpoints: clients lose time trying it. If it should be a member, add it again "
             "with member add and an empty data directory");
+        if (silent_say_cause(finding, member))
+            SAY(finding, text, "%s: %s", error_sign_of(member)->text, member->endpoint);
+        for (size_t k = 0; k < model->member_count; k++) {
+            const struct model_member *owner = model->members[k];
+            if (owner->peer_url[0] == 0 || owner->client_url[0] == 0 ||
+                !model_same_endpoint(owner->peer_url, member->endpoint))
+                continue;
+            SAY(finding, text, "%s is the peer port of %s, not its client port", member->endpoint,
+                LABEL(owner));
+            SAY(finding, cause, "the endpoints were taken from the peer URLs");
+            SAY(finding, advice, "put %s in its place", owner->client_url);
+        }
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "every endpoint is a member's client URL");
         triage_explain(triage, i);
@@ -799,6 +670,7 @@ void rule_client_url_wrong(struct triage *triage)
             triage_add(triage, wrong_client_url_severity(member), member->serial,
                        "%s cannot be reached at the client URL that it advertises: %.70s", LABEL(member),
                        member->client_url);
+        SAY(finding, state, "away");
         if (member->advertised.good)
             triage_show(finding, "member %" PRIx64 " answers there, not %" PRIx64, member->advertised_id,
                         member->id);
@@ -837,6 +709,11 @@ void rule_no_leader(struct triage *triage)
         "or their disks are too slow for heartbeats");
     SAY(finding, advice,
         "if it does not end by itself, check the network between the peer URLs, and the disks");
+    if (model->member_list.answered == 0) {
+        SAY(finding, cause,
+            "the other members are not known here: most of them are down or cut off, or an election goes on");
+        SAY(finding, advice, "give the client URLs of all voters as endpoints");
+    }
     set_command_for_all(model, finding, "endpoint status -w table");
     SAY(finding, check, "the top line says \"write ok\"");
 }

@@ -39,6 +39,7 @@ void rule_two_leaders(struct triage *triage)
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0,
                    "the cluster is split: two leaders take writes, and their data differs");
+    finding->is_split = true;
     triage_show(finding, "one side: %s", sides[0].text);
     triage_show(finding, "the other side: %s", sides[1].text);
     SAY(finding, cause,
@@ -56,6 +57,62 @@ void rule_two_leaders(struct triage *triage)
             (sides[0].count == 1 ? member == leader
                                  : sides[1].count == 1 && has_own_quorum(model, member, leader)))
             finding->member = member->serial;
+    }
+}
+
+void rule_twins(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    struct model_finding *finding = NULL;
+    for (size_t i = 0; i < model->alias_count; i++) {
+        const struct model_alias *alias = &model->aliases[i];
+        const struct model_member *member = model_member_by_id(model, alias->id);
+        if (!alias->is_twin || member == NULL) continue;
+        if (finding == NULL)
+            finding = triage_add(
+                triage, MODEL_ALERT, 0,
+                "the endpoints are separate clusters with the same ids: each keeps its own writes");
+        triage_show(finding, "%s and %s both are member %" PRIx64 ", but their member lists differ",
+                    member->endpoint, alias->endpoint, alias->id);
+    }
+    if (finding == NULL) return;
+    finding->is_split = true;
+    SAY(finding, cause,
+        "each was restored or first started without --initial-cluster and --initial-advertise-peer-urls, or "
+        "on a copy of one data directory");
+    SAY(finding, advice,
+        "save a snapshot of each, and send all clients to one. Restore all members from its snapshot, each "
+        "with its own "
+        "--name and --initial-advertise-peer-urls and the same --initial-cluster (operator.md)");
+    SAY(finding, check, "member list shows all members at every endpoint");
+}
+
+/* A member publishes its name and client URL under the id that its data directory has. */
+void rule_same_name(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 1; i < model->member_count; i++) {
+        const struct model_member *a = model->members[i - 1], *b = model->members[i]; /* sorted by name */
+        if (!a->listed || !b->listed || a->name[0] == 0 || strcmp(a->name, b->name) != 0) continue;
+        bool is_copy =
+            a->client_url[0] != 0 && strcmp(a->client_url, b->client_url) == 0 && !(a->is_up && b->is_up);
+        struct model_finding *finding =
+            triage_add(triage, is_copy ? MODEL_ALERT : MODEL_NOTE, a->id, "two members are called %s%s",
+                       LABEL(a), is_copy ? " and have one client URL" : "");
+        triage_show(finding, "%" PRIx64 " has the peer URL %s", a->id, a->peer_url);
+        triage_show(finding, "%" PRIx64 " has the peer URL %s", b->id, b->peer_url);
+        SAY(finding, cause, "%s",
+            is_copy ? "it was started on the data directory of the other one, or on a copy, and has taken "
+                      "that one's id"
+                    : "both were started with the same --name");
+        SAY(finding, advice, "%s",
+            is_copy ? "stop it, and start it on its own directory; if that is lost, replace the member "
+                      "(operator.md). Then restart the other one"
+                    : "restart one with a name of its own");
+        triage_command(triage, finding, "member list -w table");
+        SAY(finding, check, "member list shows each name once");
+        finding->can_explain = is_copy;
+        if (is_copy) finding->resource = RESOURCE(DATA);
     }
 }
 
@@ -301,9 +358,13 @@ void rule_metrics_unread(struct triage *triage)
     struct model_finding *finding =
         triage_add(triage, MODEL_NOTE, 0, "/metrics cannot be read: %s", names.text);
     triage_show(finding, "%s: %.120s", LABEL(first), first->metrics.why);
-    SAY(finding, cause, "a proxy in front of the member that forwards only gRPC");
+    SAY(finding, cause, "%s",
+        first->peer_url[0] != 0 && model_same_endpoint(first->endpoint, first->peer_url)
+            ? "the endpoint is its peer port, not its client port"
+            : "a proxy that forwards only gRPC, or the member serves HTTP elsewhere "
+              "(--listen-client-http-urls)");
     SAY(finding, advice,
-        "use the members' own addresses: without metrics, disks, peer connections and rates cannot be "
+        "use the members' own client URLs: without metrics, disks, peer connections and rates cannot be "
         "judged");
     SAY(finding, check, "the columns of the overview have no \"?\"");
     if (first->metrics.trouble != MODEL_HANGS) return;

@@ -19,15 +19,24 @@ const char *model_health_name(enum model_health health)
     return names[health];
 }
 
-const char *model_trouble_name(enum model_trouble trouble)
+const char *model_member_state(const struct model *model, const struct model_member *member)
 {
-    static const char *const names[] = {
+    static const char *const troubles[] = {
         [MODEL_ANSWERS] = "asking",      [MODEL_REFUSED] = "down",     [MODEL_UNREACHABLE] = "away",
-        [MODEL_HANGS] = "hangs",         [MODEL_TLS] = "TLS refused",  [MODEL_LOGIN] = "login",
+        [MODEL_HANGS] = "silent",        [MODEL_TLS] = "TLS refused",  [MODEL_LOGIN] = "login",
         [MODEL_OTHER_TROUBLE] = "fails", [MODEL_EXPIRED] = "expired",  [MODEL_LOGIN_REFUSED] = "login",
         [MODEL_FORBIDDEN] = "login",     [MODEL_LOGIN_SLOW] = "login",
     };
-    return names[trouble];
+    if (member->is_foreign) return "foreign";
+    if (member->is_up && member->is_learner) return "learner";
+    if (member->is_up)
+        return member->leader == 0 ? "electing" : member->id == model->leader ? "leader" : "follower";
+    for (size_t i = 0; i < model->finding_count; i++) {
+        const struct model_finding *finding = &model->findings[i];
+        if (finding->member == member->serial && finding->state[0] != 0) return finding->state;
+    }
+    if (member->endpoint[0] == 0) return member->name[0] == 0 ? "added" : "unstarted";
+    return troubles[member->trouble];
 }
 
 enum model_trouble model_trouble_of(const struct model_member *member)
@@ -210,8 +219,16 @@ void verdict_derive(struct model *model)
 
 void verdict_weigh(struct model *model)
 {
+    if (model->verdict.health == MODEL_UNKNOWN && model->finding_count > 0 &&
+        model->findings[0].brief[0] != 0)
+        model->verdict.why = model->findings[0].brief;
     if (model->verdict.health != MODEL_HEALTHY) return;
     bool is_bad = model->finding_count > 0 && model->findings[0].severity >= MODEL_WARNING;
     for (size_t i = 0; i < model->member_count; i++) is_bad |= model->members[i]->experience.is_bad;
     if (is_bad) model->verdict.health = MODEL_DEGRADED;
+    for (size_t i = 0; i < model->finding_count; i++) {
+        if (!model->findings[i].is_split) continue;
+        model->verdict.health = MODEL_CRITICAL;
+        model->verdict.spare = 0;
+    }
 }

@@ -279,6 +279,46 @@ def test_a_member_that_waits_for_the_others_is_told_from_one_that_hangs(sandbox)
         etcd --initial-cluster default=http://localhost:2380,b=http://localhost:1 --log-outputs stdout >log &
         until grep -q "new election" log; do kill -0 $!; sleep 0.1; done""")
     assert report["findings"][0]["text"] == "default runs on this host, but waits for the other members"
+    assert report["members"][0]["state"] == "waits"
+
+
+def test_a_member_that_waits_is_told_why(sandbox):
+    finding = bare_report(sandbox, """
+        all=default=http://localhost:2380,b=http://localhost:1
+        etcd --initial-cluster $all 2>log &
+        etcd --initial-cluster $all --initial-cluster-token other --name b --listen-peer-urls http://localhost:1 \\
+            --initial-advertise-peer-urls http://localhost:1 --listen-client-urls http://localhost:2 \\
+            --advertise-client-urls http://localhost:2 2>b.log &
+        until grep -q "new election" log && grep -q "ID mismatch" log; do kill -0 $!; sleep 0.1; done""")["findings"][0]
+    assert "different clusters" in finding["cause"]
+
+
+def test_a_second_process_on_a_data_directory_is_named(sandbox):
+    done = in_own_host(sandbox, """
+        etcd 2>log & echo $! > pid
+        until grep -q "ready to serve" log; do kill -0 $!; sleep 0.1; done 2>/dev/null
+        etcd --listen-client-urls http://127.0.0.1:1 --advertise-client-urls http://127.0.0.1:1 \\
+            --listen-peer-urls http://127.0.0.1:2 2>second.log &
+        until grep -q "starting an etcd server" second.log; do kill -0 $!; sleep 0.1; done 2>/dev/null
+        etcdtop --once -d 200ms -o json --endpoints=127.0.0.1:1 || true""")
+    assert f"process {sandbox.path('pid').read_text().strip()} runs" in json.loads(done.stdout)["findings"][0]["cause"]
+
+
+def test_twins_and_a_port_without_tls(sandbox):
+    """Members that are started without peer URLs all get the same ids."""
+    done = in_own_host(sandbox, """
+        for n in 1 2; do
+            etcd --name m$n --listen-peer-urls http://127.0.0.$n:2380 --listen-client-urls http://0.0.0.0:$n \\
+                --advertise-client-urls http://127.0.0.1:$n 2>$n.log &
+            until grep -q "ready to serve" $n.log; do kill -0 $!; sleep 0.1; done 2>/dev/null
+        done
+        for ends in 127.0.0.1:1,127.0.0.1:2 127.0.0.1:1,127.0.0.2:1 https://127.0.0.1:1; do
+            etcdtop --once -d 200ms -o json --endpoints=$ends || true; echo ===
+        done""")
+    twins, aliases, secure = (json.loads(text)["findings"] for text in done.stdout.split("===")[:3])
+    assert twins[0]["id"] == "twins"
+    assert "twins" not in [finding["id"] for finding in aliases]
+    assert secure[0]["text"].startswith("the port does not speak TLS")
 
 
 def test_a_plain_answer_at_the_default_endpoint_wins(sandbox, host, secure):

@@ -4,10 +4,10 @@ import time
 import types
 
 import pytest
-from diagnosis import CLOCK_SHIFT, first_is, goes
+from diagnosis import CLOCK_SHIFT, comes, first_is, goes
 from harness import users
 from harness.certificates import Authority, Security
-from harness.programs import OPTIMIZED, installed, run
+from harness.programs import OPTIMIZED, OURS, installed, run
 from harness.waiting import wait_for
 
 LONG_AGO = "200101000000Z"
@@ -59,7 +59,9 @@ def test_wrong_peer_url(cluster, sandbox):
     leader, victim, wrong = cluster.leader(), cluster.followers()[0], f"http://127.0.0.1:{sandbox.port()}"
     victim_id = victim.id()
     cluster.change(lambda client: client.member_update(ID=victim_id, peerURLs=[wrong]), on=leader)
-    victim.kill()  # the fault shows only with new connections
+    if victim.release is OURS:
+        comes(cluster, says=wrong)
+    victim.kill()  # with etcd, the fault shows only with new connections
     victim.start()
     first_is("peer-url-wrong", cluster, health="DEGRADED", says=wrong)
     cluster.change(lambda client: client.member_update(ID=victim_id, peerURLs=[victim.peer_url]), on=leader)

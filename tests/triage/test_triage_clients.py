@@ -55,6 +55,22 @@ def test_watch_leak(member, sandbox):
     goes("watch-leak", [member])
 
 
+def test_compacted_watch(member, sandbox):
+    over = threading.Event()
+    sandbox.defer(over.set)
+    for _ in range(3):
+        member.client.put(b"key", b"value")
+    member.ctl("compaction", "3")
+
+    def requests():
+        while not over.wait(0.1):
+            yield rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key", start_revision=2))
+    stream = member.connect().watch(requests())
+    comes([member], says="Watch requests keep failing")
+    stream.cancel()
+    goes("client-fails", [member])
+
+
 def test_a_recording_has_the_clients_but_not_their_prefixes(member, terminal):
     member.http("/v3/kv/range", {"key": "L1NFQ1JFVC9h"}, {"User-Agent": "curl/8"})
     assert "/SECRET/" in member.ctl("client", "requests").stdout

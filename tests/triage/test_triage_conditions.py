@@ -1,4 +1,5 @@
 """What members tell of themselves, and who may hear it."""
+import functools
 import re
 import resource
 
@@ -58,11 +59,14 @@ def test_a_member_that_does_not_start_tells_the_others_why(sandbox):
     victim.stop()
     next((victim.data / "member/wal").glob("*.wal")).write_bytes(b"x" * 100_000)
 
-    def is_told():  # it waits only a moment for them
-        victim.start_refused()
-        return any(finding["id"] == "member-failed" for finding in look(cluster)["findings"])
+    def is_told(words="", *flags):  # it waits only a moment for them
+        victim.start_refused(*flags)
+        return any(finding["id"] == "member-failed" and words in finding["cause"] for finding in look(cluster)["findings"])
     wait_for("the others know", is_told)
     assert first_is("member-failed", cluster, says="told the others")["member"] == victim.name
+    for flag, words in ("--snapshot-cuont=5", "snapshot-cuont"), ("--auth-token=jwt", "auth options"):
+        wait_for(f"the others know of {flag}", functools.partial(is_told, words, flag))
+        assert first_is("member-failed", cluster, says=words)["resource"] == "settings"
 
 
 def test_restarts_are_counted_though_nobody_has_watched(sandbox):
@@ -94,6 +98,14 @@ def test_files_that_are_gone_are_no_full_disk(sandbox):
     first = faults(report, Overload.FINDINGS)[0]
     assert (first["member"], first["resource"], report["may_fail"]) == (victim.name, "data", 0), report["findings"]
     victim.kill()
+
+
+def test_a_log_that_is_gone_is_told_while_the_member_runs(sandbox):
+    member = sandbox.member().start()
+    for segment in (member.data / "member/wal").glob("*.wal"):
+        segment.unlink()
+    member.wait_for_log("cannot find the member's files")
+    member.kill()
 
 
 def test_a_limit_on_the_size_of_files_is_named(sandbox):

@@ -89,7 +89,7 @@ def test_forced_start_behind_a_cut(sandbox, release):
     victim.start("--force-new-cluster")
     for members in [victim, *cluster.others(victim)], [*cluster.others(victim), victim]:
         comes(members, says="split")
-        assert first_is("two-leaders", members, health="DEGRADED")["member"] == victim.name
+        assert first_is("two-leaders", members, health="CRITICAL")["member"] == victim.name
 
 
 def test_added_and_never_started(cluster, sandbox):

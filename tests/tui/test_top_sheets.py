@@ -81,6 +81,16 @@ def test_views_fill_a_large_terminal(etcdtop, member):
     for key, wanted in {"t": "read latency", "w": "events/s to watchers", "l": "│ leased", "d": "2.0G ········", "m": "resident memory",
                         "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_"}.items():
         top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
+    top.send("u").wait("busiest clients")
+    top.send("K").wait("most written keys")
+
+
+def test_without_an_answer_no_view_claims_anything(etcdtop, dead):
+    top = etcdtop(on=dead)
+    top.wait("nothing answers")
+    for key, text in (("K", "no connection"), ("l", "? no member has answered"), ("w", "is not known for all"),
+                      ("d", "? not all members answer"), ("r", "term ?")):
+        top.send(key).wait(text)
 
 
 def test_a_long_title_goes_on_below(top):

@@ -20,6 +20,8 @@ enum { MEMBERS = 3 };
 /* What the members report in the next round. */
 static struct told {
     enum model_trouble failure; /* MODEL_ANSWERS: the member sends its status */
+    const char *why;            /* the words of the failure; NULL: none that tell anything */
+    const char *page;           /* with a failure: why there are no metrics; "": there are; NULL: as `why` */
     const char *error;          /* the error in the status */
     uint64_t leader, applied;
     const char *version;
@@ -28,12 +30,13 @@ static struct told {
     double fsync;             /* duration of each sync in seconds */
     int64_t size;             /* size of the database in MiB; the quota is 100 */
     double growth;            /* of the size in the metrics; bytes per second */
-    bool hides_metrics;
-    int64_t read;   /* how long a linearizable read takes; 0: none is made */
-    int64_t status; /* how long the status takes */
-    double refused; /* calls per second, and as many succeed */
-    double odd;     /* a metric that no rule knows */
-    bool is_closed; /* its certificate has expired, and only old connections still work */
+    bool hides_metrics, is_learner;
+    int64_t read;           /* how long a linearizable read takes; 0: none is made */
+    int64_t status;         /* how long the status takes */
+    double refused;         /* calls per second, and as many succeed */
+    double odd;             /* a metric that no rule knows */
+    const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
+    bool is_closed;         /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
         log_wait;
 } told[MEMBERS];
@@ -68,13 +71,18 @@ static struct model *new_cluster(void)
     return model;
 }
 
+static const char *words_of(size_t i)
+{
+    return told[i].why != NULL ? told[i].why : "no words";
+}
+
 static void tell_status(struct model *model, size_t i)
 {
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     Etcdserverpb__StatusResponse status = ETCDSERVERPB__STATUS_RESPONSE__INIT;
     char *errors[1] = {(char *)(uintptr_t)told[i].error};
     if (told[i].failure != MODEL_ANSWERS) {
-        model_fail_status(model, i + 1, (struct model_failure){told[i].failure, "no words"});
+        model_fail_status(model, i + 1, (struct model_failure){told[i].failure, words_of(i)});
         return;
     }
     header.cluster_id = 0xc1;
@@ -84,6 +92,7 @@ static void tell_status(struct model *model, size_t i)
     status.version = (char *)(uintptr_t)told[i].version;
     status.leader = told[i].leader;
     status.raftterm = 5;
+    status.islearner = told[i].is_learner;
     status.raftindex = 100000;
     status.raftappliedindex = told[i].applied;
     status.dbsize = told[i].size << 20;
@@ -101,7 +110,12 @@ static void tell_metrics(struct model *model, size_t i)
         model_fail_metrics(model, i + 1, (struct model_failure){MODEL_EXPIRED, "certificate has expired"});
         return;
     }
-    if (told[i].failure != MODEL_ANSWERS || told[i].hides_metrics) {
+    const char *why = told[i].page != NULL ? told[i].page : words_of(i);
+    if (told[i].failure != MODEL_ANSWERS && why[0] != 0) {
+        model_fail_metrics(model, i + 1, (struct model_failure){MODEL_OTHER_TROUBLE, why});
+        return;
+    }
+    if (told[i].hides_metrics) {
         model_fail_metrics(model, i + 1, (struct model_failure){MODEL_OTHER_TROUBLE, "HTTP status 404"});
         return;
     }
@@ -125,6 +139,7 @@ static void tell_metrics(struct model *model, size_t i)
     scrape.disk_space = told[i].disk_space;
     scrape.log_wait = told[i].log_wait;
     scrape.keys = 900;
+    scrape.has_leader = told[i].leader != 0;
     scrape.calls[GRPC_OK] = scrape.calls[GRPC_INVALID_ARGUMENT] = told[i].refused * rounds;
     if (told[i].growth > 0) {
         scrape.db_size = (double)(told[i].size << 20) + told[i].growth * rounds;
@@ -153,6 +168,9 @@ static void tell_members(struct model *model)
         members[i].name = names[i];
         members[i].n_clienturls = members[i].n_peerurls = 1;
         members[i].clienturls = members[i].peerurls = &urls[i];
+        if (told[i].name != NULL) members[i].name = (char *)(uintptr_t)told[i].name;
+        if (told[i].url != NULL) members[i].clienturls = (char **)(uintptr_t)&told[i].url;
+        if (told[i].url != NULL && told[i].url[0] == 0) members[i].n_clienturls = 0;
         list[i] = &members[i];
     }
     response.n_members = MEMBERS;
@@ -229,6 +247,162 @@ static void reasons_for_a_silent_member_are_distinguished(void **state)
         told[0].active[2] = told[1].active[2] = 0;
         finds(model, cases[i].id, cases[i].text);
     }
+}
+
+/* A refresh at which the member list cannot be read. */
+static void refresh_without_list(struct model *model)
+{
+    now += SECOND;
+    for (size_t i = 0; i < MEMBERS; i++) tell_status(model, i);
+    for (size_t i = 0; i < MEMBERS; i++) tell_metrics(model, i);
+    model_refresh(model, now, WALL + now);
+}
+
+static void the_error_at_an_endpoint_decides_the_finding_and_the_top_line(void **state)
+{
+    (void)state;
+    static const struct {
+        enum model_trouble failure;
+        const char *why, *page, *brief, *text;
+        bool skips_check; /* --insecure-skip-tls-verify would get in */
+    } cases[] = {
+        {MODEL_EXPIRED, "remote error: tls: expired certificate", NULL, "certificate expired",
+         "this client's", false},
+        {MODEL_EXPIRED, "x509: certificate has expired or is not yet valid: current time A is after B", NULL,
+         "certificate expired", "certificate expired", true},
+        {MODEL_EXPIRED, "x509: certificate has expired or is not yet valid: current time A is before B", NULL,
+         "certificate too new", "not valid yet", true},
+        {MODEL_TLS, "remote error: tls: unknown certificate authority", NULL, "certificate refused",
+         "this client's", false},
+        {MODEL_TLS, "remote error: tls: bad certificate", NULL, "certificate refused", "this client's",
+         false},
+        {MODEL_TLS, "x509: certificate signed by unknown authority", NULL, "certificate not trusted",
+         "the member's", true},
+        {MODEL_TLS, "x509: certificate is valid for a, not b", NULL, "name not in certificate",
+         "lacks the name", true},
+        {MODEL_TLS, "tls: first record does not look like a TLS handshake", NULL, "no TLS there",
+         "does not speak", false},
+        {MODEL_OTHER_TROUBLE, "error reading server preface: EOF", "", "not a client port", "serves metrics",
+         false},
+        {MODEL_OTHER_TROUBLE, "error reading server preface: EOF", "HTTP status 503", "not a client port",
+         "answers HTTP", false},
+        {MODEL_OTHER_TROUBLE, "error reading server preface: EOF", NULL, "no member there", "closes them",
+         false},
+        {MODEL_OTHER_TROUBLE, "dial tcp: address h: missing port in address", NULL, "wrong endpoint",
+         "no valid", false},
+        {MODEL_UNREACHABLE, "dial tcp: lookup h: no such host", NULL, "unknown name", "does not resolve",
+         false},
+        {MODEL_REFUSED, "connection refused", NULL, "nothing answers", "at any endpoint", false},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct model *model = new_cluster();
+        for (size_t k = 0; k < MEMBERS; k++) {
+            told[k].failure = cases[i].failure;
+            told[k].why = cases[i].why;
+            told[k].page = cases[i].page;
+        }
+        refresh_without_list(model);
+        assert_int_equal(model->finding_count, 1);
+        assert_string_equal(model->verdict.why, cases[i].brief);
+        assert_non_null(strstr(model->findings[0].text, cases[i].text));
+        assert_int_equal(strstr(model->findings[0].command, "skip-tls") != NULL, cases[i].skips_check);
+        model_free(model);
+    }
+}
+
+static void a_row_says_what_the_finding_says(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[2].failure = MODEL_REFUSED; /* while the others reach it */
+    refresh(model);
+    assert_string_equal(model_member_state(model, model->members[2]), "away");
+    told[2].failure = MODEL_HANGS;
+    told[2].page = "";
+    refresh(model);
+    assert_string_equal(model_member_state(model, model->members[2]), "busy");
+    assert_null(strstr(model->findings[0].text, "hangs"));
+    told[2].page = NULL;
+    refresh(model);
+    assert_string_equal(model_member_state(model, model->members[2]), "hangs");
+    model_free(model);
+
+    model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].failure = MODEL_HANGS;
+    refresh_without_list(model);
+    model_apply_local(model, 1, "text: m1 waits\nstate: waits\nbrief: local member waits\n");
+    refresh_without_list(model);
+    assert_string_equal(model->verdict.why, "local member waits");
+    assert_string_equal(model_member_state(model, model->members[0]), "waits");
+    assert_string_equal(model_member_state(model, model->members[1]), "silent");
+    assert_null(strstr(model->findings[1].text, "any endpoint"));
+    model_free(model);
+}
+
+static void without_a_leader_and_a_login_no_voters_are_counted(void **state)
+{
+    (void)state;
+    static const enum model_trouble troubles[] = {MODEL_LOGIN, MODEL_LOGIN_SLOW, MODEL_OTHER_TROUBLE};
+    for (size_t i = 0; i < sizeof(troubles) / sizeof(troubles[0]); i++) {
+        struct model *model = new_cluster();
+        told[0] = (struct told){.failure = troubles[i], .page = ""};
+        told[1].failure = told[2].failure = MODEL_REFUSED;
+        refresh_without_list(model);
+        assert_int_equal(model->verdict.health, MODEL_CRITICAL);
+        assert_non_null(strstr(model->findings[0].text, "quorum lost: there is no leader"));
+        for (size_t k = 0; k < model->finding_count; k++)
+            assert_string_not_equal(model->findings[k].id, "quorum-lost");
+        model_free(model);
+    }
+}
+
+static void without_the_member_list_no_endpoint_is_called_a_strangers(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[0].is_learner = true;
+    told[0].leader = 2;
+    told[0].active[1] = told[0].active[2] = 0;
+    told[1].failure = told[2].failure = MODEL_REFUSED;
+    model_fail(&model->member_list, (struct model_failure){MODEL_OTHER_TROUBLE, "not supported for learner"});
+    refresh_without_list(model);
+    assert_int_equal(model->finding_count, 1);
+    assert_string_equal(model->verdict.why, "no voter answers");
+    model_free(model);
+}
+
+static void the_term_is_known_without_a_leader(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].leader = 0;
+    refresh(model);
+    assert_int_equal(model->term, 5);
+    model_free(model);
+}
+
+static void mistakes_in_the_membership_are_named(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[2].failure = MODEL_REFUSED;
+    told[2].url = "";
+    told[0].active[2] = told[1].active[2] = 0;
+    finds(model, "member-unstarted", "m3 has never joined");
+
+    model = new_cluster();
+    told[1].name = told[2].name = "";
+    told[1].url = told[2].url = "";
+    told[1].failure = told[2].failure = MODEL_REFUSED;
+    told[0].leader = 0;
+    refresh(model);
+    assert_non_null(strstr(model->findings[0].advice, "the settings that member add printed"));
+    model_free(model);
+
+    model = new_cluster();
+    told[2].name = "m2";
+    finds(model, "same-name", "two members are called m2");
 }
 
 static void a_lost_quorum_is_a_single_finding(void **state)
@@ -631,6 +805,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_healthy_cluster_has_no_findings),
         cmocka_unit_test(reasons_for_a_silent_member_are_distinguished),
+        cmocka_unit_test(the_error_at_an_endpoint_decides_the_finding_and_the_top_line),
+        cmocka_unit_test(a_row_says_what_the_finding_says),
+        cmocka_unit_test(without_a_leader_and_a_login_no_voters_are_counted),
+        cmocka_unit_test(without_the_member_list_no_endpoint_is_called_a_strangers),
+        cmocka_unit_test(the_term_is_known_without_a_leader),
+        cmocka_unit_test(mistakes_in_the_membership_are_named),
         cmocka_unit_test(a_lost_quorum_is_a_single_finding),
         cmocka_unit_test(the_quorum_is_lost_before_the_leader_steps_down),
         cmocka_unit_test(an_election_is_not_a_lost_quorum),

@@ -265,6 +265,9 @@ static void draw(const struct view *view, const struct model *model, struct canv
     enum list list;
     const struct entry *selected = selected_entry(auth, &list);
     sheet_draw(view, model, canvas);
+    int below = SHEET_HEADER + (int)auth->sheet.lines + 1;
+    panel_draw_activity(canvas, (struct panel){0, below, auth->pane.x, canvas->height - 1 - below}, model,
+                        false);
     if (selected == NULL || auth->pane.height == 0) return;
     struct buf title = {0}, text = {0};
     enum list other = list == LIST_USERS ? LIST_ROLES : LIST_USERS;

@@ -6,6 +6,7 @@
 #include "tui/data/keyspace.h"
 #include "tui/data/value_lines.h"
 #include "tui/views/deleted.h"
+#include "tui/views/panels.h"
 #include "tui/views/sizes.h"
 
 #include <inttypes.h>
@@ -304,8 +305,15 @@ static void draw_node(const struct key_node *node, const struct key_sizes *sizes
     canvas_live(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH);
 }
 
-static void draw_row(const struct key_row *row, const struct key_sizes *sizes, struct canvas *canvas, int y,
-                     int width)
+/* What stands for keys that were asked for and have not come. */
+static const char *wait_text(const struct model *model)
+{
+    if (model->members_up == 0 && model->finding_count > 0) return "no connection: t says why";
+    return model->verdict.reads == MODEL_NO ? "no read succeeds: t says why" : "loading";
+}
+
+static void draw_row(const struct key_row *row, const struct key_sizes *sizes, const char *waiting,
+                     struct canvas *canvas, int y, int width)
 {
     int most = width - 2 * COUNT_WIDTH - 12;
     int x = 2 + 2 * (int)row->depth;
@@ -317,7 +325,7 @@ static void draw_row(const struct key_row *row, const struct key_sizes *sizes, s
     case KEY_ROW_MORE:
         canvas_put(canvas, x + 2, y, width - x - 3, STYLE_DIM,
                    bytes_from_string(
-                       row->node->wanted > row->node->child_count ? "loading" : "more: move on to load it"));
+                       row->node->wanted > row->node->child_count ? waiting : "more: move on to load it"));
         break;
     case KEY_ROW_FAILURE:
         canvas_put(canvas, x, y, width - x - 1, STYLE_BAD, bytes_from_string("? "));
@@ -326,14 +334,14 @@ static void draw_row(const struct key_row *row, const struct key_sizes *sizes, s
     }
 }
 
-static void draw_tree(const struct keys_view *keys, struct canvas *canvas)
+static void draw_tree(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
 {
     size_t count = keyspace_row_count(keys->keyspace);
     for (size_t i = 0; i < keys->rows.height && keys->rows.top + i < count; i++) {
         int y = KEYS_HEADER + (int)i;
         bool is_selected = keys->rows.top + i == keys->rows.selected;
-        draw_row(keyspace_row(keys->keyspace, keys->rows.top + i), sizes_of(keys), canvas, y,
-                 keys->tree_width);
+        draw_row(keyspace_row(keys->keyspace, keys->rows.top + i), sizes_of(keys), wait_text(model), canvas,
+                 y, keys->tree_width);
         if (!is_selected) continue;
         canvas_text(canvas, 0, y, STYLE_NORMAL, canvas->glyphs->cursor);
         if (!keys->focus_value) canvas_restyle(canvas, 0, y, keys->tree_width, STYLE_SELECTED);
@@ -400,11 +408,17 @@ static void keys_draw(const struct view *view, const struct model *model, struct
 {
     const struct keys_view *keys = (const struct keys_view *)view;
     draw_keys_header(keys, model, canvas);
-    if (keys->tree_width > 0) draw_tree(keys, canvas);
+    if (keys->tree_width > 0) draw_tree(keys, model, canvas);
     if (keys->tree_width > 0 && keys->value_width > 0)
         for (int y = KEYS_HEADER; y < canvas->height - 1; y++)
             canvas_text(canvas, keys->tree_width, y, STYLE_BORDER, canvas->glyphs->vertical);
     if (keys->value_width > 0) draw_value(keys, canvas);
+    /* The tree has at least half of the rows, so that opening a directory seldom moves the panels. */
+    size_t rows = keyspace_row_count(keys->keyspace);
+    int below = rows >= keys->rows.height ? canvas->height : KEYS_HEADER + (int)rows + 1;
+    if (below < canvas->height / 2) below = canvas->height / 2;
+    panel_draw_activity(canvas, (struct panel){0, below, keys->tree_width, canvas->height - 1 - below}, model,
+                        true);
 }
 
 /* ---- Keys: moving ---- */

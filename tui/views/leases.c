@@ -215,7 +215,8 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     if (model->lease_list.asked && !model->lease_list.good)
         page_note(page, STYLE_WARNING, "the leases cannot be read: %s", model->lease_list.why);
     else if (page->row_count == 0)
-        page_note(page, STYLE_DIM, "no leases");
+        page_note(page, STYLE_DIM,
+                  model->lease_list.asked ? "no leases" : "? no member has answered this yet");
 }
 
 static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
@@ -241,8 +242,9 @@ static void draw(const struct view *view, const struct model *model, struct canv
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     (void)sheet;
-    buf_printf(out, "%s in all, asked %s ago", units_count(model->leases).text,
-               units_age(model_age(model, &model->lease_list)).text);
+    buf_printf(out, "%s in all", units_count(model->leases).text);
+    if (model->lease_list.answered != 0)
+        buf_printf(out, ", asked %s ago", units_age(model_age(model, &model->lease_list)).text);
     if (model->leases > MODEL_LEASE_IDS_MAX) buf_printf(out, ", the first %d are shown", MODEL_LEASE_IDS_MAX);
 }
 

@@ -108,11 +108,12 @@ static void write_alarms(struct page *page, const struct model *model)
 /* Shows the backups that members make themselves. */
 static void write_backups(struct page *page, const struct model *model)
 {
-    bool any = false;
+    bool any = false, is_known = true;
     page_heading(page, "backups");
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const struct scrape *scrape = model_scrape(member, 0);
+        is_known &= member->has_metrics;
         if (!member->has_metrics || isnan(scrape->backup_interval)) continue;
         char text[MODEL_TEXT];
         int64_t age = model->wall - (int64_t)(scrape->backup_at * 1e9);
@@ -122,7 +123,9 @@ static void write_backups(struct page *page, const struct model *model)
         page_say(page, model_member_label(member).text, text);
         any = true;
     }
-    if (!any) page_note(page, STYLE_DIM, "No member makes any by itself (--backup-dir).");
+    if (!any)
+        page_note(page, STYLE_DIM,
+                  is_known ? "No member makes any by itself (--backup-dir)." : "? not all members answer");
 }
 
 static void write_archives(struct page *page, const struct model *model)
@@ -161,7 +164,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     write_backups(page, model);
     write_archives(page, model);
     page_heading(page, "history");
-    page_say(page, "revision", units_grouped(model->revision).text);
+    page_say(page, "revision", model->revision == 0 ? "?" : units_grouped(model->revision).text);
     page_note(page, STYLE_DIM, "Compaction forgets old revisions; defragmentation gives their pages back.");
 }
 

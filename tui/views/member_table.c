@@ -57,9 +57,7 @@ static void cell_role(const struct source *from, struct cell *cell)
     if (!from->member->is_up) {
         bool is_asked = from->member->status.asked || from->member->endpoint[0] == 0;
         SAY(cell, "%s %s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
-            from->member->endpoint[0] == 0 ? "added"
-            : from->member->is_foreign     ? "foreign"
-                                           : model_trouble_name(from->member->trouble));
+            model_member_state(from->model, from->member));
         cell->style = is_asked ? STYLE_BAD : STYLE_DIM;
     } else if (is_leader(from->model, from->member)) {
         SAY(cell, "%s leader", from->glyphs->leader);

@@ -16,11 +16,7 @@ enum { ID_SIZE = 17, COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
 static const char *role_of(const struct model *model, const struct model_member *member)
 {
-    if (member->name[0] == 0 && member->listed) return "unstarted";
-    if (member->is_foreign) return "foreign";
-    if (!member->is_up) return model_trouble_name(member->trouble);
-    if (member->has_id && member->id == model->leader) return "leader";
-    return member->is_learner ? "learner" : "follower";
+    return member->name[0] == 0 && member->listed ? "unstarted" : model_member_state(model, member);
 }
 
 /* `id` receives the text of the first column. */
@@ -33,7 +29,9 @@ static const char *cell_text(const struct model *model, const struct model_membe
         member->name[0] == 0 ? "?" : member->name,
         role_of(model, member),
         member->peer_url[0] == 0 ? "?" : member->peer_url,
-        member->client_url[0] == 0 ? "none" : member->client_url,
+        member->client_url[0] != 0 ? member->client_url
+        : member->listed           ? "none"
+                                   : "?",
         member->is_fresh ? member->version : "?",
     };
     return cells[column];
@@ -82,6 +80,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
     char text[96];
     page_heading(page, "membership");
     page_since(page, model, "list received", &model->member_list);
+    if (model->member_list.answered == 0) return;
     snprintf(text, sizeof(text), "voters %zu, answering %zu; learners %zu", model->voters, model->voters_up,
              learners);
     page_say(page, "members", text);

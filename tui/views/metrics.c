@@ -252,7 +252,8 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 {
     const struct metrics *metrics = (const struct metrics *)sheet;
     const struct model_member *member = model_member_by_serial(model, metrics->serial);
-    if (member != NULL) buf_printf(out, "of %s, %zu values", model_member_label(member).text, metrics->count);
+    if (member != NULL) buf_printf(out, "of %s", model_member_label(member).text);
+    if (member != NULL && metrics->count > 0) buf_printf(out, ", %zu values", metrics->count);
 }
 
 static void run_next_member(struct view *view, struct app *app)

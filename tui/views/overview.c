@@ -57,7 +57,7 @@ static void draw_title(const struct model *model, struct canvas *canvas)
     int right = canvas->width - VIEW_VERDICT_WIDTH, x = 10;
     if (x <= right) canvas_text(canvas, 1, 0, STYLE_TITLE, "etcdtop");
     const int64_t numbers[] = {model->revision, (int64_t)model->term};
-    for (size_t i = 0; i < 2 && model->revision > 0; i++) {
+    for (size_t i = 0; i < 2 && numbers[i] > 0; i++) {
         char text[48];
         int size =
             snprintf(text, sizeof(text), "%s %s", i == 0 ? "rev" : "term", units_grouped(numbers[i]).text);

@@ -4,6 +4,7 @@
 #include "tui/app/view.h"
 #include "tui/screen/chart.h"
 
+#include <math.h>
 #include <stddef.h>
 
 enum {
@@ -125,6 +126,11 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
             (struct chart_series){labels[i].text, (const void *)((const char *)member + kind->ring),
                                   panel_member_style(model, member), false};
     }
+    /* Without metrics, nobody knows whether there were writes. */
+    if (which == CHART_WRITES && ring_max(&model->put_history, RING_SIZE) > 0)
+        chart.if_empty = "not told: etcd needs --metrics=extensive";
+    if ((which == CHART_WRITES || which == CHART_FSYNC || which == CHART_COMMIT) && isnan(model->put_rate))
+        chart.if_empty = UNREAD;
     if (which == CHART_PROPOSALS)
         series[chart.series_count++] =
             (struct chart_series){"now", &model->proposal_history, STYLE_GRAPH, true};
@@ -175,6 +181,17 @@ void panel_draw_sheet(const struct view *view, const struct model *model, struct
     struct panel area = {0, SHEET_HEADER + (int)sheet->lines + 1, canvas->width,
                          (int)(sheet->height - sheet->lines) - 1};
     panel_draw_charts(canvas, area, model, charts, in_front);
+}
+
+void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model, bool of_keys)
+{
+    if (model->begun == 0 || area.height < 3 * BELOW_ROWS || area.width < WIDE_COLUMNS) return;
+    struct panel top = panel_take_rows(&area, area.height * 2 / 5);
+    if (of_keys)
+        panel_draw_writers(canvas, top, model, true);
+    else
+        panel_draw_clients(canvas, top, model);
+    panel_draw_chart(canvas, area, model, CHART_REQUESTS, 0);
 }
 
 struct panel panel_layout_sheet(struct view *view, const struct model *model, int width, int height)

@@ -111,7 +111,8 @@ static void write_facts(struct canvas *canvas, struct panel *area, const struct 
         used = fmax(used, member->quota_used);
     }
     if (isnan(write))
-        write_fact(canvas, area, "clients", "reads take up to %s; nobody writes", units_seconds(read).text);
+        write_fact(canvas, area, "clients", "reads take up to %s; %s", units_seconds(read).text,
+                   model->put_rate == 0 ? "nobody writes" : "the time of writes is not known");
     else
         write_fact(canvas, area, "clients", "reads take up to %s, writes up to %s", units_seconds(read).text,
                    units_seconds(write).text);

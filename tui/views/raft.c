@@ -333,7 +333,7 @@ static void headline(const struct sheet *sheet, const struct model *model, struc
 {
     (void)sheet;
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    buf_printf(out, "term %s  leader %s", units_grouped((int64_t)model->term).text,
+    buf_printf(out, "term %s  leader %s", model->term == 0 ? "?" : units_grouped((int64_t)model->term).text,
                leader == NULL ? "?" : model_member_label(leader).text);
 }
 

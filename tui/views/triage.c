@@ -76,7 +76,7 @@ void view_triage_print(const struct model *model, struct canvas *canvas, int wid
 
 /* ---- Who reaches whom ---- */
 
-static void say_from_here(const struct model_member *member, struct buf *out)
+static void say_from_here(const struct model *model, const struct model_member *member, struct buf *out)
 {
     if (member->is_foreign)
         buf_append_string(out, "other cluster");
@@ -84,7 +84,7 @@ static void say_from_here(const struct model_member *member, struct buf *out)
         buf_printf(out, "ok %s", units_seconds((double)member->round_trip / 1e9).text);
     else
         buf_append_string(out,
-                          member->endpoint[0] == 0 ? "never started" : model_trouble_name(member->trouble));
+                          member->endpoint[0] == 0 ? "never started" : model_member_state(model, member));
 }
 
 /* Shows the member's own view of its peers. Returns whether a connection is lost. */
@@ -114,7 +114,7 @@ static void write_reachability(struct page *page, const struct model *model)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         struct buf here = {0}, peers = {0};
-        say_from_here(member, &here);
+        say_from_here(model, member, &here);
         bool any_is_lost = say_peers(model, member, &peers);
         int y = page_line(page);
         if (y >= 0) {

@@ -161,6 +161,7 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
 {
     struct table_layout layout;
     double slow = 0;
+    bool is_known = true;
     const struct watches *watches = (const struct watches *)sheet;
     write_streams(watches, page);
     page_own_table(page, sheet, &layout);
@@ -169,14 +170,17 @@ static void write_page(const struct sheet *sheet, struct page *page, const struc
         write_row(page, &layout, member);
         double more = value_of(member, COLUMN_SLOW);
         if (more > 0) slow += more;
+        is_known &= member->has_metrics;
     }
     page_heading(page, "what it means");
     if (slow > 0)
         page_note(page, STYLE_WARNING,
                   "%s watchers are behind: their clients read too slowly, or watch an old revision.",
                   units_count(slow).text);
-    else
+    else if (is_known)
         page_note(page, STYLE_GOOD, "No watcher is behind.");
+    else
+        page_note(page, STYLE_DIM, "Whether watchers are behind is not known for all members.");
     page_note(page, STYLE_DIM, "Pending: events not yet handed to watchers. Numbers are from /metrics.");
 }
 

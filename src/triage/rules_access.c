@@ -1,0 +1,179 @@
+/* Rules about why this client is not let in: another cluster, a login, certificates. */
+#include "triage/error_signs.h"
+#include "triage/silent.h"
+
+#include <inttypes.h>
+
+/* If the stranger answers at the URL of one of our members, the endpoints are right. */
+static void blame_data_directory(struct triage *triage, struct model_finding *finding,
+                                 const struct model_member *stranger)
+{
+    for (size_t i = 0; i < triage->model->member_count; i++) {
+        const struct model_member *member = triage->model->members[i];
+        if (!member->listed || member->is_up || member == stranger || member->client_url[0] == 0 ||
+            !model_same_endpoint(member->client_url, stranger->endpoint))
+            continue;
+        finding->member = member->serial;
+        finding->resource = RESOURCE(DATA);
+        SAY(finding, text, "two clusters: a member of another one answers at the address of %s",
+            LABEL(member));
+        SAY(finding, cause,
+            "it was started on another cluster's data directory, or on an empty one with other flags");
+        SAY(finding, advice,
+            "stop it, since its clients see other data; keep that directory, and start it on its own");
+        triage_explain(triage, i);
+    }
+}
+
+void rule_two_clusters(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_foreign || triage_is_explained(triage, i)) continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_ALERT, member->cluster_id,
+                       "endpoints of two clusters: %.60s belongs to another one", member->endpoint);
+        for (size_t k = 0; k < model->member_count; k++) {
+            const struct model_member *other = model->members[k];
+            if (!other->from_user || other->cluster_id == 0) continue;
+            triage_show(finding, "%.70s is in cluster %" PRIx64, other->endpoint, other->cluster_id);
+            if (other->cluster_id == member->cluster_id) triage_explain(triage, k);
+        }
+        SAY(finding, cause,
+            "--endpoints or ETCDCTL_ENDPOINTS names a member of another cluster, or that member was "
+            "restarted with an empty data directory");
+        SAY(finding, advice, "remove %.80s from the endpoints; until then only its status is read",
+            member->endpoint);
+        triage_command(triage, finding, "member list -w table");
+        SAY(finding, check, "endpoint status -w json shows the same cluster_id for all endpoints");
+        blame_data_directory(triage, finding, member);
+    }
+}
+
+/* Releases before 3.6 return their status without a login, but nothing else. */
+static bool wants_login(const struct model_fetch *fetch)
+{
+    return fetch->asked && !fetch->good &&
+           (fetch->trouble == MODEL_LOGIN || fetch->trouble == MODEL_LOGIN_REFUSED);
+}
+
+void rule_login_needed(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    uint64_t refused = silent_members(triage, MODEL_LOGIN_REFUSED) | silent_members(triage, MODEL_FORBIDDEN);
+    uint64_t which = silent_members(triage, MODEL_LOGIN) | refused;
+    if (which == 0 && !wants_login(&model->access)) return;
+    bool is_refused = refused != 0 || (which == 0 && model->access.trouble == MODEL_LOGIN_REFUSED);
+    struct model_finding *finding =
+        triage_add(triage, which == 0 ? MODEL_WARNING : MODEL_ALERT, 0, "%s",
+                   is_refused ? "login refused: wrong user or password, or missing permissions"
+                              : "login needed: authentication is enabled, and no user was given");
+    silent_show_all(triage, which, finding);
+    if (which == 0) triage_show(finding, "reading keys: %.120s", model->access.why);
+    SAY(finding, cause, "%s",
+        is_refused ? "a mistyped name or password, or a user without the role root"
+                   : "the cluster has authentication enabled");
+    SAY(finding, advice, "%s",
+        is_refused ? "check the name and password in --user, --password or ETCDCTL_USER"
+                   : "start again with --user=NAME, or set ETCDCTL_USER");
+    triage_command(triage, finding, "%sendpoint status -w table", is_refused ? "" : "--user=root ");
+    SAY(finding, check, "the top line shows the cluster's health");
+    triage->explained |= which;
+}
+
+bool triage_knows_no_leader(const struct model_member *member)
+{
+    return member->has_metrics && model_scrape(member, 0)->has_leader == 0;
+}
+
+/* Without a login, or at a port without gRPC, only the metrics can be read. */
+void rule_login_blocked(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    uint64_t slow = silent_members(triage, MODEL_LOGIN_SLOW), waiting = 0, others = 0;
+    struct triage_names names = {.count = 0};
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if ((slow >> i & 1) != 0 && !triage_knows_no_leader(member)) return;
+        if (silent_is_asked(member))
+            *(triage_knows_no_leader(member) ? &waiting : &others) |= UINT64_C(1) << i;
+    }
+    if (waiting == 0 || model->members_up > 0) return;
+    silent_name_all(triage, others, &names);
+    struct model_finding *finding =
+        triage_add(triage, MODEL_ALERT, 0, "%s%s",
+                   model->verdict.writes == MODEL_NO ? "quorum lost: there is no leader"
+                                                     : "the members at the endpoints know no leader",
+                   slow != 0 ? ", and a login needs one" : "");
+    for (size_t i = 0; i < model->member_count; i++)
+        if ((waiting >> i & 1) != 0)
+            triage_show(finding, "%s runs, and its metrics say that it has no leader",
+                        LABEL(model->members[i]));
+    silent_show_all(triage, others, finding);
+    SAY(finding, cause, "%s",
+        others != 0 ? "too many members are down, hang or cannot be reached"
+                    : "members do not reach each other, or those that are not among the endpoints are down");
+    if (others != 0)
+        SAY(finding, advice, "check etcd on the hosts of %s, and start it", names.text);
+    else
+        SAY(finding, advice,
+            "give the endpoints of all members; if all run, check the network between their peer URLs");
+    SAY(finding, check, "the top line says \"write ok\"");
+    triage->explained |= slow | others;
+}
+
+void rule_login_slow(struct triage *triage)
+{
+    uint64_t which = silent_members(triage, MODEL_LOGIN_SLOW);
+    if (which == 0) return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_ALERT, 0, "the login does not end in time, though the members run");
+    for (size_t i = 0; i < triage->model->member_count; i++)
+        if ((which >> i & 1) != 0)
+            triage_show(finding, "%s serves its metrics, which need no login",
+                        LABEL(triage->model->members[i]));
+    SAY(finding, cause,
+        "a high --bcrypt-cost, many logins at once, or a member or disk that is too slow to commit the "
+        "login");
+    SAY(finding, advice, "try again with --dial-timeout=30s");
+    triage_command(triage, finding, "--dial-timeout=30s --command-timeout=30s endpoint status -w table");
+    SAY(finding, check, "the top line shows the cluster's health");
+    triage->explained |= which;
+}
+
+/* The members that still answer on an old connection but accept no new one for this reason. */
+static uint64_t closed_members(const struct triage *triage, enum model_trouble trouble)
+{
+    uint64_t found = 0;
+    for (size_t i = 0; i < triage->model->member_count; i++) {
+        const struct model_member *member = triage->model->members[i];
+        bool is_closed = member->is_up && member->metrics.asked && !member->metrics.good;
+        if (is_closed && member->metrics.trouble == trouble) found |= UINT64_C(1) << i;
+    }
+    return found;
+}
+
+static void report_tls_failures(struct triage *triage, enum model_trouble trouble)
+{
+    uint64_t closed = closed_members(triage, trouble), left = silent_members(triage, trouble) | closed;
+    while (left != 0) {
+        uint64_t alike = silent_take_alike(triage->model, &left);
+        struct model_finding *finding = silent_report_alike(triage, alike);
+        if ((closed & alike) != 0)
+            triage_show(finding, "clients that are connected go on, but no new ones get in");
+        if (!error_sign_of(triage->model->members[__builtin_ctzll(alike)])->is_our_check) continue;
+        triage_command(triage, finding, "--insecure-skip-tls-verify endpoint status -w table");
+        SAY(finding, check, "the member answers without --insecure-skip-tls-verify");
+    }
+}
+
+void rule_certificate_expired(struct triage *triage)
+{
+    report_tls_failures(triage, MODEL_EXPIRED);
+}
+
+void rule_certificate_refused(struct triage *triage)
+{
+    report_tls_failures(triage, MODEL_TLS);
+}

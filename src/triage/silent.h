@@ -1,0 +1,22 @@
+/* silent: what the rules share that are about members which do not answer. A set of members is a bit mask, in
+ * which bit i stands for model->members[i]. */
+#ifndef TRIAGE_SILENT_H
+#define TRIAGE_SILENT_H
+
+#include "triage/rules.h"
+
+bool silent_is_asked(const struct model_member *member);
+/* Adds evidence such as "m2: connection refused, since 12:04:31". */
+void silent_show(struct model_finding *finding, const struct model_member *member);
+/* Takes cause and advice from the errors at the member's address. Returns false if those tell nothing. */
+bool silent_say_cause(struct model_finding *finding, const struct model_member *member);
+/* The members that are silent for this reason and not yet explained, as a bit mask. */
+uint64_t silent_members(const struct triage *triage, enum model_trouble trouble);
+void silent_name_all(const struct triage *triage, uint64_t which, struct triage_names *names);
+void silent_show_all(const struct triage *triage, uint64_t which, struct model_finding *finding);
+/* Takes the first of these members out of the mask, with all whose errors say the same, and returns them. */
+uint64_t silent_take_alike(const struct model *model, uint64_t *which);
+/* A finding about members whose errors are alike, and tell something. */
+struct model_finding *silent_report_alike(struct triage *triage, uint64_t alike);
+
+#endif
