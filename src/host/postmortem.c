@@ -37,7 +37,8 @@ static const struct reason {
      "remove files from its disk, however small, but none in the data directory; df -i counts them", true},
     {"no space left on device|disk quota exceeded|the disk is full", "its disk was full", FREE_SPACE, true},
     {"permanently removed", "it was removed from the cluster",
-     "if that was not intended, run member add at another member, and start it with a new data directory",
+     "if that was not intended, run member add at another member unless that is done, and start it with a "
+     "new data directory",
      false},
     {PORT_TAKEN, "another process has its port", "find that process with ss -ltnp and stop it", true},
     {"bind: permission denied", "it may not listen on its port",
@@ -59,13 +60,15 @@ static const struct reason {
      "raise its memory limit, or free memory on this host", true},
     {"file already locked|is locked|is flocked|in use by another", "another process uses its data directory",
      "stop that process: fuser names it", true},
-    {"cluster ID mismatch|do not belong to its cluster|already been bootstrapped|member count is "
-     "unequal|tocommit(",
+    {"cluster ID mismatch|do not belong to its cluster|already been bootstrapped|tocommit(",
      "its data do not fit its cluster",
      "check that --data-dir is the right one and is mounted. If the data are lost and the others have a "
      "quorum, "
      "replace the member",
      false},
+    {"member count is unequal|unmatched member|error validating peerURLs",
+     "its --initial-cluster does not fit the member list",
+     "give it all members that member list shows, itself included, with exactly their peer URLs", true},
     {"cannot fetch cluster info", "it cannot reach the cluster that it is to join",
      "check that the other members in --initial-cluster run, and the way to their peer ports", true},
     {"crc mismatch|corrupt|checksum|invalid database|freepages|failed to recover|failed to open "
@@ -567,7 +570,9 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
 /* If something listens at its port, that may be the member under another name, unless its log says otherwise. */
 static struct verdict judge_ended(struct inquest *inquest, const struct postmortem_subject *subject)
 {
-    if (!subject->is_refused && !says_port_is_taken(inquest)) return (struct verdict){.text = NULL};
+    bool has_failed = subject->is_unstarted && last_words(inquest) != NULL;
+    if (!subject->is_refused && !has_failed && !says_port_is_taken(inquest))
+        return (struct verdict){.text = NULL};
     struct verdict verdict = judge(inquest);
     verdict.text = arena_printf(inquest->arena, "is down on this host: %s", verdict.text);
     return verdict;
@@ -664,6 +669,8 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
             is_silent && (trouble == MODEL_HANGS || trouble == MODEL_UNREACHABLE) && !member->metrics.good,
         .is_refused = is_silent && refuses,
         .is_guess = is_silent && member->from_user && model->members_up == 0};
+    subject.is_unstarted = member->listed && member->endpoint[0] == 0;
+    subject.is_silent |= subject.is_unstarted;
     memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));
     memcpy(subject.peer_url, member->peer_url, sizeof(subject.peer_url));
     return subject;

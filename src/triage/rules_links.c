@@ -268,6 +268,9 @@ void rule_peer_url_wrong(struct triage *triage)
 
 void rule_link_lossy(struct triage *triage)
 {
+    /* A member that runs on a copy of another's data takes that one's connections away. */
+    for (size_t i = 0; i < triage->count; i++)
+        if (strcmp(triage->found[i].id, "other-cluster") == 0) return;
     report_all(triage, LOSSY);
 }
 

@@ -38,7 +38,7 @@ static void tell_local(struct triage *triage, size_t index)
         if (strncmp(line, "state: ", label) == 0) SAY(finding, state, "%.*s", rest, line + label);
         line += size;
     }
-    silent_show(finding, member);
+    if (member->endpoint[0] != 0) silent_show(finding, member);
     finding->resource = triage_resource_of(finding->cause);
     if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(PROCESS);
     triage_explain(triage, index);
@@ -265,7 +265,7 @@ void rule_nothing_reachable(struct triage *triage)
             ? "etcd is not running there, or it listens on another address (--listen-client-urls)"
         : which == silent_members(triage, MODEL_HANGS)
             ? "connections are taken, so a process is there: it has started and waits for a majority of the "
-              "members, it is stopped or stuck, or it is another program"
+              "members, it is stopped or stuck, or it is a proxy for such a member"
             : "a wrong name or address, a firewall, or hosts that are down";
     SAY(finding, cause, "%s", cause);
     SAY(finding, advice,
@@ -329,6 +329,7 @@ static void claim_endpoints(struct triage *triage, struct model_finding *finding
         const struct model_member *row = model->members[i];
         if (row->listed || row->is_up || !silent_is_asked(row) || triage_is_explained(triage, i)) continue;
         triage_show(finding, "%s may be its address: %s", row->endpoint, error_sign_words(row));
+        if (strcmp(finding->id, "local-member") != 0) tell_local(triage, i);
         triage_explain(triage, i);
         return;
     }
@@ -341,6 +342,11 @@ void rule_member_unstarted(struct triage *triage)
         const struct model_member *member = model->members[i];
         if (!member->listed || member->client_url[0] != 0 || member->is_up || triage_is_explained(triage, i))
             continue;
+        tell_local(triage, i);
+        if (triage_is_explained(triage, i)) {
+            claim_endpoints(triage, &triage->found[triage->count - 1]);
+            continue;
+        }
         bool counts = !member->is_learner, is_founder = member->name[0] != 0;
         struct model_finding *finding =
             triage_add(triage, counts ? MODEL_WARNING : MODEL_NOTE, member->serial, "member %s %s",
@@ -364,9 +370,11 @@ void rule_member_unstarted(struct triage *triage)
             continue;
         }
         SAY(finding, cause,
-            "etcd was not started after member add, or its flags do not match the added member");
+            "etcd was not started after member add, its flags do not match the added member, or it has the "
+            "data directory of a member that was removed");
         SAY(finding, advice,
-            "start it with --initial-cluster-state=existing and the --initial-cluster that member add "
+            "start it on an empty data directory, with --initial-cluster-state=existing and the "
+            "--initial-cluster that member add "
             "printed, or remove it");
         triage_command(triage, finding, "member remove %" PRIx64, member->id);
     }
@@ -682,7 +690,8 @@ void rule_client_url_wrong(struct triage *triage)
         else
             triage_show(finding, "the leader is connected to %s, so it is running", LABEL(member));
         SAY(finding, cause,
-            "--advertise-client-urls is wrong, or the address cannot be reached from here. Clients that take "
+            "--advertise-client-urls is wrong or does not fit --listen-client-urls, or the address cannot be "
+            "reached from here. Clients that take "
             "their endpoints from the member list do not find this member");
         SAY(finding, advice, "restart %s with an --advertise-client-urls that clients can reach",
             LABEL(member));

@@ -443,6 +443,14 @@ def test_the_kernel_is_blamed_only_for_the_last_run(sandbox, host):
         assert ("at 512M: the memory limit of its container" in finding["cause"]) == (ago == 200)
 
 
+def test_a_new_member_that_does_not_start_is_quoted(sandbox, host, member):
+    address = f"127.0.0.1:{sandbox.port()}"
+    member.ctl("member", "add", "node-1", "--learner", f"--peer-urls=http://127.0.0.1:{sandbox.port()}")
+    set_up(host, address)
+    host.journal(record("fatal", "discovery failed", error="error validating peerURLs: member count is unequal") + "\n")
+    assert "--initial-cluster does not fit" in host.ctl("--endpoints", f"{member.address},{address}", "diagnose", status=1).stdout
+
+
 def test_a_real_failure_is_explained_and_packed(sandbox, host, member):
     member.stop()
     (wal,) = member.data.glob("member/wal/*.wal")
