@@ -239,6 +239,12 @@ def test_a_limit_that_was_broken_for_a_while_is_not_kept(lab, tmp_path):
     lab(own, tmp_path / "run").wait("An earlier action")
 
 
+@pytest.mark.parametrize(("name", "status"), [("run", 0), ("own.lesson", 2)])
+def test_an_empty_file_is_called_so(tmp_path, name, status):
+    (tmp_path / name).touch()
+    assert f"{name}: the file is empty" in run_lab(name, "--export", "still.svg", cwd=tmp_path, status=status).stderr
+
+
 def test_an_option_that_the_lesson_overrides_is_refused(tmp_path):
     assert 'runs with "members 5"' in run_lab("--lesson", "1", "--members", "3", "--export", "film", cwd=tmp_path, status=2).stderr
 

@@ -54,6 +54,7 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         {"until comitted x=1", "did you mean \"committed\""},
         {"until term >= 3", "does not fit the condition: term N"},
         {"until committed x = 1", "no entry is called"},
+        {"until down leader", "never down"},
         {"until told x", "does not fit"},
         {"until down S4", "S1 to S3"},
         {"until count down > 3", "never reached"},

@@ -41,7 +41,7 @@ static struct error *read_text(const char *path, struct buf *text)
                                     strstr(lines, "\ntask ") != NULL);
     bool is_empty = error == NULL && text->size == 0;
     error_free(error);
-    return is_run ? NULL : lab_error(ERROR_INVALID, is_empty ? SAY_GRADE_EMPTY_FILE : SAY_GRADE_NO_RUN);
+    return is_run ? NULL : lab_error(ERROR_INVALID, is_empty ? SAY_EMPTY_FILE : SAY_GRADE_NO_RUN);
 }
 
 static struct error *read_run(struct session *session, const char *path, struct buf *text, struct run *run)

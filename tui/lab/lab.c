@@ -54,6 +54,7 @@ static struct error *open_file(struct session *session, const char *path, struct
     if (error == NULL) {
         error = session_read_with_slip(session, buf_string(&text), warning);
         if (error != NULL) error = error_wrap(error, "%s", path);
+        if (text.size == 0) *warning = lab_error(ERROR_INVALID, SAY_EMPTY_FILE);
         if (*warning != NULL) *warning = error_wrap(*warning, "%s", path);
     }
     buf_deinit(&text);

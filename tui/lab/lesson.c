@@ -440,6 +440,8 @@ static struct error *check_page(const struct lesson *lesson, const struct lesson
 
 static struct error *check_whole(struct lesson *lesson)
 {
+    if (lesson->source_count + lesson->page_count == 0)
+        return error_at_line(lesson, 0, lab_error(ERROR_INVALID, SAY_EMPTY_FILE));
     if (lesson_say(&lesson->title) == NULL)
         return error_at_line(lesson, 0, lab_error(ERROR_INVALID, SAY_NO_TITLE));
     if (lesson->page_count == 0) return error_at_line(lesson, 0, lab_error(ERROR_INVALID, SAY_NO_PAGE));

@@ -811,6 +811,15 @@ static bool is_possible(char kind, const char *text)
     return kind != 'K' || is_pair(text);
 }
 
+/* "leader" and "follower" name members that run. */
+static bool is_about_stopped_role(const struct part *part)
+{
+    bool (*test)(const struct question *question) = part->condition->test;
+    bool is_stopped = test == is_down || test == is_frozen || test == is_fenced || test == is_removed;
+    return is_stopped && part->member != NULL &&
+           (strcmp(part->member, "leader") == 0 || strcmp(part->member, "follower") == 0);
+}
+
 static struct error *check_part(const struct part *part, size_t most,
                                 struct error *(*check_action)(const char *name))
 {
@@ -820,6 +829,8 @@ static struct error *check_part(const struct part *part, size_t most,
     for (size_t i = 0; i < 2; i++)
         if (named[i] != NULL && numbered_member(named[i]) >= (int)most)
             return lab_error(ERROR_INVALID, SAY_NO_MEMBER, named[i], lab_name((int)most - 1));
+    if (is_about_stopped_role(part) && !part->is_negated)
+        return lab_error(ERROR_INVALID, SAY_ROLE_RUNS, part->member, part->condition->name);
     if (part->counts && !part->comparison->if_less && part->number > most - !part->comparison->if_equal)
         return lab_error(ERROR_INVALID, SAY_COUNT_TOO_HIGH, LAB_NUMBER(most));
     for (const char *at = text; tolower((unsigned char)*last) == 'a' && *at != 0; at += strspn(at, ", ")) {
