@@ -52,21 +52,21 @@ def test_distant_members_answer_linearizably_under_kills_and_cuts(sandbox, third
     history = History()
     clients = [Register(cluster, history, number) for number in range(4)]
 
-    def go_on():
+    def go_on(answers):
         count = len(history.answers)
-        wait_for("the clients go on", lambda: len(history.answers) > count + scale(30, in_soak=300))
+        wait_for("the clients go on", lambda: len(history.answers) > count + answers)
 
     for seed in seeds([1], share=1 / 3):
         generator = random.Random(seed)
         for fault in generator.sample(["kill", "kill", "cut"], 3):
-            go_on()
+            go_on(scale(30, in_soak=300))
             victim = cluster.leader() if generator.random() < 0.7 else generator.choice(cluster.members)
             if fault == "kill":
                 victim.kill()
             else:
                 cluster.cut(victim, ways=generator.choice([2, 1, -1]))
             cluster.leader(among=cluster.others(victim))
-            go_on()
+            go_on(30)  # every third call waits for its timeout at a member that is cut off
             if fault == "kill":
                 victim.start()
             cluster.heal()
