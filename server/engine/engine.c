@@ -4,6 +4,7 @@
 #include "base/claim.h"
 #include "base/duration.h"
 #include "base/parallel.h"
+#include "base/prefetch.h"
 #include "config.h"
 
 #include "member/log.h"
@@ -349,6 +350,7 @@ static void hand_out(struct engine *engine, struct node_ready *ready)
     for (struct mail *mail = ready->replies; mail != NULL;) {
         struct node_request *request = (struct node_request *)mail;
         mail = mail->next;
+        prefetch(mail, sizeof(*request));
         config->on_reply(config->context, request);
     }
     for (struct mail *mail = ready->watch_messages; mail != NULL;) {

@@ -40,7 +40,8 @@ struct crew;
 struct engine;
 struct loop;
 
-/* A task for the node; embed it in a larger struct. The engine does not use it after calling run. */
+/* A task for the node; embed it in a larger struct. The engine does not use it after calling run. When run is
+ * called, mail.next is the task that follows, or NULL. */
 struct engine_task {
     struct mail mail;
     void (*run)(struct engine *engine, struct node *node, struct engine_task *task);

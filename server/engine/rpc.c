@@ -1,13 +1,23 @@
 #include "server/engine/rpc.h"
 
 #include "base/container.h"
+#include "base/prefetch.h"
 
 #include <assert.h>
+
+/* Around it in the call's arena lie the decoded request and the state of the call. */
+static void prefetch_rpc(const struct rpc *rpc)
+{
+    const size_t before = 256, after = 64;
+    prefetch((const void *)((uintptr_t)rpc - before), before + sizeof(*rpc) + after);
+}
 
 static void submit(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct rpc *rpc = CONTAINER(task, struct rpc, submit);
+    const struct engine_task *next = (const struct engine_task *)task->mail.next;
     (void)engine;
+    if (next != NULL && next->run == submit) prefetch_rpc(CONTAINER(next, struct rpc, submit));
     rpc->recall = NULL;
     rpc->returned = rpc->gone;
     if (rpc->gone) { /* canceled while the leader was processing it */
@@ -30,7 +40,9 @@ static bool refer(struct engine *engine, struct node *node, struct engine_task *
 static void deliver(struct loop *loop, struct loop_task *task)
 {
     struct rpc *rpc = CONTAINER(task, struct rpc, deliver);
+    const struct loop_task *next = (const struct loop_task *)task->mail.next;
     (void)loop;
+    if (next != NULL && next->run == deliver) prefetch_rpc(CONTAINER(next, struct rpc, deliver));
     rpc->delivered = true;
     if (!rpc->cancelling) rpc->done(rpc);
 }

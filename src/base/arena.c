@@ -11,80 +11,77 @@ enum { ARENA_FIRST_CHUNK = 2048 - 64, ARENA_LARGEST_CHUNK = 1 << 20 };
 
 struct chunk {
     struct chunk *next;
-    size_t capacity;
-    size_t used;
-    alignas(max_align_t) uint8_t data[];
 };
 
-/* Newest chunk first. The last one in the list was allocated first and is kept as long as the arena. */
+/* A small arena is one block of memory. */
 struct arena {
-    struct chunk *chunks;
+    struct chunk self;    /* its link, once it has been adopted */
+    struct chunk *chunks; /* all others */
+    uint8_t *unused;      /* in the chunk that is being filled */
+    size_t left, capacity;
     size_t footprint;
+    alignas(max_align_t) uint8_t first[ARENA_FIRST_CHUNK];
 };
-
-static struct chunk *chunk_new(struct arena *arena, size_t capacity)
-{
-    struct chunk *chunk = mem_alloc(sizeof(*chunk) + capacity);
-    chunk->next = arena->chunks;
-    chunk->capacity = capacity;
-    chunk->used = 0;
-    arena->chunks = chunk;
-    arena->footprint += sizeof(*chunk) + capacity;
-    return chunk;
-}
 
 struct arena *arena_new(void)
 {
-    struct arena *arena = mem_zalloc(1, sizeof(*arena));
-    chunk_new(arena, ARENA_FIRST_CHUNK);
+    struct arena *arena = mem_alloc(sizeof(*arena));
+    arena->chunks = NULL;
+    arena_reset(arena);
     return arena;
 }
 
 void arena_free(struct arena *arena)
 {
     if (arena == NULL) return;
-    while (arena->chunks != NULL) {
-        struct chunk *chunk = arena->chunks;
-        arena->chunks = chunk->next;
-        free(chunk);
-    }
+    arena_reset(arena);
     free(arena);
 }
 
 void arena_reset(struct arena *arena)
 {
-    while (arena->chunks->next != NULL) {
+    while (arena->chunks != NULL) {
         struct chunk *chunk = arena->chunks;
         arena->chunks = chunk->next;
-        arena->footprint -= sizeof(*chunk) + chunk->capacity;
         free(chunk);
     }
-    arena->chunks->used = 0;
+    arena->unused = arena->first;
+    arena->left = arena->capacity = sizeof(arena->first);
+    arena->footprint = sizeof(*arena);
 }
 
 void arena_adopt(struct arena *arena, struct arena *child)
 {
     if (child == NULL) return;
-    struct chunk *last = child->chunks;
+    struct chunk *last = &child->self;
+    last->next = child->chunks;
     while (last->next != NULL) last = last->next;
-    last->next = arena->chunks->next;
-    arena->chunks->next = child->chunks;
+    last->next = arena->chunks;
+    arena->chunks = &child->self;
     arena->footprint += child->footprint;
-    free(child);
+}
+
+static void add_chunk(struct arena *arena, size_t least)
+{
+    const size_t head = alignof(max_align_t);
+    size_t capacity = arena->capacity < ARENA_LARGEST_CHUNK / 2 ? arena->capacity * 2 : ARENA_LARGEST_CHUNK;
+    if (capacity < least) capacity = least;
+    struct chunk *chunk = mem_alloc(head + capacity);
+    chunk->next = arena->chunks;
+    arena->chunks = chunk;
+    arena->unused = (uint8_t *)chunk + head;
+    arena->left = arena->capacity = capacity;
+    arena->footprint += head + capacity;
 }
 
 void *arena_alloc(struct arena *arena, size_t size)
 {
     const size_t mask = alignof(max_align_t) - 1;
     size_t rounded = (size + mask) & ~mask;
-    struct chunk *chunk = arena->chunks;
-    if (rounded > chunk->capacity - chunk->used) {
-        size_t capacity = chunk->capacity * 2;
-        if (capacity > ARENA_LARGEST_CHUNK) capacity = ARENA_LARGEST_CHUNK;
-        chunk = chunk_new(arena, rounded > capacity ? rounded : capacity);
-    }
-    void *memory = chunk->data + chunk->used;
-    chunk->used += rounded;
+    if (rounded > arena->left) add_chunk(arena, rounded);
+    void *memory = arena->unused;
+    arena->unused += rounded;
+    arena->left -= rounded;
     return memory;
 }
 

@@ -1,6 +1,7 @@
 /* A call on the server, from its headers to its trailers. */
 #include "base/container.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "grpc/grpc_internal.h"
 #include "http/http2_output.h"
 
@@ -428,6 +429,8 @@ void grpc_call_fail(struct grpc_call *call, enum grpc_code code, const char *for
 
 void grpc_call_reply(struct grpc_call *call, struct blob *message)
 {
+    prefetch(call, sizeof(*call));
+    prefetch(call->arena, 1); /* is reset soon */
     grpc_call_send_blob(call, message);
     grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
 }

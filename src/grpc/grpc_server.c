@@ -1,6 +1,7 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "base/text.h"
 #include "grpc/grpc_internal.h"
 
@@ -220,6 +221,16 @@ struct grpc_server_metrics *grpc_server_metrics(struct grpc_server *server)
 
 /* ---- recycled calls ---- */
 
+/* What the next call points to, and the call after it. */
+static void prefetch_pool(const struct grpc_call *next)
+{
+    const size_t usual_arena_bytes = 1280, usual_headers = 4;
+    if (next == NULL) return;
+    prefetch(SLIST_NEXT(next, pool_link), sizeof(*next));
+    prefetch(next->arena, usual_arena_bytes);
+    prefetch(next->metadata, usual_headers * sizeof(*next->metadata));
+}
+
 struct grpc_call *server_take_call(struct grpc_server *server)
 {
     struct grpc_call *call = SLIST_FIRST(&server->pool);
@@ -239,6 +250,7 @@ struct grpc_call *server_take_call(struct grpc_server *server)
             .output = call->output,
         };
         *call = fresh;
+        prefetch_pool(SLIST_FIRST(&server->pool));
     }
     server->calls_out++;
     call->kind = STREAM_CALL;

@@ -5,6 +5,7 @@
  * system call. If the transport is full, both the session and the reading of input pause.
  */
 #include "base/duration.h"
+#include "base/prefetch.h"
 #include "config.h"
 
 #include "base/container.h"
@@ -206,6 +207,7 @@ static void do_work(struct grpc_connection *connection)
     while ((call = TAILQ_FIRST(&connection->work)) != NULL) {
         TAILQ_REMOVE(&connection->work, call, work_link);
         call->in_work = false;
+        prefetch(TAILQ_FIRST(&connection->work), sizeof(*call));
         call_do_work(call);
     }
     http2_exchange_do_work(connection);

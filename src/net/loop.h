@@ -50,7 +50,7 @@ bool loop_is_current(const struct loop *loop);
 uv_loop_t *loop_uv(struct loop *loop);
 
 /* A task for a loop; embed it in a larger struct. The loop does not use it after calling run, so run may free
- * it. */
+ * it. When run is called, mail.next is the task that follows, or NULL. */
 struct loop_task {
     struct mail mail;
     void (*run)(struct loop *loop, struct loop_task *task);

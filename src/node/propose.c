@@ -17,6 +17,7 @@
 #include "node/node_internal.h"
 
 #include "api/message.h"
+#include "base/prefetch.h"
 #include "base/wire.h"
 
 #include <assert.h>
@@ -137,6 +138,16 @@ void node_register_waiter(struct node *node, struct node_request *request, uint6
     node_queue_put(queue, request);
 }
 
+/* What the next one points to, and the one after it. */
+static void prefetch_waiters(const struct node_request *next)
+{
+    if (next == NULL) return;
+    prefetch(TAILQ_NEXT(next, node.link), sizeof(*next));
+    prefetch(next->message, sizeof(Etcdserverpb__PutRequest));
+    prefetch(next->identity.origin.connection, 1);
+    prefetch(next->identity.origin.agent.data, 1);
+}
+
 struct node_request *node_take_waiter(struct node *node, uint64_t id)
 {
     struct node_request *request = TAILQ_FIRST(&node->proposed); /* nearly always the right one */
@@ -148,6 +159,7 @@ struct node_request *node_take_waiter(struct node *node, uint64_t id)
     blob_unref(request->node.entry);
     request->node.entry = NULL;
     node_queue_remove(request);
+    prefetch_waiters(TAILQ_FIRST(&node->proposed));
     return request;
 }
 
