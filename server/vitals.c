@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #define PULSE            (100 * MILLISECOND)
@@ -45,6 +46,22 @@ static void count_inodes(const char *path, struct vitals_inodes *fewest)
         *fewest = (struct vitals_inodes){disk.f_favail, disk.f_files};
 }
 
+/* 0: it cannot be found. */
+static ino_t inode_of(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) == 0 ? status.st_ino : 0;
+}
+
+/* After a restore into the directory of a member that runs, that member goes on writing to the old files. */
+static struct error *check_folder(const char *path, ino_t first)
+{
+    ino_t now = inode_of(path);
+    if (first == 0 || now == 0 || now == first) return NULL;
+    return error_new(ERROR_NOT_FOUND, "%s was replaced while the member ran; it still uses the old files",
+                     path);
+}
+
 static struct error *find_log(const char *folder)
 {
     bool exists = true;
@@ -69,6 +86,8 @@ static void look_at_disks(uv_work_t *work)
         count_inodes(paths[i], &server->vitals.inodes_seen);
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
+        if (error == NULL && paths[i] == directory->snap)
+            error = check_folder(paths[i], server->vitals.folder);
         if (error == NULL && paths[i] == directory->wal) error = find_log(paths[i]);
         if (error != NULL && may_warn) {
             log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
@@ -216,6 +235,7 @@ void vitals_start(struct server *server)
     struct vitals *vitals = &server->vitals;
     uint64_t group = cgroup_memory(""), host = uv_get_total_memory();
     vitals->memory_limit = group < host ? group : host;
+    vitals->folder = inode_of(server->member.directory.snap);
     runs_begin(&vitals->runs, server->member.directory.member, server->metrics.started_at / SECOND,
                read_named_number("/proc/vmstat", "oom_kill "));
     vitals_measure(server);

@@ -17,6 +17,7 @@ struct vitals {
     long page_faults;
     uint64_t memory_limit;
     struct runs runs;
+    ino_t folder;        /* of the database, at the start; 0: not known */
     uv_work_t disk_work; /* a disk may hang, so the pool looks at it */
     bool is_at_disks;
     struct vitals_inodes {

@@ -425,7 +425,8 @@ void rule_settings_differ(struct triage *triage)
         SAY(finding, cause,
             "a change that has not reached all members. With other timers a member starts needless "
             "elections; with "
-            "other limits, a request's fate depends on the member");
+            "other limits, a request's fate depends on the member; with another --auth-token, the members "
+            "refuse each other's tokens");
         SAY(finding, advice, "restart the members one by one with the same values");
         triage_command_to(finding, member, "endpoint status -w table");
         SAY(finding, check, "this finding disappears");

@@ -409,10 +409,11 @@ static struct model_finding *report_silent(struct triage *triage, const struct m
 {
     const struct model *model = triage->model;
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    bool at_risk = !member->is_learner && model->verdict.spare == 0;
+    bool at_risk = !member->is_learner && model->verdict.spare == 0,
+         is_lost = model->verdict.reads == MODEL_NO;
     struct model_finding *finding =
         triage_add(triage, at_risk ? MODEL_ALERT : MODEL_WARNING, member->serial, "%s %s%s", LABEL(member),
-                   what, at_risk ? ": no other member may fail now" : "");
+                   what, at_risk && !is_lost ? ": no other member may fail now" : "");
     silent_show(finding, member);
     if (leader != NULL && leader != member && link_of(model, leader, member).state != LINK_UNKNOWN) {
         const char *error = link_of(model, leader, member).error;

@@ -367,6 +367,10 @@ void rule_metrics_unread(struct triage *triage)
         "use the members' own client URLs: without metrics, disks, peer connections and rates cannot be "
         "judged");
     SAY(finding, check, "the columns of the overview have no \"?\"");
+    if (strstr(first->metrics.why, "status 421") != NULL) {
+        SAY(finding, cause, "the name in the endpoint is not in the member's --host-whitelist");
+        SAY(finding, advice, "use one of those names, or add this one");
+    }
     if (first->metrics.trouble != MODEL_HANGS) return;
     /* A proxy would refuse the request. */
     if (first->metrics.answered == 0) finding->severity = MODEL_WARNING;

@@ -2,6 +2,7 @@
 import functools
 import re
 import resource
+import shutil
 
 import pytest
 from diagnosis import Overload, faults, first_is, look
@@ -104,6 +105,15 @@ def test_a_log_that_is_gone_is_told_while_the_member_runs(sandbox):
     member = sandbox.member().start()
     for segment in (member.data / "member/wal").glob("*.wal"):
         segment.unlink()
+    member.wait_for_log("cannot find the member's files")
+    member.kill()
+
+
+def test_a_directory_that_is_replaced_is_told(sandbox):
+    member = sandbox.member().start()
+    member.freeze()
+    shutil.copytree((member.data / "member").rename(sandbox.path("old")), member.data / "member")
+    member.thaw()
     member.wait_for_log("cannot find the member's files")
     member.kill()
 
