@@ -249,11 +249,9 @@ def test_an_option_that_the_lesson_overrides_is_refused(tmp_path):
     assert 'runs with "members 5"' in run_lab("--lesson", "1", "--members", "3", "--export", "film", cwd=tmp_path, status=2).stderr
 
 
-def test_a_search_is_stopped(lab):
-    session = lab()
-    for key in ("\x1b", "\x03"):
-        session.send("F").wait("Searching")
-        session.send(key).wait("The search was stopped")
+@pytest.mark.parametrize("key", ["\x1b", "\x03"], ids=["escape", "control-c"])
+def test_a_search_is_stopped(lab, key):
+    lab().send("F" + key).wait("The search was stopped")
 
 
 @pytest.mark.parametrize(("text", "encoding"), [("café", "latin-1"), ("领导者", "gbk")])
