@@ -160,6 +160,8 @@ void events_told_removed(void *context);
 /* ---- upkeep.c ---- */
 
 void upkeep_start(struct server *server);
+/* Fails if the database or the log is gone. Writes to open files still succeed, but no restart would find them. */
+struct error *upkeep_check_files(const struct server *server);
 /* Removes old files without waiting for the next round. `context` is the server. Any thread. */
 void upkeep_purge_soon(void *context);
 /* Waits for a round that has begun. Call it before the log is closed, because only their locks keep the

@@ -10,25 +10,25 @@
 
 #define UPKEEP_INTERVAL (30 * SECOND)
 
-/* Writes to files that are open still succeed, but no restart would find them. */
-static void check_files_exist(struct server *server)
+/* A look that fails, as for lack of descriptors, says nothing about the files. */
+struct error *upkeep_check_files(const struct server *server)
 {
-    const char *const paths[] = {server->member.directory.database, server->member.directory.wal};
-    for (size_t i = 0; i < 2; i++) {
-        bool exists = true;
-        struct error *error = (i == 0 ? fs_exists : wal_exists)(fs_real(), paths[i], &exists);
-        if (error == NULL && !exists)
-            engine_fail(server->engine,
-                        error_new(ERROR_NOT_FOUND, "%s%s was removed or moved while the member ran",
-                                  i == 0 ? "" : "the log in ", paths[i]));
-        error_free(error);
-    }
+    const struct datadir *directory = &server->member.directory;
+    bool has_database = true, has_log = true;
+    struct error *error = fs_exists(fs_real(), directory->database, &has_database);
+    if (error == NULL) error = wal_exists(fs_real(), directory->wal, &has_log);
+    bool is_known = error == NULL;
+    error_free(error);
+    if (!is_known || (has_database && has_log)) return NULL;
+    return error_new(ERROR_NOT_FOUND, "%s%s was removed or moved while the member ran",
+                     has_database ? "the log in " : "", has_database ? directory->wal : directory->database);
 }
 
 static void upkeep_run(uv_work_t *work)
 {
     struct server *server = work->data;
-    check_files_exist(server);
+    struct error *missing = upkeep_check_files(server);
+    if (missing != NULL) engine_fail(server->engine, missing);
     int64_t applied = metric_gauge_read(&server->metrics.node->proposals_applied);
     int64_t saved = metric_gauge_read(&server->metrics.node->saved_snapshot);
     struct error *error = member_purge(&server->member, server->options->max_wals,

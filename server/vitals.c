@@ -7,7 +7,6 @@
 #include "server/conditions/conditions.h"
 #include "server/process/descriptors.h"
 #include "server/server_internal.h"
-#include "wal/wal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -62,15 +61,6 @@ static struct error *check_folder(const char *path, ino_t first)
                      path);
 }
 
-static struct error *find_log(const char *folder)
-{
-    bool exists = true;
-    struct error *error = wal_exists(fs_real(), folder, &exists);
-    bool is_gone = error == NULL && !exists;
-    error_free(error); /* such as a lack of descriptors, which says nothing about the files */
-    return is_gone ? error_new(ERROR_NOT_FOUND, "the log in %s was removed or moved", folder) : NULL;
-}
-
 /* The log, the snapshots and the database, which may be a link, can each be on a volume of their own. */
 static void look_at_disks(uv_work_t *work)
 {
@@ -88,7 +78,7 @@ static void look_at_disks(uv_work_t *work)
         struct error *error = fs_space(fs_real(), paths[i], &space);
         if (error == NULL && paths[i] == directory->snap)
             error = check_folder(paths[i], server->vitals.folder);
-        if (error == NULL && paths[i] == directory->wal) error = find_log(paths[i]);
+        if (error == NULL && paths[i] == directory->wal) error = upkeep_check_files(server);
         if (error != NULL && may_warn) {
             log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
             server->vitals.warned_at = now;
