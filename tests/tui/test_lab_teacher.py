@@ -388,3 +388,29 @@ def test_the_server_contains_none_of_the_switches():
     assert [mark for mark in marks if mark in OURS.etcd.read_bytes()] == []
     core = "".join(path.read_text(encoding="utf-8") for path in (SOURCE / "src").rglob("*.[ch]"))
     assert not re.search(r"LAB_RULE|rules_off|tui/lab", core)
+
+
+def wide(text):
+    """The text as a Chinese input method types it in its full-width mode."""
+    return "".join("\u3000" if sign == " " else chr(ord(sign) + 0xFEE0) for sign in text)
+
+
+def test_keys_and_commands_work_while_a_chinese_input_method_is_on(lab, tmp_path):
+    pupil = lab("--lesson", "24")
+    pupil.send(wide("2")).wait("Right.")
+    pupil.send(ENTER, wide("3t:until leader S3"), ENTER, wide("h:until not logged x=1"), ENTER).wait("To hand it in")
+    saved = tmp_path / wide("ada(1)")
+    pupil.send(wide(":save "), str(saved), ENTER).wait("saved")
+    assert run_lab("--grade", saved).stdout.endswith("1 of 1 passed\n")
+
+
+def test_files_may_have_wide_signs_and_their_texts_keep_them(tmp_path):
+    comma, value = wide(","), wide("1, 2")
+    (tmp_path / "run").write_text(f"{wide(' until leader')}\nput x={value}\nput 名{comma}=1\ncut S1{comma}S2\n", encoding="utf-8")
+    (tmp_path / "own.lesson").write_text(f"title: Own\npage:\ntask: One{comma}\n{wide('  ')}two\n"
+                                         f"check:{wide(' count down >= 1')}\nshow: {wide('crash S1')}\n", encoding="utf-8")
+    run_lab("run", "--export", "run.txt", cwd=tmp_path)
+    run_lab("own.lesson", "--check", "--export", "own.txt", cwd=tmp_path)
+    story = (tmp_path / "run.txt").read_text(encoding="utf-8")
+    assert all(f"action: {line}\n" in story for line in (f"put x={value}", f"put 名{comma}=1", "cut S1,S2"))
+    assert f"One{comma}two" in (tmp_path / "own.txt").read_text(encoding="utf-8")

@@ -445,6 +445,7 @@ static struct error *check_line(struct controller *controller, const struct lab_
 static struct error *do_line(struct controller *controller, char *line)
 {
     const struct lab_command *command = NULL;
+    grammar_narrow(line);
     TRY(lab_command_find(line, &command));
     controller->command = command;
     if (command != controller->warned) controller->warned = NULL;

@@ -3,6 +3,7 @@
 #include "tui/app/view.h"
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/session/grammar.h"
 
 #include <stdlib.h>
 
@@ -135,11 +136,11 @@ static void handle_click(struct controller *controller, const struct input *inpu
 
 void controller_handle(struct controller *controller, const struct input *input)
 {
-    uint32_t key = input->key;
     if (controller->has_prompt) {
-        handle_prompt(controller, key);
+        handle_prompt(controller, input->key);
         return;
     }
+    uint32_t key = grammar_narrow_key(input->key);
     if (controller->help != NULL) {
         handle_help(controller, key);
         return;

@@ -293,7 +293,10 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     TRY(split_language(name, &language));
     bool has_page = lesson->page_count > 0;
     const struct line_key *key = find_key(has_page ? page_keys : lesson_keys, name);
-    if (!is_phrase(key)) grammar_strip_comment(value);
+    if (!is_phrase(key)) {
+        grammar_narrow(value);
+        grammar_strip_comment(value);
+    }
     if (strcasecmp(name, "page") == 0) return begin_page(lesson, line, value);
     if (key == NULL) return no_such_key(name, has_page);
     char *owner = has_page ? (char *)&lesson->pages[lesson->page_count - 1] : (char *)lesson;
@@ -324,12 +327,22 @@ struct reader {
     unsigned line;
 };
 
+/* The bytes of the blanks with which the text begins, Chinese ones included. */
+static size_t count_blanks(const char *text)
+{
+    static const char wide[] = "\u3000";
+    size_t size = strspn(text, " \t");
+    while (strncmp(text + size, wide, strlen(wide)) == 0)
+        size += strlen(wide) + strspn(text + size + strlen(wide), " \t");
+    return size;
+}
+
 /* Passes over empty lines and comments. An indented "#1" continues a text. */
 static void next_line(struct reader *reader)
 {
     reader->text = BYTES_EMPTY;
     while (*reader->rest != 0 && reader->text.size == 0) {
-        reader->indent = strspn(reader->rest, " \t");
+        reader->indent = count_blanks(reader->rest);
         const char *text = reader->rest + reader->indent;
         bool is_comment = text[0] == '#' && (reader->indent == 0 || !isdigit((unsigned char)text[1]));
         reader->text = bytes_of(text, is_comment ? 0 : strcspn(text, "\r\n"));

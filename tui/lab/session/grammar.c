@@ -1,10 +1,49 @@
 #include "tui/lab/session/grammar.h"
 
+#include "base/text.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/session/command.h"
 
 #include <ctype.h>
 #include <stdio.h>
+
+enum { WIDE_BLANK = 0x3000, FIRST_WIDE = 0xff01, LAST_WIDE = 0xff5e };
+
+uint32_t grammar_narrow_key(uint32_t key)
+{
+    if (key == WIDE_BLANK) return ' ';
+    return key >= FIRST_WIDE && key <= LAST_WIDE ? key - FIRST_WIDE + '!' : key;
+}
+
+static bool comes_before_file(struct bytes start)
+{
+    return bytes_equal(start, BYTES_LITERAL("save ")) || bytes_equal(start, BYTES_LITERAL("lesson ")) ||
+           bytes_equal(start, BYTES_LITERAL("task "));
+}
+
+void grammar_narrow(char *line)
+{
+    const char *at = line, *end = line + strlen(line);
+    size_t size = 0;
+    bool is_value = false, is_text = false;
+    while (at < end && !comes_before_file(bytes_of(line, size))) {
+        uint32_t code = 0;
+        size_t taken = text_utf8_decode(bytes_of(at, (size_t)(end - at)), &code);
+        if (taken == 0) break;
+        uint32_t narrow = grammar_narrow_key(code);
+        if (code == ' ' || (narrow == ' ' && !is_value)) is_value = is_text = false;
+        is_value |= code == '=';
+        is_text |= is_value || narrow > '~';
+        if (is_text) {
+            memmove(line + size, at, taken);
+            size += taken;
+        } else if (narrow != ' ' || size > 0) {
+            line[size++] = (char)narrow;
+        }
+        at += taken;
+    }
+    memmove(line + size, at, (size_t)(end - at) + 1);
+}
 
 void grammar_strip_comment(char *line)
 {

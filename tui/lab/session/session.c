@@ -422,6 +422,7 @@ struct error *session_read_with_slip(struct session *session, const char *text, 
         size_t size = strcspn(text, "\n"), start = strspn(text, " \t");
         char *line = mem_printf("%.*s", (int)strcspn(text + start, "\r\n"), text + start);
         struct error *slip = NULL;
+        grammar_narrow(line);
         if (strncmp(line, "task ", strlen("task ")) != 0) grammar_strip_comment(line); /* that names a file */
         if (*line != 0) error = read_line(session, &reading, line, number, &slip);
         if (error != NULL) error = lab_error_in(error, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);
