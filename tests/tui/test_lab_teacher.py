@@ -414,3 +414,31 @@ def test_files_may_have_wide_signs_and_their_texts_keep_them(tmp_path):
     story = (tmp_path / "run.txt").read_text(encoding="utf-8")
     assert all(f"action: {line}\n" in story for line in (f"put x={value}", f"put 名{comma}=1", "cut S1,S2"))
     assert f"One{comma}two" in (tmp_path / "own.txt").read_text(encoding="utf-8")
+
+
+EXAM = "title: Exam\nhomework: yes\ndo: members 5\npage:\ntask: Elect.\ncheck: leader\nlimit: not down\n"
+
+
+def test_a_run_counts_although_the_pupils_copy_of_the_homework_had_another_name(lab, terminal, tmp_path):
+    exam, copy, runs = tmp_path / "exam.lesson", tmp_path / "exam (1).lesson", tmp_path / "runs"
+    exam.write_text(EXAM)
+    copy.write_text(EXAM)
+    runs.mkdir()
+    lab(copy).send(":until leader", ENTER, f":save {runs}/ada", ENTER).wait("saved")
+    (runs / "bo").write_text("members 3\ntask quiz\nbegin\nuntil leader\n")
+    _, ada, bo, *_ = run_lab(exam, "--grade", runs).stdout.splitlines()
+    assert re.fullmatch(r"ada +exam \(1\) +passed .* of another name", ada)
+    assert re.fullmatch("bo +quiz +failed +it is a run of other homework", bo)
+    terminal(OURS.etcdtop, "lab", exam, runs / "ada").wait("To hand it in", "of another name")
+
+
+@pytest.mark.parametrize(("lines", "said"), [
+    ("members 3\ntask exam\nbegin\n", "no run of this homework"),
+    ("members 5\ntask exam\nbegin\ncrash S1\nrestart S1\n", "An earlier action"),
+], ids=["other-start", "limit-within-one-event"])
+def test_a_run_that_would_fail_is_not_resumed_as_solved(terminal, tmp_path, lines, said):
+    exam, saved = tmp_path / "exam.lesson", tmp_path / "ada"
+    exam.write_text(EXAM)
+    saved.write_text(lines + "until leader\n")
+    assert run_lab(exam, "--grade", saved).stdout.endswith("0 of 1 passed\n")
+    terminal(OURS.etcdtop, "lab", exam, saved).wait(said, absent="To hand it in")

@@ -388,14 +388,14 @@ struct error *controller_run(struct controller *controller, const char *line)
 }
 
 void controller_remember_action(struct controller *controller, const char *line, size_t number,
-                                uint32_t complaint)
+                                uint32_t complaint, const struct lab_frame *after)
 {
     const struct journal *journal = session_journal(controller->session);
     struct pupil_action action = {.number = number, .complaint = complaint};
     snprintf(action.line, sizeof(action.line), "%s", line);
     if (action.number != 0) action.entry = journal->actions[action.number - 1];
     if (action.number != 0 && controller->lesson != NULL && controller->lesson->is_homework)
-        action.broken_limit = lesson_broken_limit(controller->lesson, session_frame(controller->session));
+        action.broken_limit = lesson_broken_limit(controller->lesson, after);
     controller->actions = mem_realloc(controller->actions, (controller->action_count + 1) * sizeof(action));
     controller->actions[controller->action_count++] = action;
 }
@@ -459,7 +459,7 @@ static struct error *do_line(struct controller *controller, char *line)
     if (error == NULL && command->kind == LAB_SETUP) controller->has_unsaved_solution = false;
     if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0) {
         size_t number = command->kind == LAB_CHANGE ? session_journal(controller->session)->count : 0;
-        controller_remember_action(controller, line, number, complaint);
+        controller_remember_action(controller, line, number, complaint, session_frame(controller->session));
         controller->has_unsaved_work |= !controller->solved.is_set;
     }
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);

@@ -101,9 +101,9 @@ struct error *controller_run(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));
 /* Called before homework is left or begun again. Fails once if its solution is not saved. */
 struct error *controller_check_saved(struct controller *controller) __attribute__((warn_unused_result));
-/* Called right after the action. The arguments are those of struct pupil_action. */
+/* `after` is the state right after the action. The other arguments are those of struct pupil_action. */
 void controller_remember_action(struct controller *controller, const char *line, size_t number,
-                                uint32_t complaint);
+                                uint32_t complaint, const struct lab_frame *after);
 /* Going back in time, or to another branch, undoes an action. */
 bool controller_is_in_effect(const struct controller *controller, const struct pupil_action *action);
 /* The message that is explained; NULL: none is shown. */

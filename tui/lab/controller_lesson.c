@@ -356,39 +356,56 @@ struct error *controller_open_lesson(struct controller *controller, const char *
     return error;
 }
 
-/* Plays a saved run of homework again, to learn what the pupil has done and which limits were kept. */
-static struct error *recall_actions(struct controller *controller)
+/* Plays a saved run of homework again as grading does, to learn what the pupil has done and which limits were kept.
+ * `replay` stands where the homework begins. */
+static struct error *recall_actions(struct controller *controller, struct session *replay)
 {
     const struct journal *journal = session_journal(controller->session);
     uint64_t end = session_frame(controller->session)->event;
-    bool has_begun = false;
-    for (size_t i = 0; i < journal->count && journal->actions[i].event <= end; i++) {
-        if (has_begun) {
-            TRY(run_with(controller, "to", LAB_NUMBER(journal->actions[i].event)));
-            controller_remember_action(controller, journal->actions[i].line, i + 1, 0);
-        }
-        has_begun |= strcmp(journal->actions[i].line, "begin") == 0;
+    for (size_t i = session_journal(replay)->count; i < journal->count && journal->actions[i].event <= end;
+         i++) {
+        char line[32];
+        snprintf(line, sizeof(line), "to %s", LAB_NUMBER(journal->actions[i].event));
+        TRY(session_do(replay, line));
+        TRY(session_do(replay, journal->actions[i].line));
+        controller_remember_action(controller, journal->actions[i].line, i + 1, 0, session_frame(replay));
     }
-    return run_with(controller, "to", LAB_NUMBER(end));
+    return NULL;
+}
+
+static struct error *resume(struct controller *controller, const char *name, struct session *replay)
+{
+    const struct history *history = session_history(controller->session);
+    const struct lab_frame *frame = session_frame(controller->session);
+    struct lesson *lesson = NULL;
+    TRY(lesson_open(name, &lesson));
+    struct error *unfit = lesson_begin_run(lesson, replay, history->task, &history->journal, frame->event);
+    if (unfit != NULL) {
+        error_free(unfit);
+        if (lesson_sets_up(lesson)) controller_warn(controller, lab_text(SAY_RUN_NOT_USED));
+        return begin_lesson(controller, lesson);
+    }
+    if (strcmp(lesson->name, history->task) != 0)
+        controller_warn(controller, lab_text(SAY_RUN_HAS_OTHER_NAME));
+    take_lesson(controller, lesson);
+    controller->is_own_way = false;
+    if (frame->tally.kinds == 0)
+        open_page(controller, 0);
+    else
+        return_to_task(controller);
+    TRY(recall_actions(controller, replay));
+    TRY(run_with(controller, "to", LAB_NUMBER(frame->event)));
+    controller_look_at_lesson(controller, false);
+    return NULL;
 }
 
 struct error *controller_resume(struct controller *controller, const char *name)
 {
-    struct lesson *lesson = NULL;
-    TRY(lesson_open(name, &lesson));
-    if (!lesson->is_homework || strcmp(lesson->name, session_history(controller->session)->task) != 0) {
-        if (lesson_sets_up(lesson)) controller_warn(controller, lab_text(SAY_RUN_NOT_USED));
-        return begin_lesson(controller, lesson);
-    }
-    take_lesson(controller, lesson);
-    controller->is_own_way = false;
-    if (session_frame(controller->session)->tally.kinds == 0)
-        open_page(controller, 0);
-    else
-        return_to_task(controller);
-    TRY(recall_actions(controller));
-    controller_look_at_lesson(controller, false);
-    return NULL;
+    struct session *replay = NULL;
+    TRY(session_new(NULL, &replay));
+    struct error *error = resume(controller, name, replay);
+    session_free(replay);
+    return error;
 }
 
 struct error *controller_lead_back(struct controller *controller)

@@ -60,19 +60,6 @@ static struct error *read_run(struct session *session, const char *path, struct 
     return run->task[0] == 0 ? lab_error(ERROR_INVALID, SAY_GRADE_NO_TASK) : NULL;
 }
 
-static struct error *check_start(struct session *session, const struct lesson *lesson, const struct run *run)
-{
-    if (strcmp(lesson->name, run->task) != 0 || !lesson->is_homework)
-        return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK);
-    TRY(session_read(session, "members 3\nseed 1\nreset\n"));
-    for (size_t i = 0; i < lesson->start.count; i++) TRY(session_do(session, lesson->start.lines[i]));
-    TRY(session_do(session, "begin"));
-    return journal_begins_with(&run->journal, session_journal(session)) &&
-                   run->end >= session_frame(session)->event
-               ? NULL
-               : lab_error(ERROR_INVALID, SAY_GRADE_OTHER_START);
-}
-
 static struct error *missing(enum lab_text why, const char *condition, const struct lab_frame *frame)
 {
     if (condition == NULL) return NULL;
@@ -162,8 +149,10 @@ static bool grade_file(const char *path, const struct lesson *given, struct row 
     if (error == NULL && given == NULL) error = open_installed(run->task, &named);
     const struct lesson *lesson = given != NULL ? given : named;
     if (error == NULL && lesson != NULL) {
-        if (strcmp(lesson->name, run->task) == 0) write_predictions(lesson, run, &row->cells[PREDICTIONS]);
-        error = check_start(session, lesson, run);
+        error = lesson_begin_run(lesson, session, run->task, &run->journal, run->end);
+        bool has_name = strcmp(lesson->name, run->task) == 0;
+        if (error == NULL || has_name) write_predictions(lesson, run, &row->cells[PREDICTIONS]);
+        if (error == NULL && !has_name) lab_say(&row->cells[REMARK], SAY_RUN_HAS_OTHER_NAME);
     }
     if (error == NULL && lesson != NULL) {
         error = replay(session, lesson, run);
@@ -172,6 +161,7 @@ static bool grade_file(const char *path, const struct lesson *given, struct row 
     bool has_passed = error == NULL;
     buf_append_string(&row->cells[TASK], run->task);
     lab_say(&row->cells[RESULT], has_passed ? SAY_GRADE_PASSED : SAY_GRADE_FAILED);
+    if (error != NULL && row->cells[REMARK].size > 0) buf_append_string(&row->cells[REMARK], "; ");
     if (error != NULL) buf_append_string(&row->cells[REMARK], error->text);
     error_free(error);
     session_free(session);

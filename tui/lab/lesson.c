@@ -10,6 +10,7 @@
 #include "tui/lab/session/command.h"
 #include "tui/lab/session/grammar.h"
 #include "tui/lab/session/journal.h"
+#include "tui/lab/session/session.h"
 #include "tui/lab/words/words.h"
 
 #include <ctype.h>
@@ -527,6 +528,20 @@ const char *lesson_broken_limit(const struct lesson *homework, const struct lab_
 {
     const char *limit = lesson_unmet(&homework->pages[homework->page_count - 1].limits, frame);
     return limit != NULL ? limit : lesson_unmet(&homework->must, frame);
+}
+
+struct error *lesson_begin_run(const struct lesson *homework, struct session *session, const char *task,
+                               const struct journal *journal, uint64_t end)
+{
+    bool has_name = strcmp(homework->name, task) == 0;
+    if (!homework->is_homework || *task == 0 || (homework->number != 0 && !has_name))
+        return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK);
+    TRY(session_read(session, "members 3\nseed 1\nreset\n"));
+    for (size_t i = 0; i < homework->start.count; i++) TRY(session_do(session, homework->start.lines[i]));
+    TRY(session_do(session, "begin"));
+    if (journal_begins_with(journal, session_journal(session)) && end >= session_frame(session)->event)
+        return NULL;
+    return lab_error(ERROR_INVALID, has_name ? SAY_GRADE_OTHER_START : SAY_GRADE_OTHER_TASK);
 }
 
 const char *lesson_say(const struct lab_phrase *phrase)

@@ -42,6 +42,9 @@ struct lesson_lines {
     size_t count;
 };
 
+struct journal;
+struct session;
+
 enum lesson_picture { LESSON_SAME_PICTURE, LESSON_DETAILED, LESSON_PLAIN, LESSON_HEARTBEATS };
 
 struct lesson_page {
@@ -87,6 +90,11 @@ bool lesson_sets_up(const struct lesson *lesson);
 const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame);
 /* The first limit of the homework that is not kept now; NULL: none. A run must keep them after each action. */
 const char *lesson_broken_limit(const struct lesson *homework, const struct lab_frame *frame);
+/* Starts the homework anew in the session. Fails unless a saved run begins in the same way: that of the homework
+ * `task`, with this journal, up to the event `end`. A teacher's own file may have had another name for the pupil. */
+struct error *lesson_begin_run(const struct lesson *homework, struct session *session, const char *task,
+                               const struct journal *journal, uint64_t end)
+    __attribute__((warn_unused_result));
 /* Returns the text in the spoken language, or in English if it is missing; NULL if both are. */
 const char *lesson_say(const struct lab_phrase *phrase);
 
