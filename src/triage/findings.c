@@ -31,6 +31,7 @@ static const struct {
     {"two-leaders", rule_two_leaders, RESOURCE(DATA), true},
     {"member-removed", rule_member_removed, RESOURCE(SETTINGS), true},
     {"local-member", rule_local_member, RESOURCE(PROCESS), true},
+    {"token-refused", rule_token_refused, RESOURCE(SETTINGS), true},
     {"login-needed", rule_login_needed, RESOURCE(UNSPECIFIED), false},
     {"login-blocked", rule_login_blocked, RESOURCE(UNSPECIFIED), true},
     {"login-slow", rule_login_slow, RESOURCE(UNSPECIFIED), false},

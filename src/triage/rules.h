@@ -100,8 +100,8 @@ bool triage_has_backlog(const struct model *model);
 bool triage_has_load(const struct model *model);
 
 /* rules_access.c: whether we are let in. */
-rule_fn rule_two_clusters, rule_login_needed, rule_login_blocked, rule_login_slow, rule_certificate_expired,
-    rule_certificate_refused;
+rule_fn rule_two_clusters, rule_token_refused, rule_login_needed, rule_login_blocked, rule_login_slow,
+    rule_certificate_expired, rule_certificate_refused;
 /* rules_reach.c: which members answer us. */
 rule_fn rule_local_member, rule_members_unknown, rule_quorum_lost, rule_nothing_reachable,
     rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted, rule_client_path,

@@ -3,6 +3,7 @@
 #include "triage/silent.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 /* If the stranger answers at the URL of one of our members, the endpoints are right. */
 static void blame_data_directory(struct triage *triage, struct model_finding *finding,
@@ -51,10 +52,40 @@ void rule_two_clusters(struct triage *triage)
     }
 }
 
+/* No password is at fault then. A client that has one has already logged in again. */
+static bool refuses_token(const struct model_fetch *fetch)
+{
+    return fetch->asked && !fetch->good && fetch->trouble == MODEL_LOGIN_REFUSED &&
+           strstr(fetch->why, "invalid auth token") != NULL;
+}
+
+/* Who refuses depends on who has made the token, so no member is blamed. */
+void rule_token_refused(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    uint64_t which = silent_members(triage, MODEL_LOGIN_REFUSED);
+    for (size_t i = 0; i < model->member_count; i++)
+        if (!refuses_token(&model->members[i]->status)) which &= ~(UINT64_C(1) << i);
+    if (which == 0 && !refuses_token(&model->access)) return;
+    struct model_finding *finding = triage_add(triage, which == 0 ? MODEL_WARNING : MODEL_ALERT, 0,
+                                               "not all members accept this client's token");
+    silent_show_all(triage, which, finding);
+    if (which == 0) triage_show(finding, "reading keys: %.120s", model->access.why);
+    SAY(finding, cause,
+        "the members differ in --auth-token or in the keys that it names, or a clock is wrong; or the token "
+        "was given with --auth-jwt-token, and has expired");
+    SAY(finding, advice,
+        "with --user, compare --auth-token, the files of its keys and the time on all members, and correct "
+        "the one that differs; with --auth-jwt-token, get a new token");
+    triage_command(triage, finding, "endpoint health --cluster");
+    SAY(finding, check, "this finding disappears");
+    triage->explained |= which;
+}
+
 /* Releases before 3.6 return their status without a login, but nothing else. */
 static bool wants_login(const struct model_fetch *fetch)
 {
-    return fetch->asked && !fetch->good &&
+    return fetch->asked && !fetch->good && !refuses_token(fetch) &&
            (fetch->trouble == MODEL_LOGIN || fetch->trouble == MODEL_LOGIN_REFUSED);
 }
 

@@ -102,7 +102,8 @@ static const char *refusal_cause(enum grpc_code code)
 {
     switch (code) {
     case GRPC_UNAUTHENTICATED:
-        return "tokens that have expired, or that this member cannot verify";
+        return "tokens that have expired, or that this member cannot verify because its --auth-token or its "
+               "keys differ from the others'";
     case GRPC_PERMISSION_DENIED:
         return "a user lacks a role, or a role a permission";
     case GRPC_INVALID_ARGUMENT:

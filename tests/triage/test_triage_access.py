@@ -4,7 +4,7 @@ import time
 import types
 
 import pytest
-from diagnosis import CLOCK_SHIFT, comes, first_is, goes
+from diagnosis import CLOCK_SHIFT, comes, first_is, goes, look, rules
 from harness import users
 from harness.certificates import Authority, Security
 from harness.programs import OPTIMIZED, OURS, installed, run
@@ -19,6 +19,22 @@ def test_login_missing(sandbox, release):
     first_is("login-needed", [member], health="UNKNOWN" if release.ours else None)
     first_is("login-needed", [member], "--user=root:wrong", health="UNKNOWN")
     goes("login-needed", [member], "--user=root:secret")
+
+
+def test_token_keys_differ(sandbox):
+    def tokens(name):
+        sandbox.path(name).write_text(name * 32)
+        return f"--auth-token=jwt,sign-method=HS256,priv-key={sandbox.path(name)}"
+    cluster = sandbox.cluster(3, "--bcrypt-cost=4", tokens("usual")).start()
+    users.enable(cluster[0], "secret")
+    token = users.User(cluster[0]).call("Auth/Authenticate", {1: b"root", 2: b"secret"}).fields[2][0].decode()
+    login = f"--auth-jwt-token={token}"  # with a password, the tool would log in again where it is refused
+    cluster[2].kill()
+    cluster[2].spawn(tokens("other"))
+    comes(cluster, login, says=f"{cluster[2].name}: etcdserver: invalid auth token")
+    found = rules(look(cluster, login))
+    assert "token-refused" in found
+    assert "login-needed" not in found
 
 
 def serve_with_certificate(sandbox, release, end):
