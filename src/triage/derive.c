@@ -294,9 +294,13 @@ static void add_alarm_event(struct model *model, struct model_alarm alarm, const
 {
     const struct model_member *member = model_find(model, alarm.member);
     bool is_over = strcmp(change, "cleared") == 0;
-    model_add_event(model, is_over ? MODEL_NOTE : MODEL_ALERT, "%s %s alarm %s",
-                    member == NULL ? "a member" : model_member_label(member).text, alarm_name(alarm.kind),
-                    change);
+    enum model_severity severity = is_over ? MODEL_NOTE : MODEL_ALERT;
+    if (member == NULL)
+        model_add_event(model, severity, "%s alarm of member %" PRIx64 " %s", alarm_name(alarm.kind),
+                        alarm.member, change);
+    else
+        model_add_event(model, severity, "%s %s alarm %s", model_member_label(member).text,
+                        alarm_name(alarm.kind), change);
 }
 
 /* Alarms come from the status of the member that has applied most: listing them would need a proposal each

@@ -1,4 +1,5 @@
 /* Rules about space, history, and whether all members have the same data. */
+#include "base/buf.h"
 #include "base/duration.h"
 #include "triage/rules.h"
 #include "triage/units.h"
@@ -168,6 +169,26 @@ static const char *while_defragmenting(const struct model *model)
     return "the members keep serving meanwhile";
 }
 
+/* `defrag --cluster` goes to the advertised URLs, and fails at each one where nobody answers. */
+static void command_defrag(struct triage *triage, struct model_finding *finding)
+{
+    struct buf answering = {0};
+    bool would_fail = false;
+    for (size_t i = 0; i < triage->model->member_count; i++) {
+        const struct model_member *member = triage->model->members[i];
+        if (!member->listed || member->client_url[0] == 0) continue;
+        would_fail |= !member->is_up || (member->advertised.asked && !member->advertised.good);
+        if (member->is_up && triage_is_word(bytes_from_string(member->endpoint)))
+            buf_printf(&answering, "%s%s", answering.size > 0 ? "," : "", member->endpoint);
+    }
+    if (would_fail && answering.size > 0 &&
+        answering.size + sizeof("--endpoints= defrag") <= sizeof(finding->command))
+        SAY(finding, command, "--endpoints=%s defrag", buf_string(&answering));
+    else
+        triage_command(triage, finding, "defrag --cluster");
+    buf_deinit(&answering);
+}
+
 static void show_share(struct model_finding *finding, const char *what, const struct model_share *share,
                        const struct usage *total)
 {
@@ -214,7 +235,7 @@ static void show_space(const struct model *model, struct model_finding *finding,
                 units_bytes((double)member->db_size).text, units_bytes(quota_of(member)).text,
                 units_percent(free_part(member)).text);
     if (kept == 0)
-        triage_show(finding, "the history is compacted: only the values of %s keys are left",
+        triage_show(finding, "the history is compacted: only current values are left; keys: %s",
                     units_count(model->keys).text);
     else
         triage_show(finding, "revisions since the last compaction: %s; keys: %s", units_count(kept).text,
@@ -252,7 +273,7 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
         SAY(finding, cause, "free pages: they count until the database is defragmented");
         SAY(finding, advice, "defragment to return the free pages to the file system; %s",
             while_defragmenting(model));
-        triage_command(triage, finding, "defrag --cluster");
+        command_defrag(triage, finding);
     } else if (compaction_helps && kept > 0) {
         SAY(finding, cause, "%s",
             size > 0 || kept > HISTORY_MANY * model->keys
@@ -269,7 +290,7 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
             "needs, then compact and defragment%s",
             may_be_free ? ". If you have just compacted, defragment now: freed pages are counted late" : "");
         if (may_be_free)
-            triage_command(triage, finding, "defrag --cluster");
+            command_defrag(triage, finding);
         else if (size > 0)
             triage_command(triage, finding, "du");
         else if (kept > 0) /* one revision can delete many keys, and only a compaction frees their space */
@@ -374,7 +395,7 @@ void rule_fragmented(struct triage *triage)
         "keys or old revisions were deleted; the file keeps its size and reuses its free pages");
     SAY(finding, advice, "defragment at a quiet time, one member after another: %s",
         while_defragmenting(model));
-    triage_command(triage, finding, "defrag --cluster");
+    command_defrag(triage, finding);
     SAY(finding, check, "the database is hardly larger than its part in use");
 }
 

@@ -6,7 +6,7 @@ from diagnosis import MIB, comes, faults, first_is, goes, look, rules, run_next
 from faults import inject
 from harness.client import grpc, refusal
 from harness.load import Writer
-from harness.programs import OURS, installed
+from harness.programs import OURS, installed, run
 from harness.waiting import wait_for
 
 COMMITS_SOON = "--backend-batch-interval=10ms"
@@ -87,6 +87,19 @@ def test_one_quota_is_smaller(cluster):
     victim.start(finding["advice"].split()[-1])
     run_next(first_is("alarm-left", cluster), victim)
     victim.client.put(b"key")
+
+
+def test_the_advice_to_defragment_leaves_out_a_member_that_is_down(sandbox):
+    cluster = sandbox.cluster(3, f"--quota-backend-bytes={4 * MIB}", COMMITS_SOON).start()
+    down, member = cluster.followers()
+    down.stop()
+    use_up_quota(member.client, [b"same"] * 100)
+    member.ctl("compaction", "--physical", member.client.revision())
+    command = wait_for("the advice", lambda: [finding["next"] for finding in look(cluster)["findings"]
+                                              if finding["id"] == "no-space" and "defrag" in finding["next"]])[0]
+    assert command.startswith("--endpoints=")
+    assert run(OURS.etcdctl, *command.split()).stdout.count("Finished") == 2
+    comes(cluster, says="alarm-left")
 
 
 def test_disk_full(sandbox):
