@@ -1,5 +1,6 @@
 #include "server/accounting/audit_file.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/metrics_writer.h"
 #include "base/text.h"
@@ -39,6 +40,7 @@ struct audit_file {
     uint64_t unreported; /* lines that were lost after the file's last one */
     bool is_torn;        /* the file ends within a line */
     bool is_failing;
+    int64_t complained; /* of that, for the last time; monotonic */
 };
 
 static uint64_t count_lines(struct bytes text)
@@ -49,12 +51,14 @@ static uint64_t count_lines(struct bytes text)
     return count;
 }
 
-/* A failure is described by errno. */
+/* A failure is described by errno. While it lasts, it is logged every minute. */
 static void set_failing(struct audit_file *file, bool is_failing)
 {
-    if (is_failing && !file->is_failing)
+    if (is_failing && (!file->is_failing || clock_monotonic() - file->complained >= MINUTE)) {
         log_error(file->logger, "failed to write the audit log; its lines are dropped until that is mended",
                   LOG_STRING("error", strerror(errno)));
+        file->complained = clock_monotonic();
+    }
     file->is_failing = is_failing;
 }
 

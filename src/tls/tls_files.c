@@ -1,8 +1,10 @@
 #include "tls/tls_files.h"
 
 #include "base/buf.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "net/address.h"
+#include "net/loop.h"
 #include "tls/pem.h"
 #include "tls/tls_names.h"
 
@@ -33,8 +35,14 @@ struct source {
     struct stat stamp;
     bool is_settled; /* `text` is current as long as the stamp is the same */
     bool is_loaded;  /* the owner has parsed `text` and uses the result */
-    bool has_warned; /* the owner has logged that it cannot */
+    int64_t warned;  /* when the owner has last logged that it cannot; monotonic; 0: never */
 };
+
+/* The member would not start with such a file, so the warning is repeated while the file is in use. */
+static bool is_warning_due(const struct source *source)
+{
+    return source->warned == 0 || clock_monotonic() - source->warned >= MINUTE;
+}
 
 static struct error *open_failed(const char *path, int system)
 {
@@ -94,7 +102,8 @@ static struct error *source_refresh(struct source *source)
     }
     pem_forget(&source->text);
     source->text = text;
-    source->is_loaded = source->has_warned = false;
+    source->is_loaded = false;
+    source->warned = 0;
     return NULL;
 }
 
@@ -270,11 +279,14 @@ static struct error *refresh(struct tls_identity_file *identity)
     if (error == NULL) error = source_refresh(key);
     if (error == NULL && !(certificate->is_loaded && key->is_loaded)) error = load(identity);
     if (error != NULL && (identity->certificate == NULL || error->system == ENOENT)) return error;
-    if (error != NULL && !(certificate->has_warned && key->has_warned))
+    if (error == NULL) {
+        certificate->warned = key->warned = 0;
+    } else if (is_warning_due(certificate) || is_warning_due(key)) {
         log_warn(identity->logger, "cannot use the new certificate; keeping the previous one",
                  LOG_STRING("cert-file", certificate->path), LOG_STRING("key-file", key->path),
                  LOG_STRING("error", error->text));
-    certificate->has_warned = key->has_warned = error != NULL;
+        certificate->warned = key->warned = clock_monotonic();
+    }
     error_free(error);
     return NULL;
 }
@@ -371,17 +383,20 @@ static struct error *load_authorities(struct tls_authorities_file *authorities)
 }
 
 /* Reloads a changed file. Needs the lock. If the file is missing or invalid, keeps the previous authorities
- * and logs one warning. */
+ * and warns. */
 static struct error *refresh_authorities(struct tls_authorities_file *authorities)
 {
     struct source *file = &authorities->file;
     struct error *error = source_refresh(file);
     if (error == NULL && !file->is_loaded) error = load_authorities(authorities);
     if (authorities->store == NULL) return error;
-    if (error != NULL && !file->has_warned)
+    if (error == NULL) {
+        file->warned = 0;
+    } else if (is_warning_due(file)) {
         log_warn(authorities->logger, "cannot use the new trusted authorities; keeping the previous ones",
                  LOG_STRING("path", file->path), LOG_STRING("error", error->text));
-    file->has_warned = error != NULL;
+        file->warned = clock_monotonic();
+    }
     error_free(error);
     return NULL;
 }

@@ -446,6 +446,16 @@ bool triage_has_logged(const struct model_member *member, const char *words, dou
     return false;
 }
 
+static bool is_grave(const Cetcdpb__Condition *condition)
+{
+    return condition->resource == RESOURCE(DATA) || condition->resource == RESOURCE(DISK);
+}
+
+static bool is_of_own_certificate(const Cetcdpb__Condition *condition)
+{
+    return strstr(condition->message, "cannot use the new") != NULL;
+}
+
 static void report_error(struct triage *triage, const struct model_member *member,
                          enum model_severity severity, const char *text, const Cetcdpb__Condition *condition)
 {
@@ -457,6 +467,13 @@ static void report_error(struct triage *triage, const struct model_member *membe
     triage_command_to(finding, member, "endpoint status -w json");
     SAY(finding, check, "this finding disappears within a minute");
     if (condition == NULL) return;
+    if (is_grave(condition) || is_of_own_certificate(condition))
+        SAY(finding, check,
+            "the member does not say it again; this finding disappears ten minutes after the last time");
+    if (is_of_own_certificate(condition))
+        SAY(finding, advice,
+            "put valid files in place now, a certificate together with its key: the member cannot start with "
+            "these");
     finding->resource = condition->resource;
     if (condition->resource == RESOURCE(DISK))
         SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
@@ -475,17 +492,49 @@ static void report_error(struct triage *triage, const struct model_member *membe
             "save a snapshot now, from another member if there is one. Then check that its volume is mounted "
             "and that nothing has removed or replaced its files; if they are lost, replace the member "
             "(operator.md)");
-    triage_show(finding, "%" PRIu64 " time%s, last %s ago: %s", condition->count,
+    triage_show(finding, "%" PRIu64 " time%s, last %s ago%s%s", condition->count,
                 condition->count == 1 ? "" : "s", age_of(condition->recent[0]->age / 1e3).text,
-                condition->detail);
+                condition->detail[0] != 0 ? ": " : "", condition->detail);
 }
 
-/* Members also log the refusals of one that is explained already. */
-static bool is_said(const struct triage *triage, const Cetcdpb__Condition *condition)
+/* Members also log the refusals of one that is explained already. But each has its own disk. */
+static bool is_said(const struct triage *triage, const struct model_member *member,
+                    const Cetcdpb__Condition *condition)
 {
-    for (size_t i = 0; i < triage->count; i++)
-        if (triage->found[i].resource == condition->resource) return true;
+    for (const struct model_finding *found = triage->found; found < triage->found + triage->count; found++)
+        if (found->resource == condition->resource &&
+            (found->resource != RESOURCE(DISK) || found->member == member->serial))
+            return true;
     return false;
+}
+
+static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
+{
+    return triage_tally(condition->recent, condition->n_recent, seconds, 0).count;
+}
+
+static bool is_worth_telling(const Cetcdpb__Condition *condition)
+{
+    if (condition->is_effect || condition->n_recent == 0) return false;
+    /* These do not mend themselves, so they count for as long as the member remembers them. */
+    if (is_grave(condition) || is_of_own_certificate(condition)) return true;
+    /* Any stranger or typing error causes one refusal. */
+    if (condition->resource == RESOURCE(CLIENTS) || condition->resource == RESOURCE(CERTIFICATES))
+        return times_within(condition, REPEATED_WINDOW) >= REPEATED;
+    return times_within(condition, REPORTED_WINDOW) > 0;
+}
+
+static enum model_severity severity_of(const Cetcdpb__Condition *condition)
+{
+    bool goes_on = times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0;
+    return goes_on || (is_grave(condition) && times_within(condition, REPORTED_WINDOW) > 0) ? MODEL_WARNING
+                                                                                            : MODEL_NOTE;
+}
+
+static bool is_worse(const Cetcdpb__Condition *a, const Cetcdpb__Condition *b)
+{
+    if (severity_of(a) != severity_of(b)) return severity_of(a) > severity_of(b);
+    return times_within(a, REPORTED_WINDOW) > times_within(b, REPORTED_WINDOW);
 }
 
 void rule_errors_reported(struct triage *triage)
@@ -494,30 +543,14 @@ void rule_errors_reported(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const Cetcdpb__Condition *worst = NULL;
-        size_t most = 0;
         for (size_t k = 0; member->report != NULL && k < member->report->n_conditions; k++) {
             const Cetcdpb__Condition *condition = member->report->conditions[k];
-            size_t count = triage_tally(condition->recent, condition->n_recent, REPORTED_WINDOW, 0).count;
-            /* Any stranger or typing error causes one refusal. */
-            bool is_of_clients =
-                condition->resource == RESOURCE(CLIENTS) || condition->resource == RESOURCE(CERTIFICATES);
-            if (is_of_clients &&
-                triage_tally(condition->recent, condition->n_recent, REPEATED_WINDOW, 0).count < REPEATED &&
-                strstr(condition->message, "cannot use") == NULL)
-                continue;
-            if (condition->is_effect || count <= most || is_said(triage, condition)) continue;
-            most = count;
-            worst = condition;
+            if (!is_worth_telling(condition) || is_said(triage, member, condition)) continue;
+            if (worst == NULL || is_worse(condition, worst)) worst = condition;
         }
-        if (member->is_up && member->errors[0] != 0) {
+        if (member->is_up && member->errors[0] != 0)
             report_error(triage, member, MODEL_WARNING, member->errors, NULL);
-        } else if (worst != NULL) {
-            /* Repeated for a while, and still going on. */
-            bool lasts = triage_tally(worst->recent, worst->n_recent, REPEATED_WINDOW, 0).count >= REPEATED &&
-                         triage_tally(worst->recent, worst->n_recent, 3, 0).count > 0;
-            bool is_grave = worst->resource == RESOURCE(DATA) || worst->resource == RESOURCE(DISK);
-            report_error(triage, member, lasts || is_grave ? MODEL_WARNING : MODEL_NOTE, worst->message,
-                         worst);
-        }
+        else if (worst != NULL)
+            report_error(triage, member, severity_of(worst), worst->message, worst);
     }
 }

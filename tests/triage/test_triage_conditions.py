@@ -5,8 +5,9 @@ import resource
 import shutil
 
 import pytest
-from diagnosis import Overload, faults, first_is, look
+from diagnosis import Overload, comes, faults, first_is, look
 from harness import users
+from harness.certificates import Authority, Security
 from harness.client import put_op, refusal
 from harness.load import Worker
 from harness.programs import SOURCE
@@ -116,6 +117,34 @@ def test_a_directory_that_is_replaced_is_told(sandbox):
     member.thaw()
     member.wait_for_log("cannot find the member's files")
     member.kill()
+
+
+def test_a_database_that_was_rebuilt_is_told(sandbox):
+    member = sandbox.member().start()
+    member.client.put(b"key")
+    member.stop()
+    member.db.write_bytes(b"x" * member.db.stat().st_size)
+    comes([member.start()], says="rebuilt the database")
+
+
+def test_an_audit_log_that_drops_its_lines_is_told(sandbox):
+    member = sandbox.member("--audit-log-path=/dev/full").start()
+    member.client.put(b"key")
+    comes([member], says="failed to write the audit log")
+
+
+@pytest.mark.soak
+def test_faults_that_last_are_logged_again(sandbox):
+    """Otherwise the member would forget them, and so would triage."""
+    authority = Authority(sandbox.path("ca"), "authority")
+    old, new = (authority.issue(name, names="IP:127.0.0.1") for name in ("old", "new"))
+    member = sandbox.member("--audit-log-path=/dev/full", security=Security(authority, old)).start()
+    shutil.copy(new.certificate, old.certificate)
+
+    def are_repeated():
+        member.ctl("put", "key", "value")
+        return all(len(member.records(words)) >= 2 for words in ("failed to write the audit log", "cannot use the new"))
+    wait_for("both are logged again", are_repeated, limit=180, pause=5)
 
 
 def test_a_limit_on_the_size_of_files_is_named(sandbox):

@@ -552,6 +552,51 @@ static void heavy_loads_and_other_problems_are_found(void **state)
     finds(model, "metrics-unread", "m2");
 }
 
+/* The finding about m2, which has logged this once, some seconds ago, and something harmless twice. */
+static const struct model_finding *finding_of_logged(struct model *model, const char *message,
+                                                     Cetcdpb__Resource resource, uint32_t seconds)
+{
+    Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT, *recent[] = {&once, &once};
+    Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, harmless = CETCDPB__CONDITION__INIT,
+                       *conditions[] = {&harmless, &logged};
+    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
+    Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
+    once.age = seconds * 1000;
+    logged.message = (char *)(uintptr_t)message;
+    logged.resource = resource;
+    logged.recent = harmless.recent = recent;
+    logged.count = logged.n_recent = 1;
+    harmless.message = (char *)(uintptr_t) "failed to send traces";
+    harmless.resource = CETCDPB__RESOURCE__SETTINGS;
+    harmless.count = harmless.n_recent = 2;
+    report.member_id = 2;
+    report.is_serving = true;
+    report.disk_available = UINT64_C(1) << 40;
+    report.conditions = conditions;
+    report.n_conditions = 2;
+    response.report = &report;
+    refresh(model);
+    model_apply_conditions(model, 2, &response, now);
+    refresh(model);
+    assert_int_equal(model->finding_count, 1);
+    assert_non_null(strstr(model->findings[0].text, message));
+    return &model->findings[0];
+}
+
+static void a_grave_report_comes_first_and_stays_as_a_note(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    assert_int_equal(finding_of_logged(model, "rebuilt", CETCDPB__RESOURCE__DISK, 20)->severity,
+                     MODEL_WARNING);
+    assert_int_equal(finding_of_logged(model, "rebuilt", CETCDPB__RESOURCE__DISK, 400)->severity, MODEL_NOTE);
+    assert_non_null(strstr(finding_of_logged(model, "cannot use the new certificate",
+                                             CETCDPB__RESOURCE__CERTIFICATES, 400)
+                               ->advice,
+                           "cannot start"));
+    model_free(model);
+}
+
 static void endpoints_beyond_the_limit_are_told(void **state)
 {
     (void)state;
@@ -820,6 +865,7 @@ int main(void)
         cmocka_unit_test(a_slow_disk_is_slower_than_the_others),
         cmocka_unit_test(wrong_clocks_and_expiring_certificates_are_found),
         cmocka_unit_test(heavy_loads_and_other_problems_are_found),
+        cmocka_unit_test(a_grave_report_comes_first_and_stays_as_a_note),
         cmocka_unit_test(endpoints_beyond_the_limit_are_told),
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),
         cmocka_unit_test(a_rolling_restart_is_reported_step_by_step),
