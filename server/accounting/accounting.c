@@ -351,7 +351,7 @@ static void on_watch_request(void *context, struct node *node, const struct node
     struct accounting *accounting = context;
     struct accounting_stream *stream = identity->origin.stream;
     const Etcdserverpb__WatchRequest *request = watch_request;
-    ledger_advance(accounting->ledger, clock_monotonic());
+    ledger_advance(accounting->ledger, node_now(node));
     struct ledger_connection *account = account_of(accounting, node, identity);
     if (account == NULL) return;
     bool creates = request->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;

@@ -29,7 +29,11 @@
 
 #include "rpc.pb-c.h"
 
-enum { REQUEST_BYTES = 16 }; /* of a short request, to estimate how many wait */
+enum {
+    REQUEST_BYTES = 16,        /* of a short request, to estimate how many wait */
+    REQUEST_ARENA_BYTES = 448, /* enough for its task and its decoded form */
+    FEW_PARTS = 8,
+};
 
 struct sent {
     size_t bytes;
@@ -70,7 +74,7 @@ struct session {
 struct request_task {
     struct engine_task task;
     struct session *session;
-    struct arena *arena; /* owns the decoded request and the identity's strings */
+    struct arena *arena; /* owns the task, the decoded request and the identity's strings */
     struct node_identity identity;
     const void *request;
 };
@@ -114,7 +118,6 @@ static void run_request(struct engine *engine, struct node *node, struct engine_
     (void)engine;
     node_watch_request(node, request->session->stream, &request->identity, request->request);
     arena_free(request->arena);
-    free(request);
 }
 
 static void report_delivered(struct engine *engine, struct node *node, struct engine_task *task)
@@ -199,7 +202,9 @@ static void observe(struct session *session, enum watch_message_kind kind, int64
 static void send_message(struct session *session, struct watch_message *message)
 {
     int64_t began = clock_monotonic();
-    struct grpc_part *parts = mem_alloc((message->part_count + 1) * sizeof(*parts));
+    struct grpc_part few[FEW_PARTS];
+    struct grpc_part *parts =
+        message->part_count < FEW_PARTS ? few : mem_alloc((message->part_count + 1) * sizeof(*parts));
     struct blob *head = blob_from(bytes_of(message->head, message->head_size));
     parts[0] = grpc_part_of_blob(head);
     for (size_t i = 0; i < message->part_count; i++) {
@@ -207,7 +212,7 @@ static void send_message(struct session *session, struct watch_message *message)
         message->parts[i] = NULL; /* the reference has moved to the part */
     }
     grpc_call_send(session->call, parts, message->part_count + 1);
-    free(parts);
+    if (parts != few) free(parts);
     session->unreported.bytes += message->size;
     session->unreported.events += events_in(message);
     observe(session, message->kind, began, message->part_count);
@@ -326,14 +331,14 @@ static void count_request(struct session *session)
 static void on_message(struct grpc_call *call, struct bytes message)
 {
     struct session *session = grpc_call_context(call);
-    struct arena *arena = arena_new();
+    struct arena *arena = arena_new_sized(REQUEST_ARENA_BYTES);
     struct bytes copy = arena_copy(arena, message);
     void *decoded = service_decode_into(call, arena, &etcdserverpb__watch_request__descriptor, copy);
     if (decoded == NULL) {
         arena_free(arena);
         return;
     }
-    struct request_task *request = mem_zalloc(1, sizeof(*request));
+    struct request_task *request = arena_zalloc(arena, sizeof(*request));
     request->task.run = run_request;
     request->session = session;
     request->arena = arena;

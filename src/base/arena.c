@@ -19,13 +19,20 @@ struct arena {
     struct chunk *chunks; /* all others */
     uint8_t *unused;      /* in the chunk that is being filled */
     size_t left, capacity;
+    size_t first_capacity;
     size_t footprint;
-    alignas(max_align_t) uint8_t first[ARENA_FIRST_CHUNK];
+    alignas(max_align_t) uint8_t first[];
 };
 
 struct arena *arena_new(void)
 {
-    struct arena *arena = mem_alloc(sizeof(*arena));
+    return arena_new_sized(ARENA_FIRST_CHUNK);
+}
+
+struct arena *arena_new_sized(size_t capacity)
+{
+    struct arena *arena = mem_alloc(sizeof(*arena) + capacity);
+    arena->first_capacity = capacity;
     arena->chunks = NULL;
     arena_reset(arena);
     return arena;
@@ -46,8 +53,8 @@ void arena_reset(struct arena *arena)
         free(chunk);
     }
     arena->unused = arena->first;
-    arena->left = arena->capacity = sizeof(arena->first);
-    arena->footprint = sizeof(*arena);
+    arena->left = arena->capacity = arena->first_capacity;
+    arena->footprint = sizeof(*arena) + arena->first_capacity;
 }
 
 void arena_adopt(struct arena *arena, struct arena *child)

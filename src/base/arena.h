@@ -11,6 +11,8 @@
 struct arena;
 
 struct arena *arena_new(void) __attribute__((returns_nonnull, warn_unused_result));
+/* With a first chunk of this size instead of 2 KiB, for when thousands of small arenas exist at once. */
+struct arena *arena_new_sized(size_t capacity) __attribute__((returns_nonnull, warn_unused_result));
 /* Accepts NULL. */
 void arena_free(struct arena *arena);
 /* Frees everything, but keeps the first chunk for the next use. */

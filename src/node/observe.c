@@ -125,6 +125,11 @@ void node_ask_observer(struct node *node, struct node_request *request)
     node_reply(node, request, API_OK);
 }
 
+int64_t node_now(const struct node *node)
+{
+    return node->now;
+}
+
 bool node_has_lease(const struct node *node, int64_t id)
 {
     return lessor_exists(node->lessor, id);

@@ -53,6 +53,7 @@ struct node_observer {
     void *context;
 };
 
+int64_t node_now(const struct node *node); /* when its run began */
 bool node_has_lease(const struct node *node, int64_t id);
 
 #endif

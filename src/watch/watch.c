@@ -663,7 +663,7 @@ static const char *reason_to_refuse(struct watch_stream *stream, const struct wa
 
 static int64_t choose_id(struct watch_stream *stream)
 {
-    while (find_watcher(stream, stream->next_id) != NULL) stream->next_id++;
+    while (stream->has_given_ids && find_watcher(stream, stream->next_id) != NULL) stream->next_id++;
     return stream->next_id++;
 }
 
@@ -689,6 +689,7 @@ bool watch_create(struct watch_stream *stream, const struct watch_create *create
     struct watcher *watcher = mem_zalloc(1, sizeof(*watcher));
     watcher->stream = stream;
     watcher->group = group_for(&hub->index, create);
+    stream->has_given_ids |= create->watch_id != 0;
     watcher->id = create->watch_id != 0 ? create->watch_id : choose_id(stream);
     watcher->start = create->start_revision;
     watcher->progress_notify = create->progress_notify;

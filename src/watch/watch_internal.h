@@ -61,6 +61,7 @@ struct watch_stream {
     void *owner;
     struct watcher *watchers; /* by id; iterated in order of creation */
     int64_t next_id;
+    bool has_given_ids; /* the client has chosen one, so next_id may be in use */
     size_t synced_count;
     int64_t latest_start; /* latest start revision that any watcher asked for */
     size_t batch_count;   /* watchers whose batch can still grow */
