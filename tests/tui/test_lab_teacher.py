@@ -432,6 +432,23 @@ def test_a_run_counts_although_the_pupils_copy_of_the_homework_had_another_name(
     terminal(OURS.etcdtop, "lab", exam, runs / "ada").wait("To hand it in", "of another name")
 
 
+def test_several_files_and_folders_are_graded_in_one_table(tmp_path):
+    (tmp_path / "exam.lesson").write_text(EXAM)
+    for folder in ("monday", "friday"):
+        (tmp_path / folder).mkdir()
+    for name in ("ada", "monday/bo"):
+        (tmp_path / name).write_text("members 5\ntask exam\nbegin\nuntil leader\n")
+
+    def results(*arguments):
+        return [line.split()[0] + (" passed" if " passed " in line else "")
+                for line in run_lab(*arguments, cwd=tmp_path).stdout.splitlines()[1:-2]]
+
+    assert results("--grade", "ada", "exam.lesson", "friday", "monday/") == ["ada passed", "friday", "monday/bo passed"]
+    assert results("--lesson", "exam.lesson", "--grade", "ada", "exam.lesson") == ["ada passed", "exam.lesson"]
+    assert results("exam.lesson", "--grade", "monday/") == ["bo passed"]
+    assert "sunday: No such file" in run_lab("--grade", "monday", "sunday", cwd=tmp_path, status=2).stderr
+
+
 @pytest.mark.parametrize(("lines", "said"), [
     ("members 3\ntask exam\nbegin\n", "no run of this homework"),
     ("members 5\ntask exam\nbegin\ncrash S1\nrestart S1\n", "An earlier action"),

@@ -209,6 +209,7 @@ static int is_visible(const struct dirent *entry)
 struct listing {
     struct buf paths;
     size_t count;
+    const char *folder; /* the only one that was named, which the table leaves out of the paths; NULL: none */
 };
 
 /* A folder and those around it, because links may form a circle. */
@@ -217,24 +218,29 @@ struct visit {
     const struct visit *outer;
 };
 
+static const char *separator_after(const char *folder)
+{
+    return folder[0] != 0 && folder[strlen(folder) - 1] == '/' ? "" : "/";
+}
+
 /* Course platforms make a folder for each pupil. One that is empty is listed, too. */
 static struct error *list_files(const char *path, const struct visit *outer, struct listing *listing)
 {
     struct visit visit = {.outer = outer};
     struct dirent **entries = NULL;
     bool exists = stat(path, &visit.status) == 0;
-    if (!exists && outer == NULL) return error_system(errno, "%s", path);
     for (const struct visit *at = outer; exists && at != NULL; at = at->outer)
         if (at->status.st_dev == visit.status.st_dev && at->status.st_ino == visit.status.st_ino) return NULL;
     bool is_folder = exists && S_ISDIR(visit.status.st_mode);
     int found = is_folder ? scandir(path, &entries, is_visible, alphasort) : 0;
-    struct error *error = found < 0 && outer == NULL ? error_system(errno, "%s", path) : NULL;
-    if (found <= 0 && (outer != NULL || !is_folder)) {
+    bool is_whole_class = path == listing->folder;
+    struct error *error = found < 0 && is_whole_class ? error_system(errno, "%s", path) : NULL;
+    if (found <= 0 && !is_whole_class) {
         buf_append_bytes(&listing->paths, bytes_of(path, strlen(path) + 1));
         listing->count++;
     }
     for (int i = 0; i < found; i++) {
-        char *inner = mem_printf("%s/%s", path, entries[i]->d_name);
+        char *inner = mem_printf("%s%s%s", path, separator_after(path), entries[i]->d_name);
         if (error == NULL) error = list_files(inner, &visit, listing);
         free(inner);
         free(entries[i]);
@@ -243,19 +249,32 @@ static struct error *list_files(const char *path, const struct visit *outer, str
     return error;
 }
 
-static void grade_all(const char *folder, const char *paths, size_t count, const struct lesson *given,
-                      FILE *out)
+static struct error *list_all(const struct words *paths, struct listing *listing)
+{
+    for (size_t i = 0; i < paths->count; i++) {
+        const char *path = word_string(paths, i);
+        struct stat status;
+        if (stat(path, &status) != 0) return error_system(errno, "%s", path);
+        if (paths->count == 1 && S_ISDIR(status.st_mode)) listing->folder = path;
+        TRY(list_files(path, NULL, listing));
+    }
+    return NULL;
+}
+
+static void grade_all(struct listing *listing, const struct lesson *given, FILE *out)
 {
     static const enum lab_text headings[COLUMNS] = {SAY_GRADE_FILE,    SAY_GRADE_TASK,
                                                     SAY_GRADE_RESULT,  SAY_GRADE_ACTIONS,
                                                     SAY_GRADE_SECONDS, SAY_GRADE_PREDICTIONS,
                                                     SAY_GRADE_REMARK};
+    const char *paths = buf_string(&listing->paths), *folder = listing->folder;
+    size_t count = listing->count,
+           common = folder == NULL ? 0 : strlen(folder) + strlen(separator_after(folder));
     struct row *rows = mem_zalloc(count + 1, sizeof(*rows));
     size_t passed = 0;
     for (size_t k = 0; k < COLUMNS; k++) lab_say(&rows[0].cells[k], headings[k]);
     for (size_t i = 1; i <= count; i++, paths += strlen(paths) + 1) {
-        const char *below = paths + strlen(folder);
-        buf_append_string(&rows[i].cells[FILE_NAME], *below != 0 ? below + 1 : paths);
+        buf_append_string(&rows[i].cells[FILE_NAME], paths + common);
         passed += grade_file(paths, given, &rows[i]);
     }
     struct buf sum = {0};
@@ -266,15 +285,15 @@ static void grade_all(const char *folder, const char *paths, size_t count, const
     free(rows);
 }
 
-struct error *grade_folder(const char *folder, const char *name, FILE *out)
+struct error *grade_runs(const struct words *paths, const char *name, FILE *out)
 {
     struct lesson *given = NULL;
     if (name[0] != 0) TRY(lesson_open(name, &given));
     struct listing listing = {.count = 0};
     struct error *error = given != NULL && !given->is_homework
                               ? lab_error(ERROR_INVALID, SAY_NO_HOMEWORK, name)
-                              : list_files(folder, NULL, &listing);
-    if (error == NULL) grade_all(folder, buf_string(&listing.paths), listing.count, given, out);
+                              : list_all(paths, &listing);
+    if (error == NULL) grade_all(&listing, given, out);
     buf_deinit(&listing.paths);
     lesson_free(given);
     return error;

@@ -1,4 +1,4 @@
-/* grade: replays the saved runs in a folder and below it, and says for each whether it does its homework.
+/* grade: replays the saved runs in folders and below them, and says for each whether it does its homework.
  *
  * A run counts if it begins as the homework does, and reaches the goal within the limits. Nothing in its file is
  * taken on trust but the predictions. */
@@ -6,12 +6,13 @@
 #define TUI_LAB_GRADE_H
 
 #include "base/error.h"
+#include "base/flag.h"
 
 #include <stdio.h>
 
-/* Prints a table. `name` is the homework as for lesson_open; "": the installed one that each run names. A run that
- * fails is a row of the table, not an error. */
-struct error *grade_folder(const char *folder, const char *name, FILE *out)
+/* Prints one table for all `paths`, which are files or folders. `name` is the homework as for lesson_open; "": the
+ * installed one that each run names. A run that fails is a row of the table, not an error. */
+struct error *grade_runs(const struct words *paths, const char *name, FILE *out)
     __attribute__((warn_unused_result));
 
 #endif

@@ -283,7 +283,7 @@ static struct error *run_mode(struct session *session, struct controller *contro
     if (controller_mistake(controller) != NULL)
         print_error(lab_error(ERROR_OTHER, SAY_WARNING, controller_mistake(controller)));
     controller_warn(controller, "");
-    if (options->mode == LAB_MODE_GRADE) return grade_folder(options->grade, options->lesson, stdout);
+    if (options->mode == LAB_MODE_GRADE) return grade_runs(&options->graded, options->lesson, stdout);
     return options->mode == LAB_MODE_CHECK ? NULL : export(session, controller, options);
 }
 

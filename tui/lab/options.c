@@ -1,6 +1,5 @@
 #include "tui/lab/options.h"
 
-#include "base/flag.h"
 #include "tui/lab/picture/paragraph.h"
 #include "tui/lab/session/command.h"
 #include "tui/screen/screen.h"
@@ -98,7 +97,7 @@ static struct error *check_once(const struct words *words, const char *name)
 static const char *choose_mode(struct lab_options *options, struct arena *arena)
 {
     options->mode = options->attach[0] != 0                       ? LAB_MODE_ATTACH
-                    : options->grade[0] != 0                      ? LAB_MODE_GRADE
+                    : options->graded.count > 0                   ? LAB_MODE_GRADE
                     : options->exports.paths[EXPORT_PAGE] != NULL ? LAB_MODE_PAGE
                     : options->export[0] != 0                     ? LAB_MODE_FILM
                     : options->check                              ? LAB_MODE_CHECK
@@ -135,12 +134,20 @@ static struct error *check_options(const struct lab_options *options, const char
     return NULL;
 }
 
-static struct error *take_files(struct lab_options *options, const struct words *rest)
+/* A pattern of the shell gives --grade several names, of which only the first is its value. */
+static struct error *take_files(struct lab_options *options, struct arena *arena, const char *grade,
+                                const struct words *rest)
 {
     options->file = "";
+    if (grade[0] != 0) words_add(&options->graded, arena, bytes_of(grade, strlen(grade)));
+    bool has_lesson_option = options->lesson[0] != 0;
     for (size_t i = 0; i < rest->count; i++) {
         const char *name = word_string(rest, i), *ending = strrchr(name, '.');
         bool is_lesson = ending != NULL && strcmp(ending, ".lesson") == 0;
+        if (grade[0] != 0 && (!is_lesson || has_lesson_option)) {
+            words_add(&options->graded, arena, rest->items[i]);
+            continue;
+        }
         const char **place = is_lesson ? &options->lesson : &options->file;
         if (**place != 0) return lab_error(ERROR_INVALID, is_lesson ? SAY_ONE_LESSON : SAY_ONE_FILE);
         *place = name;
@@ -184,7 +191,6 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
     lab_speak(language);
     *options = (struct lab_options){.export = flag_string(&set, "export"),
                                     .attach = flag_string(&set, "attach"),
-                                    .grade = flag_string(&set, "grade"),
                                     .lesson = flag_string(&set, "lesson"),
                                     .members = (uint64_t)flag_int(&set, "members"),
                                     .seed = flag_uint(&set, "seed"),
@@ -194,7 +200,7 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
                                     .wants_help = outcome == FLAG_HELP};
     if (options->wants_help) return NULL;
     if (options->export[0] != 0) options->exports = export_files_of(arena, options->export);
-    TRY(take_files(options, &rest));
+    TRY(take_files(options, arena, flag_string(&set, "grade"), &rest));
     TRY(check_options(options, choose_mode(options, arena), &set, &words));
     return take_looks(options, &set);
 }

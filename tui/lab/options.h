@@ -4,6 +4,7 @@
 #ifndef TUI_LAB_OPTIONS_H
 #define TUI_LAB_OPTIONS_H
 
+#include "base/flag.h"
 #include "tui/lab/export.h"
 
 enum lab_mode {
@@ -18,7 +19,8 @@ enum lab_mode {
 /* A string that was not given is "". */
 struct lab_options {
     enum lab_mode mode;
-    const char *export, *attach, *grade;
+    const char *export, *attach;
+    struct words graded; /* the files and folders of --grade */
     struct export_files exports;
     const char *lesson, *file; /* file: a session or any list of commands */
     uint64_t members, seed;
