@@ -154,6 +154,20 @@ def test_unfinished_homework_is_saved_with_a_warning_and_resumed(lab, terminal, 
     assert re.search(r"passed +2 +\S+ +1/1", run_lab("--grade", tmp_path).stdout)
 
 
+def test_a_run_saved_in_a_lesson_is_said_to_be_without_its_page(lab, terminal, tmp_path):
+    saved = tmp_path / "lecture"
+    lab("--lesson", "3").send(f":crash S2{ENTER}:save {saved}{ENTER}").wait("saved: the run, without the lesson")
+    terminal(OURS.etcdtop, "lab", "--lesson", "3", saved).wait("open the file without --lesson", absent="homework")
+    lab(saved).wait("crash S2")
+
+
+def test_a_pupil_who_rewinds_into_the_setup_is_shown_the_way_to_their_work(lab):
+    pupil = lab("--lesson", "24")
+    pupil.send("2", ENTER, "3t:until leader S3", ENTER, ":to 0", ENTER).wait("The End key returns", absent="another way")
+    pupil.send(":to end", ENTER).wait("Make x=1 vanish", "S3 LEADER")
+    pupil.send(":to 5", ENTER, ":crash S1", ENTER).wait("another way", absent="The End key")
+
+
 def test_another_run_is_replaced_only_at_the_second_try(lab, tmp_path):
     saved = tmp_path / "ada"
     save = f":save {saved}{ENTER}"

@@ -353,7 +353,7 @@ static void homework_is_handed_in_only_where_it_is_solved(void **state)
         assert_true(sees(&pupil, "To hand it in"));
     }
     press(&pupil, INPUT_HOME);
-    assert_true(sees(&pupil, "begins as the task does") && !sees(&pupil, "beyond the limits"));
+    assert_true(sees(&pupil, "before the homework begins") && !sees(&pupil, "beyond the limits"));
     press(&pupil, INPUT_END);
     type(&pupil, "hhhh");
     assert_true(sees(&pupil, "To hand it in"));

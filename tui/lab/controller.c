@@ -310,7 +310,8 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     else if (is_homework && !controller->solved.is_set)
         controller_warn(controller, lab_text(SAY_SAVED_UNSOLVED));
     else
-        controller_tell(controller, SAY_SAVED);
+        controller_tell(controller,
+                        controller->lesson == NULL || is_homework ? SAY_SAVED : SAY_SAVED_IN_LESSON);
     return NULL;
 }
 

@@ -71,6 +71,16 @@ bool controller_may_say(const struct controller *controller, const struct lab_ph
     return unmet_premise(controller, phrase, premises) == NULL;
 }
 
+/* Whether the pupil has only gone back in time, into the setup of the homework. */
+static bool is_before_start(const struct controller *controller)
+{
+    const struct journal *journal = session_journal(controller->session);
+    if (!controller->lesson->is_homework || session_frame(controller->session)->tally.has_begun) return false;
+    for (size_t i = 0; i < journal->count; i++)
+        if (strcmp(journal->actions[i].line, "begin") == 0) return true;
+    return false;
+}
+
 /* A task changes the cluster, so the premises of its page count only when it is opened. Those of other pages count
  * as long as they are shown. */
 struct detour controller_detour(const struct controller *controller)
@@ -80,6 +90,7 @@ struct detour controller_detour(const struct controller *controller)
     if (page == NULL || controller->dead_end.reason != SAY_NOTHING) return controller->dead_end;
     if (controller->play_until != NULL || controller->state == PAGE_DONE)
         return (struct detour){SAY_NOTHING, NULL};
+    if (is_before_start(controller)) return (struct detour){SAY_DETOUR_BEFORE_START, "begun"};
     const char *unmet = controller->state == PAGE_TASK ? lesson_unmet(&controller->lesson->must, frame)
                                                        : unmet_premise(controller, &page->text, &page->must);
     if (unmet == NULL) unmet = unmet_by_names(controller, &page->ask);
@@ -382,7 +393,9 @@ static struct error *resume(struct controller *controller, const char *name, str
     struct error *unfit = lesson_begin_run(lesson, replay, history->task, &history->journal, frame->event);
     if (unfit != NULL) {
         error_free(unfit);
-        if (lesson_sets_up(lesson)) controller_warn(controller, lab_text(SAY_RUN_NOT_USED));
+        if (lesson_sets_up(lesson))
+            controller_warn(controller,
+                            lab_text(lesson->is_homework ? SAY_RUN_NOT_USED : SAY_LESSON_NOT_RESUMED));
         return begin_lesson(controller, lesson);
     }
     if (strcmp(lesson->name, history->task) != 0)
