@@ -1,9 +1,11 @@
 """etcdctl's commands inside etcdtop, those that read from the terminal, and the return to etcdtop."""
+import shutil
 import signal
 from pathlib import Path
 
 import pytest
 from harness import users
+from harness.programs import OURS
 from harness.terminal import DOWN, ENTER, ESCAPE, PAGE_DOWN, TAB, UP, like
 from harness.waiting import wait_for
 
@@ -92,6 +94,18 @@ def test_the_shell_comes_connected_and_leads_back(top, server):
     assert server.client.get(b"from/shell").kvs[0].value == b"yes"
     top.send("j", "q").wait("findings")
     assert top.send("q").ended() == 0
+
+
+@pytest.mark.parametrize(("dashboard", "shell", "other"), [
+    ("cetcdtop", "cetcdctl", "etcdctl"), ("etcdtop-0.2", "etcdctl-0.2", "etcdctl"), ("etcdtop-new", "etcdctl", "etcdctl-old")])
+def test_a_renamed_etcdtop_opens_the_shell_that_was_installed_with_it(tmp_path, terminal, member, dashboard, shell, other):
+    """As after --program-prefix or --program-suffix, which let our programs lie beside etcd's."""
+    shutil.copy(OURS.etcdtop, tmp_path / dashboard)
+    (tmp_path / shell).symlink_to(OURS.etcdctl)
+    (tmp_path / other).symlink_to(shutil.which("false"))
+    top = terminal(tmp_path / dashboard, "--endpoints", member.address)
+    top.wait("HEALTHY")
+    top.send("!").wait(SHELL_PROMPT)
 
 
 def test_a_signal_ends_the_shell_too(top):

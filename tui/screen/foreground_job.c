@@ -12,13 +12,17 @@ char *foreground_job_find_etcdctl(void)
 {
     char own[PATH_MAX];
     ssize_t size = readlink("/proc/self/exe", own, sizeof(own) - 1);
-    if (size > 0) {
-        own[size] = 0;
-        char *slash = strrchr(own, '/');
-        char *beside = mem_printf("%.*s/etcdctl", (int)(slash - own), own);
-        if (access(beside, X_OK) == 0) return beside;
-        free(beside);
+    if (size <= 0) return mem_strdup("etcdctl");
+    own[size] = 0;
+    char *name = strrchr(own, '/') + 1, *stem = strstr(name, "etcdtop");
+    if (stem != NULL) {
+        char *renamed = mem_printf("%.*setcdctl%s", (int)(stem - own), own, stem + strlen("etcdtop"));
+        if (access(renamed, X_OK) == 0) return renamed;
+        free(renamed);
     }
+    char *beside = mem_printf("%.*setcdctl", (int)(name - own), own);
+    if (access(beside, X_OK) == 0) return beside;
+    free(beside);
     return mem_strdup("etcdctl");
 }
 

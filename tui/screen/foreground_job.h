@@ -16,8 +16,8 @@ struct foreground_job {
     void (*on_end)(struct foreground_job *job, int status);
 };
 
-/* Finds the etcdctl that belongs to this program: the one in the same folder, else the first in PATH. Free
- * the result with free(). */
+/* Finds the etcdctl that belongs to this program: the one in the same folder with the same prefix and suffix
+ * (cetcdctl for cetcdtop), else etcdctl there, else the first in PATH. Free the result with free(). */
 char *foreground_job_find_etcdctl(void) __attribute__((returns_nonnull, warn_unused_result));
 
 /* `arguments` begins with the program's path. Both lists are NULL terminated and borrowed for the call. */
