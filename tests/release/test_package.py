@@ -58,6 +58,23 @@ def test_tarball_has_every_file_of_the_repository(sandbox):
     assert not missing, f"add these to a module.am: {' '.join(missing)}"
 
 
+def test_tarball_has_only_files_of_the_repository_and_of_autoreconf(sandbox):
+    """With an index of the test's own, git does not know two files: one in a distributed folder, one that a pattern finds."""
+    if not (SOURCE / ".git").exists():
+        pytest.skip("this is no clone")
+    strays = ["packaging/debian/not-installed", "tests/conftest.py"]
+    index = {"GIT_INDEX_FILE": str(sandbox.path("index"))}
+    run("git", "read-tree", "HEAD", cwd=SOURCE, env=index)
+    run("git", "update-index", "--force-remove", *strays, cwd=SOURCE, env=index)
+    folder = sandbox.path("dist")
+    said = run("make", "-s", "distdir", f"distdir={folder}", cwd=BUILD, env=OWN_MAKE | index, timeout=3600).stderr
+    for name in strays:
+        assert not (folder / name).exists()
+        assert f"{name} is left out" in said
+    needed = "configure", "Makefile.in", "aclocal.m4", "config.h.in", "build-aux/install-sh", "MANIFEST"
+    assert [name for name in needed if not (folder / name).exists()] == []
+
+
 @pytest.mark.soak
 def test_clone_builds_with_quickstart(sandbox):
     if not (SOURCE / ".git").exists():
