@@ -79,3 +79,4 @@ format:
 	  find src server shell tui tests -name '*.[ch]' -exec $$formatter -i {} +
 compile_commands.json:
 	$(srcdir)/tests/source/compile_commands.py $(abs_srcdir) "$(COMPILE)" >$@
+DISTCLEANFILES = compile_commands.json
