@@ -1,0 +1,57 @@
+"""What a newcomer meets first: the clone, quickstart, and the script that runs pytest."""
+import shutil
+
+import pytest
+from harness.programs import BUILD, SOURCE, run
+from installation import OWN_MAKE
+
+
+@pytest.fixture
+def quickstart(tmp_path):
+    """A copy without the source, so that it can build nothing. The path is relative to tmp_path."""
+    (tmp_path / "clone").mkdir()
+    shutil.copy(SOURCE / "quickstart", tmp_path / "clone")
+    return "clone/quickstart"
+
+
+@pytest.mark.parametrize("shell", ["bash", "sh"])
+def test_quickstart_prints_its_help_from_any_folder(quickstart, tmp_path, shell):
+    assert "./quickstart check" in run(shell, quickstart, "--help", cwd=tmp_path).stdout
+
+
+@pytest.mark.parametrize("words", ["chek", "build --prefix=/opt"])
+def test_quickstart_names_words_that_it_does_not_know(quickstart, tmp_path, words):
+    result = run("bash", quickstart, *words.split(), cwd=tmp_path, status=2)
+    assert result.stdout == ""
+    assert f"unknown command: {words}\n" in result.stderr
+    assert "./quickstart check" in result.stderr
+
+
+def test_git_that_converts_line_ends_leaves_our_files_alone(tmp_path):
+    if not (SOURCE / ".git").exists():
+        pytest.skip("this is no clone")
+    run("git", "-c", "core.autocrlf=true", "checkout-index", f"--prefix={tmp_path}/", "quickstart", cwd=SOURCE)
+    assert b"\r" not in (tmp_path / "quickstart").read_bytes()
+
+
+@pytest.mark.parametrize("arguments, takes_all", [
+    ("-k some_name", True),
+    ("-k shell", True),
+    ("-xk shell", True),
+    ("--ignore ../tests/cluster", True),
+    ("--deselect shell/test_a.py::test_b --junitxml out/report.xml", True),
+    (".", False),
+    ("-x shell", False),
+    ("-k undo ../shell", False),
+    ("--keep -s test_a.py::test_b", False),
+    ("--ignore shell/test_a.py shell", False),
+])
+def test_pytest_takes_all_tests_unless_it_is_given_a_path(tmp_path, arguments, takes_all):
+    (tmp_path / "shell").mkdir()
+    passed = run(SOURCE / "tests/pytest", *arguments.split(), cwd=tmp_path, env={"PYTHON": "echo"}).stdout
+    everything = f"{SOURCE / 'tests'} " if takes_all else ""
+    assert passed == f"-m pytest {everything}{arguments}\n"
+
+
+def test_distclean_removes_the_flags_for_editors():
+    assert "compile_commands.json" in run("make", "-n", "distclean-generic", cwd=BUILD, env=OWN_MAKE).stdout
