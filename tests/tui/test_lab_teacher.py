@@ -473,3 +473,12 @@ def test_a_run_that_would_fail_is_not_resumed_as_solved(terminal, tmp_path, line
     saved.write_text(lines + "until leader\n")
     assert run_lab(exam, "--grade", saved).stdout.endswith("0 of 1 passed\n")
     terminal(OURS.etcdtop, "lab", exam, saved).wait(said, absent="To hand it in")
+
+
+def test_a_dangling_link_among_the_names_does_not_stop_the_table(tmp_path):
+    (tmp_path / "exam.lesson").write_text(EXAM)
+    (tmp_path / "ada").symlink_to("gone")
+    (tmp_path / "bo").write_text("members 5\ntask exam\nbegin\nuntil leader\n")
+    table = run_lab("exam.lesson", "--grade", "ada", "bo", cwd=tmp_path).stdout
+    assert re.search("ada +failed .*No such file", table)
+    assert table.endswith("1 of 2 passed\n")

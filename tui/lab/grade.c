@@ -254,7 +254,8 @@ static struct error *list_all(const struct words *paths, struct listing *listing
     for (size_t i = 0; i < paths->count; i++) {
         const char *path = word_string(paths, i);
         struct stat status;
-        if (stat(path, &status) != 0) return error_system(errno, "%s", path);
+        /* A link that leads nowhere gets a row among others, as it does in a folder. */
+        if ((paths->count == 1 ? stat : lstat)(path, &status) != 0) return error_system(errno, "%s", path);
         if (paths->count == 1 && S_ISDIR(status.st_mode)) listing->folder = path;
         TRY(list_files(path, NULL, listing));
     }
