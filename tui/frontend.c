@@ -76,7 +76,12 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
                             void (*draw)(void *context))
 {
     screen_set_theme(options->theme);
-    TRY(screen_open(options->colour));
+    struct error *unfit = screen_open(options->colour);
+    if (unfit != NULL) {
+        struct error *error = error_new(ERROR_INVALID, "%s, or use --once", unfit->text);
+        error_free(unfit);
+        return error;
+    }
     struct app_edges all = *edges;
     all.context = frontend;
     all.quit = edge_quit;

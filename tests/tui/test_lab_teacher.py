@@ -7,7 +7,7 @@ import textwrap
 
 import pytest
 from harness.programs import OURS, SOURCE, run
-from harness.terminal import ENTER, RIGHT
+from harness.terminal import ENTER, RIGHT, like
 
 # Runs in the page, after its own script: presses keys and buttons, and leaves what it has seen in the document.
 VISITOR = """<script>
@@ -135,8 +135,8 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     assert rows["cy"] == "failed the folder is empty"
     assert "events into the future" in rows["a-far-end"]
     assert rows["played-on"].startswith("lose-an-entry passed 2 ")
-    assert "a limit is not kept: it needs that the number of actions is at most 4" in rows["busy"]
-    assert "0/1 the goal is not reached: it needs that no member has x=1 in its log" in rows["idle"]
+    assert "a limit is not kept: the task asks that the number of actions is at most 4" in rows["busy"]
+    assert "0/1 the goal is not reached: the task asks that no member has x=1 in its log" in rows["idle"]
     assert "does not begin as the homework does" in rows["other-start"]
     assert "names no homework" in rows["peeked"]
     assert "\x1b" not in printed
@@ -249,7 +249,7 @@ def test_a_limit_that_was_broken_for_a_while_is_not_kept(lab, tmp_path):
     own = tmp_path / "own.lesson"
     own.write_text("title: Own\nhomework: yes\npage:\ntask: Elect.\ncheck: leader\nlimit: not down\n")
     lab(own).send("k:run 1s", ENTER, "r:until leader", ENTER, f":save {tmp_path}/run", ENTER).wait("An earlier action", "saved, but")
-    assert "a limit is not kept: it needs that no member is down" in run_lab(own, "--grade", tmp_path / "run").stdout
+    assert "a limit is not kept: the task asks that no member is down" in run_lab(own, "--grade", tmp_path / "run").stdout
     lab(own, tmp_path / "run").wait("An earlier action")
 
 
@@ -475,6 +475,31 @@ def test_a_run_that_would_fail_is_not_resumed_as_solved(terminal, tmp_path, line
     terminal(OURS.etcdtop, "lab", exam, saved).wait(said, absent="To hand it in")
 
 
+def paste(text):
+    return f"\x1b[200~{text}\x1b[201~"
+
+
+@pytest.mark.parametrize("before", ["", ":", "?"], ids=["picture", "prompt", "help"])
+def test_pasted_text_is_not_taken_for_keys(lab, before):
+    pupil = lab()
+    pupil.send(before, paste("members 5\runtil leader\rcrash leader\r")).wait("several lines were pasted", "t 0.000 s", absent="waits")
+    whole = paste(":put\tk=名 S2\r")
+    pupil.send(whole[:9], whole[9:]).wait(":put k=名 S2", absent="waits")
+    pupil.send(ENTER).wait("put k=名", "waits")
+    assert pupil.send("q").ended() == 0
+    assert re.findall(rb"\x1b\[\?2004(.)", pupil.raw) == [b"h", b"l"]
+
+
+def test_a_paste_that_never_ends_is_left_with_control_c(lab):
+    assert lab().send("\x1b[200~crash", "\x03").ended() == 0
+
+
+def test_a_dumb_terminal_gets_no_advice_that_is_for_the_dashboard(terminal):
+    refused = terminal(OURS.etcdtop, "lab", TERM="dumb")
+    assert refused.ended() == 2
+    assert refused.raw.endswith(b"set TERM\r\n")
+
+
 def test_a_dangling_link_among_the_names_does_not_stop_the_table(tmp_path):
     (tmp_path / "exam.lesson").write_text(EXAM)
     (tmp_path / "ada").symlink_to("gone")
@@ -482,3 +507,9 @@ def test_a_dangling_link_among_the_names_does_not_stop_the_table(tmp_path):
     table = run_lab("exam.lesson", "--grade", "ada", "bo", cwd=tmp_path).stdout
     assert re.search("ada +failed .*No such file", table)
     assert table.endswith("1 of 2 passed\n")
+
+
+def test_a_lesson_that_is_opened_on_the_screen_is_tried_at_once(lab, tmp_path):
+    own = tmp_path / "own.lesson"
+    own.write_text("title: Own\ndo: members 3\npage:\ntext: Hello.\npage:\ndo: restart S1\n")
+    lab().send(f":lesson {own}", ENTER).wait("Own 1/2", like(r"up\s+already"))

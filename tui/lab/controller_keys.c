@@ -58,6 +58,25 @@ static void handle_prompt(struct controller *controller, uint32_t key)
     error_free(controller_do(controller, line));
 }
 
+/* Pasted text is no series of keys. It waits on the : line for Enter. */
+static void handle_paste(struct controller *controller, const char *text)
+{
+    text += strspn(text, "\n");
+    size_t size = strcspn(text, "\n");
+    view_free(controller->help);
+    controller->help = NULL;
+    if (text[size + strspn(text + size, " \n")] != 0) {
+        controller->has_prompt = false;
+        controller_warn(controller, lab_text(SAY_PASTED_LINES));
+        return;
+    }
+    controller->said[0] = 0;
+    if (!controller->has_prompt) open_prompt(controller, "");
+    /* The guide writes commands with their colon. */
+    size_t skipped = controller->prompt.text.size == 0 ? strspn(text, " :") : 0;
+    prompt_insert(&controller->prompt, bytes_of(text + skipped, size - skipped));
+}
+
 /* A key that closes a list may choose from it. */
 static void choose_from_list(struct controller *controller, uint32_t key)
 {
@@ -136,6 +155,10 @@ static void handle_click(struct controller *controller, const struct input *inpu
 
 void controller_handle(struct controller *controller, const struct input *input)
 {
+    if (input->key == INPUT_PASTE) {
+        handle_paste(controller, input->pasted);
+        return;
+    }
     if (controller->has_prompt) {
         handle_prompt(controller, input->key);
         return;

@@ -135,6 +135,7 @@ static struct error *try_lesson(const struct lab_options *options)
 /* ---- the terminal ---- */
 
 struct program {
+    struct session *session;
     struct loop *loop;
     struct controller *controller;
     struct canvas canvas;
@@ -183,17 +184,33 @@ static bool is_search_stopped(void *context)
     bool held_escape = screen_holds_escape();
     while (screen_read(&input)) {
         if (input.key == INPUT_ESCAPE || input.key == INPUT_CONTROL('C')) return true;
-        if (program->typed_count < TYPED_AHEAD_MAX) program->typed_ahead[program->typed_count++] = input;
+        if (input.key != INPUT_PASTE && program->typed_count < TYPED_AHEAD_MAX)
+            program->typed_ahead[program->typed_count++] = input;
     }
     if (!held_escape || !screen_holds_escape()) return false;
     screen_release_escape(&input);
     return true;
 }
 
+/* Warns of a page that cannot be played, as at the start. A lesson that does not set the cluster up goes on from
+ * the present run, so it cannot be tried apart from it. */
+static void try_opened_lesson(struct program *program)
+{
+    const struct lesson *lesson = controller_lesson_open(program->controller);
+    if (lesson == NULL || lesson->number != 0 || !lesson_sets_up(lesson)) return;
+    const struct stage_options *set = &session_journal(program->session)->options;
+    struct error *fault = try_lesson(&(const struct lab_options){
+        .lesson = lesson->path, .file = "", .members = set->members, .seed = set->seed});
+    if (fault != NULL) controller_warn(program->controller, fault->text);
+    error_free(fault);
+}
+
 static void on_input(void *context, const struct input *input)
 {
     struct program *program = context;
+    const struct lesson *before = controller_lesson_open(program->controller);
     controller_handle(program->controller, input);
+    if (controller_lesson_open(program->controller) != before) try_opened_lesson(program);
     for (size_t i = 0; i < program->typed_count; i++)
         controller_handle(program->controller, &program->typed_ahead[i]);
     program->typed_count = 0;
@@ -216,9 +233,10 @@ static void on_end(void *context, int status)
 static struct error *run(const struct lab_options *options, struct session *session,
                          struct controller *controller, int *status)
 {
-    struct program program = {.controller = controller};
+    struct program program = {.session = session, .controller = controller};
     const struct terminal_handler handler = {&program, on_input, on_draw, on_end};
     TRY(screen_open(options->colour));
+    screen_mark_pastes();
     program.loop = loop_new();
     program.frame_timer.run = on_frame;
     terminal_open(&program.terminal, program.loop, &handler);

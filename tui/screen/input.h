@@ -27,6 +27,7 @@ enum input_key {
     INPUT_WHEEL_UP, /* at x, y */
     INPUT_WHEEL_DOWN,
     INPUT_CLICK,
+    INPUT_PASTE, /* only after screen_mark_pastes */
 };
 
 #define INPUT_CONTROL(letter) ((uint32_t)((letter)&0x1f))
@@ -35,6 +36,7 @@ enum input_key {
 struct input {
     uint32_t key;
     int x, y;
+    const char *pasted; /* of INPUT_PASTE, with \n between lines; valid until the next input is read */
 };
 
 #endif

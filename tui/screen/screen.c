@@ -16,6 +16,9 @@
 /* curses blocks this long after an ESC. Pieces of a key that come later are put together in `held`. */
 enum { ESCAPE_DELAY_MILLISECONDS = 25 };
 
+/* Codes that curses does not use. */
+enum { PASTE_BEGINS = KEY_MAX + 1000, PASTE_ENDS };
+
 #define MOUSE_EVENTS (BUTTON1_PRESSED | BUTTON4_PRESSED | BUTTON5_PRESSED)
 
 static const struct theme *theme = &themes[0];
@@ -23,6 +26,8 @@ static SCREEN *screen;
 static bool is_open, has_colour, has_own_colours, shows_colour;
 static struct sigaction stop_action; /* curses' own handler, while the terminal is lent */
 static char held[8];                 /* an ESC and what followed it, while that may become a key */
+static bool marks_pastes, is_in_paste;
+static struct buf pasted;
 
 static void use_theme(void)
 {
@@ -88,11 +93,11 @@ struct error *screen_open(bool colour)
     bool has_cursor = known && cursor_address != NULL;
     if (known) del_curterm(cur_term);
     if (known && !has_cursor)
-        return error_new(ERROR_INVALID, "the terminal \"%s\" cannot move its cursor: set TERM, or use --once",
+        return error_new(ERROR_INVALID, "the terminal \"%s\" cannot move its cursor: set TERM",
                          getenv("TERM"));
     screen = known ? newterm(type, stdout, stdin) : NULL;
     if (screen == NULL)
-        return error_new(ERROR_INVALID, "the terminal \"%s\" is not known: set TERM, or use --once",
+        return error_new(ERROR_INVALID, "the terminal \"%s\" is not known: set TERM",
                          getenv("TERM") == NULL ? "" : getenv("TERM"));
     set_term(screen);
     is_open = true;
@@ -110,9 +115,25 @@ struct error *screen_open(bool colour)
     return NULL;
 }
 
+static void ask_for_paste_marks(bool on)
+{
+    if (!marks_pastes) return;
+    fputs(on ? "\033[?2004h" : "\033[?2004l", stdout);
+    fflush(stdout);
+}
+
+void screen_mark_pastes(void)
+{
+    define_key("\033[200~", PASTE_BEGINS);
+    define_key("\033[201~", PASTE_ENDS);
+    marks_pastes = true;
+    ask_for_paste_marks(true);
+}
+
 /* Some terminals have no second screen, so ours stays there. The shell's prompt then needs an empty line. */
 static void leave_screen(void)
 {
+    ask_for_paste_marks(false);
     mousemask(0, NULL);
     move(LINES - 1, 0);
     clrtoeol();
@@ -127,6 +148,8 @@ void screen_close(void)
     leave_screen();
     endwin();
     delscreen(screen);
+    marks_pastes = is_in_paste = false;
+    buf_deinit(&pasted);
 }
 
 void screen_lend(void)
@@ -143,6 +166,7 @@ void screen_take_back(void)
 {
     sigaction(SIGTSTP, &stop_action, NULL);
     reset_prog_mode();
+    ask_for_paste_marks(true);
     mousemask(MOUSE_EVENTS, NULL);
     curs_set(0);
     screen_resized();
@@ -153,6 +177,7 @@ void screen_take_back(void)
 void screen_resume(void)
 {
     reset_prog_mode();
+    ask_for_paste_marks(true);
     screen_redraw();
 }
 
@@ -237,7 +262,7 @@ static const struct {
     {KEY_RIGHT, INPUT_RIGHT},   {KEY_HOME, INPUT_HOME},       {KEY_END, INPUT_END},
     {KEY_PPAGE, INPUT_PAGE_UP}, {KEY_NPAGE, INPUT_PAGE_DOWN}, {KEY_BACKSPACE, INPUT_BACKSPACE},
     {KEY_DC, INPUT_DELETE},     {KEY_BTAB, INPUT_BACK_TAB},   {KEY_ENTER, INPUT_ENTER},
-    {KEY_IC, INPUT_INSERT},
+    {KEY_IC, INPUT_INSERT},     {PASTE_BEGINS, INPUT_PASTE},  {PASTE_ENDS, INPUT_PASTE},
 };
 
 static uint32_t special_key(wint_t code)
@@ -287,7 +312,7 @@ static int hold(wint_t code)
     return key;
 }
 
-bool screen_read(struct input *input)
+static bool read_key(struct input *input)
 {
     wint_t code;
     int kind, key;
@@ -308,6 +333,7 @@ bool screen_read(struct input *input)
         return true;
     }
     *input = (struct input){.key = (uint32_t)code};
+    if (kind == KEY_CODE_YES && special_key(code) == INPUT_PASTE) is_in_paste = code == PASTE_BEGINS;
     if (kind == KEY_CODE_YES && code == KEY_MOUSE)
         read_mouse(input);
     else if (kind == KEY_CODE_YES)
@@ -317,6 +343,25 @@ bool screen_read(struct input *input)
     else if (code == 0x7f || code == INPUT_CONTROL('H'))
         input->key = INPUT_BACKSPACE;
     return true;
+}
+
+bool screen_read(struct input *input)
+{
+    while (read_key(input)) {
+        /* The mark at the end may never come. */
+        if (input->key == INPUT_CONTROL('C')) is_in_paste = false;
+        if (!is_in_paste) {
+            if (input->key == INPUT_PASTE) input->pasted = buf_string(&pasted);
+            return true;
+        }
+        if (input->key == INPUT_PASTE)
+            buf_clear(&pasted);
+        else if (input->key == INPUT_TAB)
+            buf_append_byte(&pasted, ' ');
+        else if (input->key == INPUT_ENTER || (input->key >= ' ' && input->key < INPUT_UP))
+            text_utf8_encode(&pasted, input->key);
+    }
+    return false;
 }
 
 void screen_copy(struct bytes text)

@@ -29,6 +29,8 @@ struct screen_look {
     bool bold, underlined, reversed;
 };
 struct screen_look screen_look(enum style style);
+/* Until the screen is closed, a paste is one input and not its keys, if the terminal can mark it. */
+void screen_mark_pastes(void);
 /* The next key or mouse event. False: there is none. */
 bool screen_read(struct input *input);
 /* On a slow line a key such as Up arrives in pieces, and the first is ESC. So screen_read holds an ESC until it
