@@ -92,7 +92,7 @@ static void look_at_disks(uv_work_t *work)
     metric_set(&server->metrics.disk_space, (int64_t)least);
     if (least >= SPACE_LOW || !may_warn) return;
     log_warn(server->logger, "the disk is nearly full; the member stops when a write fails",
-             LOG_STRING("path", fullest), LOG_UINT("available-bytes", least));
+             LOG_STRING("directory", fullest), LOG_UINT("available-bytes", least));
     server->vitals.warned_at = now;
 }
 

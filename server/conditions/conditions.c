@@ -87,6 +87,8 @@ static const struct warning {
 #undef NO_CONDITION
 };
 
+static const struct warning unlisted_error = {.text = "", .resource = CETCDPB__RESOURCE__UNSPECIFIED};
+
 static const struct log_field *find_field(const struct log_record *record, const char *const *keys)
 {
     for (; *keys != NULL; keys++)
@@ -134,12 +136,13 @@ static struct condition *condition_of(const struct log_record *record, uint64_t 
 /* Any user may read a report, so it takes no field that can hold a key or a user's name. */
 static void raise_condition(const struct log_record *record)
 {
-    static const char *const places[] = {"remote-addr", "remote", "address", "host", NULL};
+    static const char *const places[] = {"remote-addr", "remote", "address", "host", "directory", NULL};
     static const char *const reasons[] = {"error", "response type", "too-many", NULL};
     static const char *const times[] = {"took", "time spent", "exceeded-duration", NULL};
     const struct warning *warning = warnings;
     while (strstr(record->message, warning->text) == NULL) warning++;
     if (warning->is_ignored) return;
+    if (warning->text[0] == 0 && record->level >= LOG_ERROR) warning = &unlisted_error;
     const struct log_field *took = find_field(record, times);
     uint64_t peer = peer_of(record);
     pthread_mutex_lock(&state.mutex);

@@ -443,6 +443,14 @@ static void warn_of_inodes(struct triage *triage, const struct model_member *mem
     SAY(finding, check, "this finding disappears");
 }
 
+/* The log and the database may be on different volumes. The member's warning names the fullest. */
+static void show_fullest(struct model_finding *finding, const Cetcdpb__Report *report)
+{
+    for (size_t i = 0; report != NULL && i < report->n_conditions; i++)
+        if (strstr(report->conditions[i]->message, "the disk is nearly full") != NULL)
+            triage_show(finding, "it is the disk of %s", report->conditions[i]->detail);
+}
+
 /* A member whose disk is full stops, and the others are likely to follow: they store the same data. */
 void rule_disk_full(struct triage *triage)
 {
@@ -459,6 +467,7 @@ void rule_disk_full(struct triage *triage)
             triage_add(triage, scrape->disk_space < SPACE_LAST ? MODEL_ALERT : MODEL_WARNING, member->serial,
                        "the disk of %s is nearly full: %s are left", LABEL(member),
                        units_bytes(scrape->disk_space).text);
+        show_fullest(finding, member->report);
         triage_show(finding, "the database has %s, the log up to 64M times --max-wals",
                     units_bytes(scrape->db_size).text);
         SAY(finding, cause,

@@ -501,6 +501,7 @@ static void report_error(struct triage *triage, const struct model_member *membe
 static bool is_said(const struct triage *triage, const struct model_member *member,
                     const Cetcdpb__Condition *condition)
 {
+    if (condition->resource == RESOURCE(UNSPECIFIED)) return false;
     for (const struct model_finding *found = triage->found; found < triage->found + triage->count; found++)
         if (found->resource == condition->resource &&
             (found->resource != RESOURCE(DISK) || found->member == member->serial))

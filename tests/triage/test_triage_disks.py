@@ -123,6 +123,14 @@ def test_disk_full(sandbox):
     goes("disk-full", [member.start()])
 
 
+def test_the_full_one_of_two_disks_is_named(sandbox):
+    volume = sandbox.path("volume")
+    sandbox.small_disk(volume, 200)
+    member = sandbox.member(f"--wal-dir={volume}/wal").start()
+    member.wait_for_log("the disk is nearly full")
+    first_is("disk-full", [member], says="/volume/wal")
+
+
 def test_backups_fail(sandbox, monkeypatch):
     folder = sandbox.path("backups")
     member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder}", "--backup-interval=1s")

@@ -49,6 +49,10 @@ static void any_warning_raises_a_condition_though_the_log_is_off(void **state)
     assert_true(unlisted->peer == 0xab && unlisted->count == 100 && unlisted->is_effect);
     assert_true(unlisted->n_recent == CONDITIONS_RECENT_MAX && unlisted->recent[0]->took == 2000);
     assert_true(listed->resource == CETCDPB__RESOURCE__DISK && !listed->is_effect);
+    log_error(logger, "nobody has listed this error");
+    assert_false(conditions_report(arena)->conditions[2]->is_effect);
+    log_warn(logger, "failed auto periodic compaction");
+    assert_false(conditions_report(arena)->conditions[3]->is_effect);
 }
 
 static void a_report_stays_small_and_keeps_the_newest(void **state)
