@@ -228,6 +228,16 @@ static void derive_leader(struct model *model)
     model->leaderless_since = 0;
 }
 
+/* A member that lags does not take the revision back. The leader does, after a restore. */
+static void derive_revision(struct model *model)
+{
+    const struct model_member *leader = model_find(model, model->leader);
+    if (leader != NULL && leader->is_fresh) model->revision = leader->revision;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->is_fresh && model->members[i]->revision > model->revision)
+            model->revision = model->members[i]->revision;
+}
+
 static void add_known(double *sum, double value)
 {
     if (isnan(value)) return;
@@ -354,10 +364,10 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];
         derive_member(model, member);
-        if (member->is_fresh && member->revision > model->revision) model->revision = member->revision;
         if (member->is_fresh && model->begun == 0) model->begun = wall;
     }
     derive_leader(model);
+    derive_revision(model);
     derive_lag(model);
     derive_alarms(model);
     derive_sums(model);

@@ -15,6 +15,25 @@
 
 /* ---- The member on this host ---- */
 
+/* Whether a silent endpoint can be no member's: its member has left the list, or all of the list answer elsewhere. */
+static bool is_outsider(const struct model *model, const struct model_member *row)
+{
+    if (row->listed || model->member_list.answered == 0) return false;
+    for (size_t i = 0; i < model->member_count && !row->has_id; i++)
+        if (model->members[i]->listed && !model->members[i]->is_up) return false;
+    return true;
+}
+
+/* The host does not know the member list, and would advise a start. */
+static void say_outsider(struct model_finding *finding, const struct model_member *row)
+{
+    if (row->has_id) SAY(finding, text, "%s was removed from the cluster, and is down", LABEL(row));
+    SAY(finding, advice,
+        "it is not in the member list, so a start on its old data does not bring it back. Take it out of the "
+        "endpoints, or add it again with member add and an empty data directory");
+    SAY(finding, check, "every endpoint is a member's client URL");
+}
+
 /* Makes a finding of what the host tells about a silent member, if it tells anything. */
 static void tell_local(struct triage *triage, size_t index)
 {
@@ -38,6 +57,7 @@ static void tell_local(struct triage *triage, size_t index)
         if (strncmp(line, "state: ", label) == 0) SAY(finding, state, "%.*s", rest, line + label);
         line += size;
     }
+    if (is_outsider(model, member)) say_outsider(finding, member);
     if (member->endpoint[0] != 0) silent_show(finding, member);
     finding->resource = triage_resource_of(finding->cause);
     if (finding->resource == RESOURCE(UNSPECIFIED)) finding->resource = RESOURCE(PROCESS);
@@ -48,7 +68,7 @@ static void tell_local(struct triage *triage, size_t index)
 void rule_local_member(struct triage *triage)
 {
     for (size_t i = 0; i < triage->model->member_count && triage->model->members_up == 0; i++)
-        tell_local(triage, i);
+        if (!triage_is_explained(triage, i)) tell_local(triage, i);
 }
 
 /* ---- Silent members ---- */
@@ -190,6 +210,42 @@ static void blame_unstarted(const struct model *model, uint64_t missing, struct 
         model->members[__builtin_ctzll(missing)]->peer_url);
 }
 
+/* What the other members' connections say about the member's host. */
+static enum model_answer host_is_silent(const struct model *model, const struct model_member *member)
+{
+    enum model_answer answer = MODEL_NOT_KNOWN;
+    for (size_t i = 0; i < model->member_count && answer != MODEL_YES; i++) {
+        enum model_answer told = link_of(model, model->members[i], member).host_is_silent;
+        if (model->members[i]->is_up && told != MODEL_NOT_KNOWN) answer = told;
+    }
+    return answer;
+}
+
+/* The voters beyond a cut look the same from here whether they are off or go on by themselves. */
+static void warn_of_other_side(const struct triage *triage, uint64_t unclear, struct model_finding *finding)
+{
+    const struct model *model = triage->model;
+    struct triage_names beyond = {.count = 0};
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if ((unclear >> i & 1) != 0 &&
+            (member->trouble == MODEL_UNREACHABLE || host_is_silent(model, member) == MODEL_YES))
+            triage_name(&beyond, member);
+    }
+    if (beyond.count <= model->voters / 2) return;
+    SAY(finding, text, "quorum lost on this side: %zu of %zu voters answer, %zu are needed", model->voters_up,
+        model->voters, model->voters / 2 + 1);
+    SAY(finding, cause,
+        "the hosts of %s are down, or the network to them is cut. They are a majority, so behind a cut they "
+        "still take writes",
+        beyond.text);
+    SAY(finding, advice,
+        "run etcdctl diagnose on the hosts of %s. If they work, send the clients there and mend the network. "
+        "A restore or --force-new-cluster here splits the cluster, unless they are gone for good "
+        "(operator.md)",
+        beyond.text);
+}
+
 void rule_quorum_lost(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -232,6 +288,7 @@ void rule_quorum_lost(struct triage *triage)
         "with --force-new-cluster (operator.md)",
         down.count == 0 ? "" : "start etcd on ", down.text, down.count == 0 || unclear == 0 ? "" : "; ",
         unclear == 0 ? "" : "bring back ", others.text, unclear == 0 ? "" : ", as the next findings say");
+    warn_of_other_side(triage, unclear, finding);
     blame_unstarted(model, missing, finding);
     set_command_for_all(model, finding, "endpoint status -w table");
     SAY(finding, check, "the top line says \"write ok\"");
@@ -378,17 +435,6 @@ void rule_member_unstarted(struct triage *triage)
             "printed, or remove it");
         triage_command(triage, finding, "member remove %" PRIx64, member->id);
     }
-}
-
-/* What the other members' connections say about the member's host. */
-static enum model_answer host_is_silent(const struct model *model, const struct model_member *member)
-{
-    enum model_answer answer = MODEL_NOT_KNOWN;
-    for (size_t i = 0; i < model->member_count && answer != MODEL_YES; i++) {
-        enum model_answer told = link_of(model, model->members[i], member).host_is_silent;
-        if (model->members[i]->is_up && told != MODEL_NOT_KNOWN) answer = told;
-    }
-    return answer;
 }
 
 /* Returns the next listed member that is silent for this reason and not explained yet, and marks it as explained. */

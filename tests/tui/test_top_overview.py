@@ -1,6 +1,7 @@
 """etcdtop's overview and triage, and how it treats the terminal."""
 import os
 import re
+import shutil
 import signal
 import termios
 
@@ -165,6 +166,19 @@ def test_a_member_goes_away_and_comes_back(etcdtop, member):
     top.wait("HEALTHY", "★ leader", "m1 answers again", absent="✖ down")
     assert top.send("q").ended() == 0
     assert b'"level"' not in top.raw  # the client's log
+
+
+def test_a_cluster_that_was_founded_anew_is_not_called_down(etcdtop, sandbox):
+    cluster = sandbox.cluster().start()
+    top = etcdtop(on=cluster[0].address)
+    top.wait("1 may fail")
+    for member in cluster:
+        member.kill()
+        shutil.rmtree(member.data)
+    for member in cluster:
+        member.flags = [*member.flags, "--initial-cluster-token=anew"]
+    cluster.start()
+    top.wait("another cluster now answers", "quit and start again", "findings (1)")
 
 
 def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):

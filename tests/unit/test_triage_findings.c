@@ -417,6 +417,55 @@ static void a_lost_quorum_is_a_single_finding(void **state)
     finds(model, "quorum-lost", "1 of 3 voters answer, 2 are needed");
 }
 
+static void a_majority_out_of_reach_may_still_work(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[1].failure = told[2].failure = MODEL_UNREACHABLE;
+    told[0].leader = 0;
+    refresh(model);
+    assert_non_null(strstr(model->findings[0].text, "quorum lost on this side"));
+    assert_non_null(strstr(model->findings[0].advice, "diagnose on the hosts of m2, m3"));
+    told[2].failure = MODEL_REFUSED;
+    refresh(model);
+    assert_non_null(strstr(model->findings[0].text, "quorum lost: 1 of 3"));
+    model_free(model);
+}
+
+static void the_revision_goes_back_with_a_restore(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    model->revision = 5000;
+    told[0].failure = MODEL_REFUSED;
+    refresh(model);
+    assert_int_equal(model->revision, 5000);
+    told[0].failure = MODEL_ANSWERS;
+    refresh(model);
+    assert_int_equal(model->revision, 1000);
+    model_free(model);
+}
+
+static void a_local_member_that_was_removed_is_not_to_be_started(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[2].failure = MODEL_REFUSED;
+    told[0].active[2] = told[1].active[2] = 0;
+    refresh(model);
+    model_apply_local(model, 3, "text: m3 is down on this host\nadvice: start it again\n");
+    refresh(model);
+    assert_string_equal(model->findings[0].advice, "start it again");
+    model_member_by_serial(model, 3)->listed = false;
+    model_refresh(model, now, WALL + now);
+    assert_non_null(strstr(model->findings[0].text, "m3 was removed"));
+    assert_non_null(strstr(model->findings[0].advice, "not in the member list"));
+    model_free(model);
+}
+
 static void the_quorum_is_lost_before_the_leader_steps_down(void **state)
 {
     (void)state;
@@ -594,6 +643,18 @@ static void a_grave_report_comes_first_and_stays_as_a_note(void **state)
                                              CETCDPB__RESOURCE__CERTIFICATES, 400)
                                ->advice,
                            "cannot start"));
+    model_free(model);
+}
+
+static void a_full_disk_does_not_hide_the_error_of_another(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    finding_of_logged(model, "rebuilt", CETCDPB__RESOURCE__DISK, 20);
+    told[2].disk_space = 1e8;
+    refresh(model);
+    assert_int_equal(model->finding_count, 2);
+    for (size_t i = 0; i < 2; i++) assert_null(strstr(model->findings[i].text, "traces"));
     model_free(model);
 }
 
@@ -857,6 +918,9 @@ int main(void)
         cmocka_unit_test(the_term_is_known_without_a_leader),
         cmocka_unit_test(mistakes_in_the_membership_are_named),
         cmocka_unit_test(a_lost_quorum_is_a_single_finding),
+        cmocka_unit_test(a_majority_out_of_reach_may_still_work),
+        cmocka_unit_test(the_revision_goes_back_with_a_restore),
+        cmocka_unit_test(a_local_member_that_was_removed_is_not_to_be_started),
         cmocka_unit_test(the_quorum_is_lost_before_the_leader_steps_down),
         cmocka_unit_test(an_election_is_not_a_lost_quorum),
         cmocka_unit_test(without_answers_the_health_is_unknown),
@@ -866,6 +930,7 @@ int main(void)
         cmocka_unit_test(wrong_clocks_and_expiring_certificates_are_found),
         cmocka_unit_test(heavy_loads_and_other_problems_are_found),
         cmocka_unit_test(a_grave_report_comes_first_and_stays_as_a_note),
+        cmocka_unit_test(a_full_disk_does_not_hide_the_error_of_another),
         cmocka_unit_test(endpoints_beyond_the_limit_are_told),
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),
         cmocka_unit_test(a_rolling_restart_is_reported_step_by_step),
