@@ -14,7 +14,7 @@ from harness.client import put_op, range_op, refusal, rpc
 from harness.crowd import Caller
 from harness.load import Writer
 from harness.member import stopped_thread
-from harness.options import scale, seeds
+from harness.options import each_seed, scale
 from harness.waiting import LIMIT, wait_for
 
 
@@ -177,7 +177,7 @@ def start_cluster(sandbox):
     return cluster.start()
 
 
-@pytest.mark.parametrize("seed", seeds([1]))
+@each_seed(1)
 def test_each_acknowledged_change_of_the_survivors_is_there_once(sandbox, seed):
     cluster, choose = start_cluster(sandbox), random.Random(seed)
     survivor, victims = cluster[0], cluster.others(cluster[0])

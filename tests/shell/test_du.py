@@ -6,7 +6,7 @@ import random
 
 import pytest
 from harness import users
-from harness.options import seeds
+from harness.options import each_seed
 from harness.programs import ETCD35, OURS, run
 
 
@@ -40,7 +40,7 @@ def exported_sums(member, depth, *flags):
     return {prefix.removesuffix("/") if prefix == "/" else prefix: size for prefix, size in found.items()}
 
 
-@pytest.mark.parametrize("seed", seeds([1]))
+@each_seed(1)
 @pytest.mark.parametrize("release", [OURS, ETCD35])
 def test_the_sums_are_those_of_an_export(sandbox, release, seed):
     member = sandbox.member(release=release).start()

@@ -4,7 +4,7 @@ import random
 import re
 
 import pytest
-from harness.options import scale, seeds
+from harness.options import each_seed, scale
 
 START = {f"/{folder}/{name}".encode(): b"old" for folder in ("app", "db", "web") for name in "abc"}
 START |= {b"a": b"old", b"k": b"old", b"p": b"old", b"z": b"old", "\u00e9".encode(): b"old"}
@@ -72,7 +72,7 @@ def check_script(text, after):
         assert has_lost_else or not both, f"both branches ran:\n{text}"
 
 
-@pytest.mark.parametrize("seed", seeds([1]))
+@each_seed(1)
 def test_a_slip_in_a_file_changes_only_what_is_named(server, seed):
     chance, refused = random.Random(seed), 0
     count = scale(100, in_soak=3000)
@@ -93,7 +93,7 @@ def test_a_slip_in_a_file_changes_only_what_is_named(server, seed):
     assert count // 5 < refused < count
 
 
-@pytest.mark.parametrize("seed", seeds([2]))
+@each_seed(2)
 @pytest.mark.parametrize("marked", [True, False], ids=["marked", "unmarked"])
 def test_a_slip_in_a_paste_changes_only_what_is_named(shell, server, seed, marked):
     """Every question gets a yes, so that they hide nothing."""
@@ -115,7 +115,7 @@ def test_a_slip_in_a_paste_changes_only_what_is_named(shell, server, seed, marke
         check_script(text, contents(server))
 
 
-@pytest.mark.parametrize("seed", seeds([3]))
+@each_seed(3)
 def test_a_slip_in_a_file_to_import_puts_no_value_that_is_not_in_it(server, seed):
     wanted = {b"/app/a": b"#ff0000", b"/app/b": b"two\nlines\n", b"/db/a": b"it's \"so\" - 1", b"/db/b": b"", b"k": b"\xff\x00"}
     server.client.fill(wanted.items())

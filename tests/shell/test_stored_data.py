@@ -7,7 +7,7 @@ import shutil
 import time
 
 import pytest
-from harness.options import seeds
+from harness.options import each_seed
 from harness.programs import ETCD34, ETCD35, OURS, run
 from harness.users import enable
 from harness.waiting import wait_for
@@ -46,7 +46,7 @@ def write_history(client, rng):
 
 
 @pytest.mark.parametrize("release", [OURS, ETCD34, ETCD35], ids=str)
-@pytest.mark.parametrize("seed", seeds([1]))
+@each_seed(1)
 def test_a_snapshot_and_the_directory_of_a_killed_member_answer_as_the_member_did(sandbox, release, seed):
     member = sandbox.member("--snapshot-count=100", "--backend-batch-interval=1h", release=release).start()
     write_history(member.client, random.Random(seed))

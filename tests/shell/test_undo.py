@@ -4,7 +4,7 @@ import random
 import re
 
 import pytest
-from harness.options import scale, seeds
+from harness.options import each_seed, scale
 
 KEYS = [f"/{folder}/{name}" for folder in "ab" for name in "xyz"]
 
@@ -27,7 +27,7 @@ def random_command(chance, path):
     ])
 
 
-@pytest.mark.parametrize("seed", seeds([1, 2, 3, 4, 5]))
+@each_seed(1, 2, 3, 4, 5)
 def test_a_dry_run_foretells_the_outcome_and_undoing_all_gives_the_start(server, sandbox, seed):
     chance = random.Random(seed)
     server.client.fill((key.encode(), bytes([255, i])) for i, key in enumerate(chance.sample(KEYS, 4)))

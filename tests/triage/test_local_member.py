@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 from harness.certificates import Authority, Certificates
-from harness.options import scale, seeds
+from harness.options import each_seed, scale
 from harness.programs import ETCD35, OURS, run
 from harness.sandbox import Sandbox
 from harness.terminal import ENTER, TAB, UP, like
@@ -135,7 +135,7 @@ def describe_somehow(draw, host, member):
     return folder
 
 
-@pytest.mark.parametrize("seed", seeds([1]))
+@each_seed(1)
 def test_a_member_is_found_however_it_is_described(sandbox, secure, seed):
     for number in range(scale(24, in_soak=400)):
         host = Host(sandbox.path(f"host-{seed}-{number}"))

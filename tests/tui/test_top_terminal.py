@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 
 import pytest
-from harness.options import scale, seeds
+from harness.options import each_seed, scale
 from harness.programs import OURS, run
 from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE, F10, RIGHT, TAB, like
 
@@ -61,7 +61,7 @@ def test_a_connection_that_the_member_has_closed_does_not_end_it(top):
     top.send("m").wait("membership")
 
 
-@pytest.mark.parametrize("seed", seeds([1]))
+@each_seed(1)
 def test_it_survives_any_keys_sizes_and_stops(etcdtop, member, seed):
     draw = random.Random(seed)
     member.client.put(b"/a/b", b"v", lease=member.client.grant(600).ID)
