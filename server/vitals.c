@@ -8,6 +8,7 @@
 #include "server/process/descriptors.h"
 #include "server/server_internal.h"
 
+#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,13 +53,44 @@ static ino_t inode_of(const char *path)
     return stat(path, &status) == 0 ? status.st_ino : 0;
 }
 
+static struct error *error_replaced(const char *path)
+{
+    return error_new(ERROR_NOT_FOUND, "%s was replaced while the member ran; it still uses the old files",
+                     path);
+}
+
 /* After a restore into the directory of a member that runs, that member goes on writing to the old files. */
 static struct error *check_folder(const char *path, ino_t first)
 {
     ino_t now = inode_of(path);
-    if (first == 0 || now == 0 || now == first) return NULL;
-    return error_new(ERROR_NOT_FOUND, "%s was replaced while the member ran; it still uses the old files",
-                     path);
+    return first == 0 || now == 0 || now == first ? NULL : error_replaced(path);
+}
+
+/* Whether this process has the file open, or cannot tell. */
+static bool may_be_open(const struct stat *file)
+{
+    DIR *folder = opendir("/proc/self/fd");
+    if (folder == NULL) return true;
+    bool is_open = false;
+    for (const struct dirent *entry; !is_open && (entry = readdir(folder)) != NULL;) {
+        struct stat status;
+        is_open = fstatat(dirfd(folder), entry->d_name, &status, 0) == 0 && status.st_dev == file->st_dev &&
+                  status.st_ino == file->st_ino;
+    }
+    closedir(folder);
+    return is_open;
+}
+
+/* The member replaces its database itself when it defragments or gets a snapshot, but then opens the new file.
+ * A look may fall in between, so it takes two. */
+static struct error *check_database(struct vitals *vitals, const char *path)
+{
+    struct stat status;
+    ino_t before = vitals->unopened;
+    vitals->unopened = 0;
+    if (stat(path, &status) != 0 || status.st_ino == vitals->database) return NULL;
+    *(may_be_open(&status) ? &vitals->database : &vitals->unopened) = status.st_ino;
+    return before != 0 && vitals->unopened == before ? error_replaced(path) : NULL;
 }
 
 /* The log, the snapshots and the database, which may be a link, can each be on a volume of their own. */
@@ -79,6 +111,8 @@ static void look_at_disks(uv_work_t *work)
         if (error == NULL && paths[i] == directory->snap)
             error = check_folder(paths[i], server->vitals.folder);
         if (error == NULL && paths[i] == directory->wal) error = upkeep_check_files(server);
+        if (error == NULL && paths[i] == directory->database)
+            error = check_database(&server->vitals, paths[i]);
         if (error != NULL && may_warn) {
             log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
             server->vitals.warned_at = now;
@@ -92,7 +126,7 @@ static void look_at_disks(uv_work_t *work)
     metric_set(&server->metrics.disk_space, (int64_t)least);
     if (least >= SPACE_LOW || !may_warn) return;
     log_warn(server->logger, "the disk is nearly full; the member stops when a write fails",
-             LOG_STRING("directory", fullest), LOG_UINT("available-bytes", least));
+             LOG_STRING("path", fullest), LOG_UINT("available-bytes", least));
     server->vitals.warned_at = now;
 }
 

@@ -18,6 +18,8 @@ struct vitals {
     uint64_t memory_limit;
     struct runs runs;
     ino_t folder;        /* of the database, at the start; 0: not known */
+    ino_t database;      /* the last file at its path that this process had open */
+    ino_t unopened;      /* the one there at the last look, if this process had not */
     uv_work_t disk_work; /* a disk may hang, so the pool looks at it */
     bool is_at_disks;
     struct vitals_inodes {

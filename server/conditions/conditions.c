@@ -136,7 +136,8 @@ static struct condition *condition_of(const struct log_record *record, uint64_t 
 /* Any user may read a report, so it takes no field that can hold a key or a user's name. */
 static void raise_condition(const struct log_record *record)
 {
-    static const char *const places[] = {"remote-addr", "remote", "address", "host", "directory", NULL};
+    static const char *const places[] = {"remote-addr", "remote", "address", "host", NULL};
+    static const char *const files[] = {"path", NULL};
     static const char *const reasons[] = {"error", "response type", "too-many", NULL};
     static const char *const times[] = {"took", "time spent", "exceeded-duration", NULL};
     const struct warning *warning = warnings;
@@ -150,7 +151,8 @@ static void raise_condition(const struct log_record *record)
     condition->warning = warning;
     snprintf(condition->message, sizeof(condition->message), "%s", record->message);
     condition->detail[0] = 0;
-    append_field(condition->detail, sizeof(condition->detail), record, places);
+    append_field(condition->detail, sizeof(condition->detail), record,
+                 warning->resource == CETCDPB__RESOURCE__DISK ? files : places);
     append_field(condition->detail, sizeof(condition->detail), record, reasons);
     occur(&condition->occurrences, took != NULL && took->kind == LOG_FIELD_DURATION ? took->integer : 0);
     pthread_mutex_unlock(&state.mutex);

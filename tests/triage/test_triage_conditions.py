@@ -119,6 +119,14 @@ def test_a_directory_that_is_replaced_is_told(sandbox):
     member.kill()
 
 
+def test_a_database_that_is_replaced_is_told(sandbox):
+    member = sandbox.member().start()
+    shutil.copy(member.db, sandbox.path("copy"))
+    sandbox.path("copy").rename(member.db)
+    comes([member], says="was replaced while the member ran")
+    member.kill()
+
+
 def test_a_database_that_was_rebuilt_is_told(sandbox):
     member = sandbox.member().start()
     member.client.put(b"key")

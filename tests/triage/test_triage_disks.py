@@ -128,6 +128,7 @@ def test_the_full_one_of_two_disks_is_named(sandbox):
     sandbox.small_disk(volume, 200)
     member = sandbox.member(f"--wal-dir={volume}/wal").start()
     member.wait_for_log("the disk is nearly full")
+    assert f'"path":"{volume}/wal"' in member.log()
     first_is("disk-full", [member], says="/volume/wal")
 
 
