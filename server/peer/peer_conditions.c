@@ -226,6 +226,12 @@ static void serve_report(struct http_exchange *exchange)
     } else if (peers_find(peers, report->member_id) == NULL) {
         http_error(exchange, 404, "error sender not found");
     } else {
+        /* A member that waits for a quorum serves no reports, so only its log can pass this on. */
+        if (report->last_words[0] != 0)
+            log_warn(peers->logger, "another member has stopped on an error",
+                     LOG_HEX("remote-peer-id", report->member_id),
+                     LOG_STRING("error", arena_printf(http_exchange_arena(exchange), "%.64s: %.400s",
+                                                      report->name, report->last_words)));
         conditions_hear(report);
         http_respond(exchange, 204, NULL, BYTES_EMPTY);
     }

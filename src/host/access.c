@@ -3,6 +3,7 @@
 
 #include <netdb.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -120,17 +121,50 @@ static bool are_peers(const struct host_member *a, const struct host_member *b, 
     return false;
 }
 
+/* The kernel lists a lock as "1: FLOCK ADVISORY WRITE PID ...", and puts "->" before one that is waited for. */
+static bool holds_lock(const struct host *host, struct arena *arena, int pid)
+{
+    enum { KIND = 1, PID = 4 };
+    struct words lines = host_split(arena, host_read(arena, host_path(host, arena, "/proc/locks")), '\n');
+    for (size_t i = 0; i < lines.count; i++) {
+        struct words fields = host_split(arena, lines.items[i], ' ');
+        if (fields.count > PID && strcmp(word_string(&fields, KIND), "FLOCK") == 0 &&
+            strtol(word_string(&fields, PID), NULL, 10) == pid)
+            return true;
+    }
+    return false;
+}
+
+/* Whether `second` was started on the data directory of `owner`, and so cannot serve. */
+static bool locks_out(const struct host *host, struct arena *arena, const struct host_member *owner,
+                      const struct host_member *second)
+{
+    const char *directory = owner->settings[HOST_DATA_DIR];
+    return owner != second && second->pid != 0 && directory[0] != 0 &&
+           strcmp(directory, second->settings[HOST_DATA_DIR]) == 0 && holds_lock(host, arena, owner->pid) &&
+           !holds_lock(host, arena, second->pid);
+}
+
+static bool is_locked_out(const struct host *host, struct arena *arena, const struct host_member *member)
+{
+    for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++)
+        if (locks_out(host, arena, &host->members[i], member)) return true;
+    return false;
+}
+
 /* NULL: several run, and they may belong to different clusters. Members in a network of their own count only
  * if no other runs. */
 static const struct host_member *pick(const struct host *host, struct arena *arena,
                                       const struct host_url *usual)
 {
     const struct host_member *first = &host->members[0];
+    while (is_locked_out(host, arena, first) && first + 1 < host->members + host->count) first++;
     bool is_clear = true;
     for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++) {
         const struct host_member *member = &host->members[i];
         if (listens_at(member, arena, usual, true) || listens_at(member, arena, usual, false)) return member;
         if (member == first || member->has_own_network > first->has_own_network) continue;
+        if (is_locked_out(host, arena, member)) continue;
         bool is_nearer = member->has_own_network < first->has_own_network;
         is_clear = is_nearer || (is_clear && are_peers(member, first, arena));
         if (is_nearer) first = member;
@@ -219,6 +253,10 @@ bool host_choose(const struct host *host, const char *default_endpoint, bool ins
         access->note = list_choices(host, arena);
     else
         describe(host, member, arena, access);
+    for (size_t i = 0; is_known && i < host->count; i++)
+        if (locks_out(host, arena, member, &host->members[i]))
+            access->note = arena_printf(arena, "%s; process %d waits for the same data directory",
+                                        access->note, host->members[i].pid);
     if (displaced != NULL)
         access->note = arena_printf(arena, "%s; it has the port of %s, which is down (%s)", access->note,
                                     displaced->settings[HOST_NAME], displaced->origin);

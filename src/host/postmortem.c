@@ -123,7 +123,7 @@ static void add_line(struct buf *out, const char *label, const char *text)
     for (size_t left = LINE_SHOWN; *text != 0 && (left > 0 || ((uint8_t)*text & 0xc0) == 0x80);
          text++, left -= left > 0)
         buf_append_byte(out, (uint8_t)*text < ' ' || *text == 0x7f ? ' ' : (uint8_t)*text);
-    buf_append_byte(out, '\n');
+    buf_append_string(out, *text != 0 ? "...\n" : "\n");
 }
 
 static const char *ago(struct arena *arena, int64_t wall)
@@ -242,6 +242,15 @@ static const struct reason *find_hindrance(const struct inquest *inquest,
             *shown = line;
             return &hindrances[k];
         }
+    return NULL;
+}
+
+/* The newest error on which another member has stopped since this one's start; NULL: none has told one. */
+static const struct member_log_line *last_words_of_peer(const struct inquest *inquest)
+{
+    for (size_t i = inquest->log.count; i-- > inquest->run;)
+        if (strcmp(inquest->log.lines[i].message, "another member has stopped on an error") == 0)
+            return &inquest->log.lines[i];
     return NULL;
 }
 
@@ -515,6 +524,22 @@ static int find_rival(const struct inquest *inquest)
     return 0;
 }
 
+static struct verdict judge_waiting(const struct inquest *inquest, const struct reason *hindrance)
+{
+    static const char text[] = "runs on this host, but waits for the other members";
+    struct arena *arena = inquest->arena;
+    const struct member_log_line *told = last_words_of_peer(inquest);
+    if (told != NULL)
+        return (struct verdict){
+            text, arena_printf(arena, "one of them stopped%s. %s", ago(arena, told->wall), told->error),
+            arena_printf(arena, "put that right on its host, unless that is done. Then %s",
+                         hindrance != NULL ? hindrance->advice : "start the others"),
+            false};
+    if (hindrance != NULL) return (struct verdict){text, hindrance->text, hindrance->advice, false};
+    return (struct verdict){text, "after its start it serves no client until it reaches a majority of them",
+                            "start the others, or mend the way to their peer ports", false};
+}
+
 /* For a member whose process is there. The text is NULL if the host tells nothing. */
 static struct verdict judge_running(struct inquest *inquest, const struct postmortem_subject *subject)
 {
@@ -547,13 +572,7 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
             "stop one of the two, or give each its own --data-dir; fuser -v on member/snap/db names them",
             false};
     }
-    if (hindrance != NULL)
-        return (struct verdict){"runs on this host, but waits for the other members", hindrance->text,
-                                hindrance->advice, false};
-    if (waits != NULL)
-        return (struct verdict){"runs on this host, but waits for the other members",
-                                "after its start it serves no client until it reaches a majority of them",
-                                "start the others, or mend the way to their peer ports", false};
+    if (waits != NULL) return judge_waiting(inquest, hindrance);
     if (subject->is_guess && subject->is_mute && subject->is_late && inquest->log.count > 0)
         return (
             struct verdict){arena_printf(arena,

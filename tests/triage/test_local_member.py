@@ -293,6 +293,18 @@ def test_a_member_that_waits_is_told_why(sandbox):
     assert "different clusters" in finding["cause"]
 
 
+def test_a_member_that_waits_passes_on_why_another_does_not_start(sandbox):
+    finding = bare_report(sandbox, """
+        all=default=http://localhost:2380,b=http://localhost:1
+        etcd --initial-cluster $all 2>log &
+        until grep -q "new election" log; do kill -0 $!; sleep 0.1; done
+        etcd --initial-cluster $all --name b --listen-peer-urls http://localhost:1 \\
+            --initial-advertise-peer-urls http://localhost:1 --listen-client-urls http://localhost:2380 \\
+            --advertise-client-urls http://localhost:2 2>b.log || true""")["findings"][0]
+    assert "ago. b: " in finding["cause"]
+    assert "address already in use" in finding["cause"]
+
+
 def test_a_second_process_on_a_data_directory_is_named(sandbox):
     done = in_own_host(sandbox, """
         etcd 2>log & echo $! > pid
@@ -302,6 +314,18 @@ def test_a_second_process_on_a_data_directory_is_named(sandbox):
         until grep -q "starting an etcd server" second.log; do kill -0 $!; sleep 0.1; done 2>/dev/null
         etcdtop --once -d 200ms -o json --endpoints=127.0.0.1:1 || true""")
     assert f"process {sandbox.path('pid').read_text().strip()} runs" in json.loads(done.stdout)["findings"][0]["cause"]
+
+
+def test_a_second_process_on_a_data_directory_is_no_member_to_choose(sandbox):
+    done = in_own_host(sandbox, """
+        etcd --listen-client-urls http://127.0.0.1:3 --advertise-client-urls http://127.0.0.1:3 2>log &
+        until grep -q "ready to serve" log; do kill -0 $!; sleep 0.1; done 2>/dev/null
+        etcd --listen-client-urls http://127.0.0.1:1 --advertise-client-urls http://127.0.0.1:1 \\
+            --listen-peer-urls http://127.0.0.1:2 2>second.log &
+        until grep -q "starting an etcd server" second.log; do kill -0 $!; sleep 0.1; done 2>/dev/null
+        echo $! > pid; etcdctl --local member list""")
+    assert "at http://127.0.0.1:3" in done.stderr
+    assert f"process {sandbox.path('pid').read_text().strip()} waits for the same data directory" in done.stderr
 
 
 def test_twins_and_a_port_without_tls(sandbox):
