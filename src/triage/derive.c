@@ -197,26 +197,44 @@ static void find_leader(const struct model *model, uint64_t *term, uint64_t *lea
     }
 }
 
+/* Members that refuse our login, or cannot be reached from here, may well have a leader. */
+static bool is_leader_hidden(const struct model *model)
+{
+    bool may_run = false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->is_up || (member->has_metrics && model_scrape(member, 0)->has_leader == 0)) return false;
+        may_run |= member->trouble != MODEL_REFUSED;
+    }
+    return may_run;
+}
+
 static void derive_leader(struct model *model)
 {
-    uint64_t term, leader, before = model->leader;
+    uint64_t term, leader, before = model->last_leader;
     find_leader(model, &term, &leader);
     if (leader != 0) model->term = term;
     for (size_t i = 0; i < model->member_count && leader == 0; i++)
         if (model->members[i]->is_up && model->members[i]->term > model->term)
             model->term = model->members[i]->term;
+    model->leader = leader;
+    if (is_leader_hidden(model)) {
+        model->leaderless_since = 0;
+        return;
+    }
+    if (leader == 0 && model->leader_since != 0 && model->leaderless_since == 0)
+        model->leaderless_since = model->wall;
     if (leader == before) return;
     const struct model_member *new = model_find(model, leader), *old = model_find(model, before);
     struct model_label new_label = {"?"}, old_label = {"none"};
     if (new != NULL) new_label = model_member_label(new);
     if (old != NULL) old_label = model_member_label(old);
-    model->leader = leader;
+    model->last_leader = leader;
     if (leader == 0) {
-        model->leaderless_since = model->wall;
         model_add_event(model, MODEL_ALERT, "leader %s lost", old_label.text)->is_election = true;
         return;
     }
-    bool is_first = model->leader_since == 0 && model->leaderless_since == 0;
+    bool is_first = model->leader_since == 0;
     model->leader_since = model->wall;
     model->leader_since_is_known = !is_first;
     if (!is_first) {

@@ -357,6 +357,10 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) return;
     answered(&member->metrics, scrape->at);
     take_start(model, member, scrape->started);
+    double moves =
+        member->scrape_count == 0 ? 0 : scrape->leader_moves - model_scrape(member, 0)->leader_moves;
+    for (size_t i = 0; (double)i < moves && i < MODEL_ELECTIONS_MAX; i++)
+        model->moves[model->move_count++ % MODEL_ELECTIONS_MAX] = model->wall;
     member->scrapes[member->scrape_next] = *scrape;
     member->scrapes[member->scrape_next].own_reads = (double)member->experience.asked;
     member->scrapes[member->scrape_next].own_failures = (double)member->experience.refused;

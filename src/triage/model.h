@@ -267,13 +267,16 @@ struct model {
     uint64_t cluster_id;
     int64_t revision;
     uint64_t term;
-    uint64_t leader;            /* 0: none */
+    uint64_t leader;            /* 0: none, or no member tells */
+    uint64_t last_leader;       /* as last told; 0: there was none */
     int64_t leader_since;       /* wall */
     bool leader_since_is_known; /* false: it was already the leader when we first looked */
-    int64_t leaderless_since;   /* wall; 0: there is a leader */
+    int64_t leaderless_since;   /* wall; 0: there is a leader, or there may be one */
 
     int64_t elections[MODEL_ELECTIONS_MAX]; /* wall; ring of the times at which the leader changed */
     size_t election_count;                  /* all elections seen, also those the ring has dropped */
+    int64_t moves[MODEL_ELECTIONS_MAX];     /* the same for calls of MoveLeader */
+    size_t move_count;
 
     struct model_fetch member_list, lease_list;
     struct model_fetch access; /* whether our user may read keys */

@@ -210,14 +210,20 @@ void rule_behind(struct triage *triage)
     }
 }
 
+static size_t count_recent(const struct model *model, const int64_t ring[MODEL_ELECTIONS_MAX], size_t count)
+{
+    size_t recent = 0;
+    for (size_t i = 0; i < count && i < MODEL_ELECTIONS_MAX; i++)
+        recent += model->wall - ring[i] < ELECTIONS_WINDOW * SECOND;
+    return recent;
+}
+
 /* The number of recent leader changes: those seen here, or those that a member has counted since its start if
  * that was recent. */
 static double count_elections(const struct model *model, double *minutes)
 {
-    size_t seen = 0;
+    size_t seen = count_recent(model, model->elections, model->election_count);
     double most = 0;
-    for (size_t i = 0; i < model->election_count && i < MODEL_ELECTIONS_MAX; i++)
-        seen += model->wall - model->elections[i] < ELECTIONS_WINDOW * SECOND;
     *minutes = ELECTIONS_WINDOW / 60.0;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
@@ -248,6 +254,18 @@ static double count_restarts(const struct model *model)
     return count;
 }
 
+/* The recent calls of move-leader, found in the same two ways as the leader changes. */
+static double count_moves(const struct model *model)
+{
+    double counted = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->has_metrics && model_uptime(model, member) < ELECTIONS_WINDOW)
+            counted += model_scrape(member, 0)->leader_moves;
+    }
+    return fmax(counted, (double)count_recent(model, model->moves, model->move_count));
+}
+
 void rule_leader_flaps(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -256,6 +274,17 @@ void rule_leader_flaps(struct triage *triage)
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "the leader keeps changing: %s times in %.0f min",
                    units_count(count).text, ceil(minutes));
+    triage_command(triage, finding, "endpoint status --cluster -w table");
+    SAY(finding, check, "the term stays the same for ten minutes");
+    double moves = count_moves(model);
+    if (moves > 0) triage_show(finding, "move-leader was called %s times", units_count(moves).text);
+    if (2 * moves > count - count_restarts(model)) {
+        finding->resource = RESOURCE(CLIENTS);
+        SAY(finding, cause, "a script, a controller or a person keeps running move-leader");
+        SAY(finding, advice,
+            "find out who, and stop it. If the leader still changes then, look at the disks and the network");
+        return;
+    }
     triage_show(finding, "term %" PRIu64 " now; each change stops writes for a second or more", model->term);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
@@ -266,12 +295,10 @@ void rule_leader_flaps(struct triage *triage)
     }
     SAY(finding, cause,
         "heartbeats arrive too late: the leader has a slow disk or too little CPU, or the network between "
-        "members loses or delays packets. Or something keeps running move-leader");
+        "members loses or delays packets");
     SAY(finding, advice,
         "fix the slowest of these first; if the members are far apart, raise --heartbeat-interval and "
         "--election-timeout on all of them");
-    triage_command(triage, finding, "endpoint status --cluster -w table");
-    SAY(finding, check, "the term stays the same for ten minutes");
 }
 
 /* NAN: unknown. */

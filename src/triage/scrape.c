@@ -155,7 +155,10 @@ static bool is_call_of_clients(struct bytes method)
 static void take_calls(struct scrape *scrape, const struct metrics_line *line)
 {
     struct bytes code = metrics_label(line, "grpc_code");
-    if (!bytes_equal(code, BYTES_LITERAL("OK"))) add(&scrape->rpc_failures, line->value);
+    if (!bytes_equal(code, BYTES_LITERAL("OK")))
+        add(&scrape->rpc_failures, line->value);
+    else if (fits(line, "grpc_server_handled_total", "grpc_method", "MoveLeader"))
+        scrape->leader_moves += line->value;
     if (!(line->value > 0) || !is_call_of_clients(metrics_label(line, "grpc_method"))) return;
     for (int i = 0; i < GRPC_CODES; i++)
         if (bytes_equal(code, bytes_from_string(grpc_code_name((enum grpc_code)i))))

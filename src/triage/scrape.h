@@ -39,6 +39,7 @@ struct scrape {
     double proposals_pending;
     double has_leader;
     double leader_changes;                  /* counter */
+    double leader_moves;                    /* counter: calls of MoveLeader that succeeded */
     double slow_applies, slow_read_indexes; /* counters */
     double watchers, watch_streams, slow_watchers, pending_events;
     double watch_events;       /* counter: sent to watchers */

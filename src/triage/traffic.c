@@ -36,7 +36,7 @@ void traffic_add(struct traffic *traffic, struct bytes key, size_t value_size)
     count_row(traffic->keys, &traffic->key_count, key, bytes);
     size_t end = key.size;
     while (end > 0 && key.data[end - 1] != '/') end--;
-    if (end > 0) count_row(traffic->prefixes, &traffic->prefix_count, bytes_of(key.data, end), bytes);
+    count_row(traffic->prefixes, &traffic->prefix_count, end > 0 ? bytes_of(key.data, end) : key, bytes);
 }
 
 const struct traffic_row *traffic_most(const struct traffic_row *rows, size_t row_count)

@@ -26,7 +26,7 @@ struct traffic {
     size_t key_count, prefix_count;
 };
 
-/* Counts a write to the key and to its prefix, which ends at the key's last '/'. */
+/* Counts a write to the key and to its prefix, which ends at the key's last '/'. A key without one is its own. */
 void traffic_add(struct traffic *traffic, struct bytes key, size_t value_size);
 /* The row with the most bytes; NULL if nothing was written. */
 const struct traffic_row *traffic_most(const struct traffic_row *rows, size_t count);

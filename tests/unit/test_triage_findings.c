@@ -38,7 +38,7 @@ static struct told {
     const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
     bool is_closed;         /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
-        log_wait;
+        log_wait, leader_moves;
 } told[MEMBERS];
 
 static struct histogram syncs[MEMBERS]; /* counted since the start, as in a member's metrics */
@@ -133,6 +133,7 @@ static void tell_metrics(struct model *model, size_t i)
     scrape.certificate_ends = wall + told[i].certificate_days * 86400;
     scrape.started = (double)WALL / 1e9 + 100 + told[i].started;
     scrape.leader_changes = told[i].leader_changes;
+    scrape.leader_moves = told[i].leader_moves;
     scrape.sent = told[i].sent * rounds;
     scrape.ranges = told[i].ranges * rounds;
     scrape.slow_watchers = scrape.watchers = told[i].slow_watchers;
@@ -583,6 +584,13 @@ static void heavy_loads_and_other_problems_are_found(void **state)
     model = new_cluster();
     told[0].started = -290;
     told[0].leader_changes = 8;
+    finds(model, "leader-flaps", "7 times in 5 min");
+    model = new_cluster();
+    told[0].started = -290;
+    told[0].leader_changes = 8;
+    told[0].leader_moves = 6;
+    refresh(model);
+    assert_non_null(strstr(model->findings[0].cause, "keeps running move-leader"));
     finds(model, "leader-flaps", "7 times in 5 min");
     model = new_cluster();
     told[0].log_wait = 12;

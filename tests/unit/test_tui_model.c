@@ -211,6 +211,35 @@ static void leader_changes_become_events(void **state)
     model_free(model);
 }
 
+static void a_leader_that_nobody_can_tell_us_of_is_not_lost(void **state)
+{
+    (void)state;
+    struct model *model = healthy_cluster();
+    uint64_t term = model->term;
+    for (size_t i = 0; i < 3; i++)
+        model_fail_status(model, model->members[i]->serial,
+                          (struct model_failure){MODEL_LOGIN_REFUSED, "no"});
+    for (size_t i = 0; i < 5; i++) refresh(model);
+    assert_int_equal(model->members_up, 0);
+    assert_int_equal(model->leaderless_since, 0);
+    assert_false(has_event(model, "leader m2 lost"));
+    for (size_t i = 0; i < 3; i++) answer_status(model, i, i + 1, 2, term);
+    refresh(model);
+    assert_int_equal(model->leader, 2);
+    assert_int_equal(model->election_count, 0);
+    model_free(model);
+}
+
+static void writes_to_keys_without_a_slash_count_among_the_prefixes(void **state)
+{
+    (void)state;
+    static struct traffic traffic;
+    traffic_add(&traffic, BYTES_LITERAL("/a/b"), 1);
+    traffic_add(&traffic, BYTES_LITERAL("flat"), 100);
+    const struct traffic_row *most = traffic_most(traffic.prefixes, traffic.prefix_count);
+    assert_true(bytes_equal(traffic_row_key(most), BYTES_LITERAL("flat")));
+}
+
 static void an_old_leader_of_a_lower_term_does_not_count(void **state)
 {
     (void)state;
@@ -357,6 +386,8 @@ int main(void)
         cmocka_unit_test(a_member_that_goes_away_is_down_and_comes_back),
         cmocka_unit_test(silence_makes_old_answers_unknown),
         cmocka_unit_test(leader_changes_become_events),
+        cmocka_unit_test(a_leader_that_nobody_can_tell_us_of_is_not_lost),
+        cmocka_unit_test(writes_to_keys_without_a_slash_count_among_the_prefixes),
         cmocka_unit_test(an_old_leader_of_a_lower_term_does_not_count),
         cmocka_unit_test(alarms_and_quota_are_found),
         cmocka_unit_test(findings_keep_the_time_they_began),

@@ -217,7 +217,8 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
                            : traffic_top(traffic->prefixes, traffic->prefix_count, top, TRAFFIC_ROWS_MAX);
     int x = panel_draw(canvas, panel, STYLE_TITLE, of_keys ? "most written keys" : "most written prefixes");
     if (count == 0) {
-        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "no writes were seen");
+        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM,
+                    model->put_rate > 0 ? "no sample of the writes yet" : "no writes were seen");
         return;
     }
     char text[64];

@@ -343,7 +343,8 @@ static void note(struct view *view, const struct model *model)
 {
     struct raft_view *raft = raft_of(view);
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    bool is_known = leader != NULL || model->leader == 0; /* at the start, the leader may not be listed yet */
+    bool has_none = model->leader == 0 && (model->members_up > 0 || model->leaderless_since != 0);
+    bool is_known = leader != NULL || has_none; /* at the start, the leader may not be listed yet */
     if (model->term > 0 && is_known)
         term_line_note(&raft->terms, model->wall, model->term,
                        leader == NULL ? "" : model_member_label(leader).text);
