@@ -69,8 +69,13 @@ def test_few_large_entries_do_not_make_the_log_grow(sandbox):
     member = sandbox.member("--max-wals=1", "--unsafe-no-fsync").start()
     first, = segments(member)
     write_large_entries(member)
+
+    def only_needed_ones_are_left():
+        """Their number varies, because segments are shorter on a busy disk."""
+        snapshot = member.records("saved snapshot to disk")[-1]["snapshot-index"]
+        return sum(int(segment.stem.partition("-")[2], 16) < snapshot for segment in segments(member)) <= 1
     # The regular removal comes every 30 seconds, later than this waits.
-    wait_for("old segments are removed", lambda: not first.exists() and len(segments(member)) <= 2, limit=20)
+    wait_for("old segments are removed", lambda: not first.exists() and only_needed_ones_are_left(), limit=20)
 
 
 def test_a_member_stops_when_its_data_directory_or_its_log_is_removed(sandbox):
