@@ -16,6 +16,9 @@ static void append_escaped(struct buf *out, struct bytes text)
         case '<':
             buf_append_string(out, "&lt;");
             break;
+        case '>': /* XML forbids ]]> in a text */
+            buf_append_string(out, "&gt;");
+            break;
         case '&':
             buf_append_string(out, "&amp;");
             break;
