@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import textwrap
+from xml.etree import ElementTree
 
 import pytest
 from harness.programs import OURS, SOURCE, run
@@ -473,6 +474,22 @@ def test_a_run_that_would_fail_is_not_resumed_as_solved(terminal, tmp_path, line
     saved.write_text(lines + "until leader\n")
     assert run_lab(exam, "--grade", saved).stdout.endswith("0 of 1 passed\n")
     terminal(OURS.etcdtop, "lab", exam, saved).wait(said, absent="To hand it in")
+
+
+def test_an_exam_does_not_offer_the_solution_that_it_lacks(lab, tmp_path):
+    exam = tmp_path / "exam.lesson"
+    exam.write_text(EXAM + "hint: Wait.\n")
+    pupil = lab(exam)
+    pupil.wait("i hint", absent="show me")
+    pupil.send(ENTER).wait("not yet: i gives a hint, Backspace")
+    pupil.send("i", "i").wait("no further hint", absent="w shows how")
+    pupil.send(ENTER).wait("not yet: Backspace")
+
+
+def test_a_picture_is_xml_whatever_the_values_are(tmp_path):
+    (tmp_path / "run").write_text("log plain\nuntil leader\nput x=<&]]>\nrun 1s\n")
+    run_lab("run", "--export", "figure.svg", cwd=tmp_path)
+    assert "x=<&]]>" in "".join(ElementTree.parse(tmp_path / "figure.svg").getroot().itertext())
 
 
 def paste(text):

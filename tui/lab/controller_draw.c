@@ -290,8 +290,9 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     if (controller_page_open(controller) != NULL) {
         bool waits = controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK;
         error_free(lab_command_find(waits ? "show" : "go", &command));
-        x = draw_button(controller, canvas, x, y, command,
-                        lab_text(waits ? SAY_KEY_SHOW : enter_label(controller)));
+        if (!waits || controller_page_open(controller)->show.count > 0)
+            x = draw_button(controller, canvas, x, y, command,
+                            lab_text(waits ? SAY_KEY_SHOW : enter_label(controller)));
         error_free(lab_command_find("hint", &command));
         if (waits && controller->hints < controller_page_open(controller)->hints.count)
             x = draw_button(controller, canvas, x, y, command, lab_text(SAY_KEY_HINT));

@@ -477,7 +477,11 @@ struct error *controller_go_on(struct controller *controller)
                controller->state == PAGE_READ) {
         controller->state = PAGE_ANSWERED;
     } else if (state == CONTROLLER_WAITS_FOR_TASK) {
-        controller_tell(controller, page->hints.count > 0 ? SAY_NOT_YET_HINT : SAY_NOT_YET);
+        bool has_hint = controller->hints < page->hints.count;
+        if (page->show.count > 0)
+            controller_tell(controller, has_hint ? SAY_NOT_YET_HINT : SAY_NOT_YET);
+        else
+            controller_tell(controller, has_hint ? SAY_NOT_YET_EXAM_HINT : SAY_NOT_YET_EXAM);
     } else if (state != CONTROLLER_ASTRAY && page->check != NULL && controller->state == PAGE_ANSWERED) {
         controller->state = PAGE_TASK;
         controller_look_at_lesson(controller, false);
@@ -517,10 +521,11 @@ struct error *controller_show_task(struct controller *controller)
 
 void controller_hint(struct controller *controller)
 {
+    const struct lesson_page *page = controller_page_open(controller);
     if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK)
         controller_tell(controller, SAY_NO_TASK);
-    else if (controller->hints == controller_page_open(controller)->hints.count)
-        controller_tell(controller, SAY_NO_MORE_HINTS);
+    else if (controller->hints == page->hints.count)
+        controller_tell(controller, page->show.count > 0 ? SAY_NO_MORE_HINTS : SAY_NO_MORE_HINTS_EXAM);
     else
         controller->hints++;
 }
