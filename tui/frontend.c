@@ -82,6 +82,7 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
         error_free(unfit);
         return error;
     }
+    screen_mark_pastes();
     struct app_edges all = *edges;
     all.context = frontend;
     all.quit = edge_quit;

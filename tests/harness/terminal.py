@@ -27,6 +27,11 @@ def like(pattern):
     return re.compile(pattern, re.M)
 
 
+def paste(text):
+    """What a terminal sends for pasted text, once the program has asked it to mark pastes."""
+    return f"\x1b[200~{text}\x1b[201~"
+
+
 class Screen(pyte.Screen):
     """Adds the scrolling commands that curses uses and pyte does not support."""
 

@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 from harness.programs import OURS, SOURCE, run
-from harness.terminal import ENTER, RIGHT, like
+from harness.terminal import ENTER, RIGHT, like, paste
 
 # Runs in the page, after its own script: presses keys and buttons, and leaves what it has seen in the document.
 VISITOR = """<script>
@@ -490,10 +490,6 @@ def test_a_picture_is_xml_whatever_the_values_are(tmp_path):
     (tmp_path / "run").write_text("log plain\nuntil leader\nput x=<&]]>\nrun 1s\n")
     run_lab("run", "--export", "figure.svg", cwd=tmp_path)
     assert "x=<&]]>" in "".join(ElementTree.parse(tmp_path / "figure.svg").getroot().itertext())
-
-
-def paste(text):
-    return f"\x1b[200~{text}\x1b[201~"
 
 
 @pytest.mark.parametrize("before", ["", ":", "?"], ids=["picture", "prompt", "help"])

@@ -288,8 +288,41 @@ static void handle_click(struct app *app, int x, int y)
         }
 }
 
+static void paste_into_prompt(struct app *app, const char *text)
+{
+    struct view *view = app_current(app);
+    struct buf *remark = &app->prompt.choices;
+    struct bytes line;
+    buf_clear(remark);
+    if (!prompt_pasted_line(text, &line))
+        buf_append_string(remark, "not pasted: the text has several lines");
+    else if (!prompt_insert(&app->prompt, line))
+        buf_printf(remark, "not pasted: a line holds %d KiB at most", PROMPT_SIZE_MAX / 1024);
+    else if (app->prompt_use == USE_FILTER)
+        view->type->filter(view, buf_string(&app->prompt.text));
+}
+
+/* Pasted text is no series of keys, and it confirms nothing. It waits in a line for Enter. */
+static void handle_paste(struct app *app, const char *text)
+{
+    struct view *view = app_current(app);
+    if (app->mode == MODE_QUESTION || (app->mode == MODE_PROMPT && app->prompt_use == USE_NUMBER)) return;
+    if (app->mode == MODE_VIEW && view->type->take_paste != NULL) {
+        view->type->take_paste(view, app, text);
+        return;
+    }
+    if (app->mode == MODE_VIEW) app_begin_command(app, BYTES_EMPTY);
+    /* The guides write commands with their colon. */
+    if (app->prompt_use == USE_COMMAND && app->prompt.text.size == 0) text += strspn(text, "\n :");
+    paste_into_prompt(app, text);
+}
+
 void app_handle(struct app *app, const struct input *input)
 {
+    if (input->key == INPUT_PASTE) {
+        handle_paste(app, input->pasted);
+        return;
+    }
     if (app->mode == MODE_PROMPT) {
         handle_prompt(app, input->key);
         return;

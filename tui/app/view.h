@@ -65,6 +65,8 @@ struct view_type {
     void (*tick)(struct view *view, struct app *app);  /* called at each refresh while the view is visible */
     /* Handles a key before any binding does; returns true if it did. For views that take text. */
     bool (*take_key)(struct view *view, struct app *app, uint32_t key);
+    /* Takes pasted text, with \n between lines. NULL: it goes to the : line. */
+    void (*take_paste)(struct view *view, struct app *app, const char *text);
     /* The label of a binding in the bottom line as things are; NULL: the key would do nothing. */
     const char *(*hint)(const struct view *view, const struct model *model, const struct binding *binding);
     /* Called at each refresh, visible or not, to record what is shown over time. */

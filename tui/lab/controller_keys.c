@@ -61,11 +61,10 @@ static void handle_prompt(struct controller *controller, uint32_t key)
 /* Pasted text is no series of keys. It waits on the : line for Enter. */
 static void handle_paste(struct controller *controller, const char *text)
 {
-    text += strspn(text, "\n");
-    size_t size = strcspn(text, "\n");
+    struct bytes line;
     view_free(controller->help);
     controller->help = NULL;
-    if (text[size + strspn(text + size, " \n")] != 0) {
+    if (!prompt_pasted_line(text, &line)) {
         controller->has_prompt = false;
         controller_warn(controller, lab_text(SAY_PASTED_LINES));
         return;
@@ -73,8 +72,8 @@ static void handle_paste(struct controller *controller, const char *text)
     controller->said[0] = 0;
     if (!controller->has_prompt) open_prompt(controller, "");
     /* The guide writes commands with their colon. */
-    size_t skipped = controller->prompt.text.size == 0 ? strspn(text, " :") : 0;
-    prompt_insert(&controller->prompt, bytes_of(text + skipped, size - skipped));
+    size_t skipped = controller->prompt.text.size == 0 ? strspn((const char *)line.data, " :") : 0;
+    prompt_insert(&controller->prompt, bytes_of(line.data + skipped, line.size - skipped));
 }
 
 /* A key that closes a list may choose from it. */

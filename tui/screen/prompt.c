@@ -61,15 +61,25 @@ static void erase(struct prompt *prompt, size_t from, size_t to)
     prompt->cursor = from;
 }
 
-void prompt_insert(struct prompt *prompt, struct bytes text)
+bool prompt_insert(struct prompt *prompt, struct bytes text)
 {
-    if (text.size == 0 || prompt->text.size + text.size > PROMPT_SIZE_MAX) return;
+    if (prompt->text.size + text.size > PROMPT_SIZE_MAX) return false;
+    if (text.size == 0) return true;
     buf_reserve(&prompt->text, text.size);
     uint8_t *at = prompt->text.data + prompt->cursor;
     memmove(at + text.size, at, prompt->text.size - prompt->cursor);
     memcpy(at, text.data, text.size);
     prompt->text.size += text.size;
     prompt->cursor += text.size;
+    return true;
+}
+
+bool prompt_pasted_line(const char *pasted, struct bytes *line)
+{
+    pasted += strspn(pasted, "\n");
+    size_t size = strcspn(pasted, "\n");
+    *line = bytes_of(pasted, size);
+    return pasted[size + strspn(pasted + size, " \n")] == 0;
 }
 
 static void insert_character(struct prompt *prompt, uint32_t code)

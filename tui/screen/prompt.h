@@ -25,14 +25,16 @@ struct prompt {
     /* Completes text[0..cursor): appends the text that can be added and, if there are several possibilities,
      * fills `choices`. May be NULL. */
     void (*complete)(struct bytes before, struct buf *addition, struct buf *choices);
-    struct buf choices; /* the choices after the last Tab, shown above the line */
+    struct buf choices; /* the choices after the last Tab, or a remark; shown above the line */
 };
 
 void prompt_start(struct prompt *prompt, const char *label, struct bytes initial);
 void prompt_deinit(struct prompt *prompt);
 enum prompt_outcome prompt_key(struct prompt *prompt, uint32_t key);
-/* Inserts at the cursor. Does nothing if the line would become too long. */
-void prompt_insert(struct prompt *prompt, struct bytes text);
+/* Inserts at the cursor. Returns false, and does nothing, if the line would become too long. */
+bool prompt_insert(struct prompt *prompt, struct bytes text);
+/* Finds the only line of pasted text, without the line ends around it. Returns false if there are several. */
+bool prompt_pasted_line(const char *pasted, struct bytes *line);
 /* Draws a label in row y and returns the column after it. If fewer than `room` columns would remain, the
  * label stands in the rows above, except for the last sentences that fit, or what follows its last question mark. */
 int prompt_draw_label(struct canvas *canvas, int y, enum style style, const char *label, int room);

@@ -347,6 +347,10 @@ static bool read_key(struct input *input)
 
 bool screen_read(struct input *input)
 {
+    if (!is_in_paste && pasted.size > 0) { /* it may have been a password */
+        explicit_bzero(pasted.data, pasted.size);
+        buf_clear(&pasted);
+    }
     while (read_key(input)) {
         /* The mark at the end may never come. */
         if (input->key == INPUT_CONTROL('C')) is_in_paste = false;

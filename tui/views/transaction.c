@@ -335,6 +335,34 @@ static bool take_key(struct view *view, struct app *app, uint32_t key)
     return taken;
 }
 
+static bool paste_line(struct transaction *transaction, struct bytes line)
+{
+    if (line.size == 0) return true;
+    if (is_on_button(transaction) || transaction->form.counts[transaction->at.block] == TXN_FORM_LINES_MAX ||
+        !prompt_insert(&transaction->line, line))
+        return false;
+    store_line(transaction);
+    return true;
+}
+
+/* Line ends move on as Enter does, so an empty line begins the next block. They never press the button. */
+static void take_paste(struct view *view, struct app *app, const char *text)
+{
+    struct transaction *transaction = transaction_of(view);
+    buf_clear(&transaction->choices);
+    for (size_t number = 1;; number++) {
+        size_t size = strcspn(text, "\n");
+        if (!paste_line(transaction, bytes_of(text, size))) {
+            app_message(app, MODEL_WARNING, "not pasted from line %zu on: the form has no room there",
+                        number);
+            return;
+        }
+        if (text[size] == 0) return;
+        if (!is_on_button(transaction)) run_enter(view, app);
+        text += size + 1;
+    }
+}
+
 static const struct binding bindings[] = {
     {{INPUT_CONTROL('X')}, "^X", "send", "send the transaction", BINDING_BOTTOM | BINDING_CHANGES, run_send},
     {{INPUT_TAB},
@@ -496,6 +524,7 @@ const struct view_type view_transaction = {
     .draw = draw,
     .click = click,
     .take_key = take_key,
+    .take_paste = take_paste,
     .move = move_by,
     .wheel_rows = 1,
     .next_request = next_request,

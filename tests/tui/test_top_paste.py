@@ -1,0 +1,48 @@
+"""Text that is pasted into the dashboard is text: it presses no keys and confirms nothing."""
+import re
+
+from harness.terminal import ENTER, ESCAPE, like, paste
+
+
+def test_a_pasted_command_waits_for_enter(top, server):
+    top.send(paste(":put /a 1\r:put /b 2\r")).wait("not pasted: the text has several lines")
+    top.send(paste(":put /c 名\r")).wait(like("^:put /c 名"), absent="not pasted")
+    top.send(paste("x" * 65536)).wait("64 KiB at most")
+    top.send("!", ENTER).wait("OK")
+    assert [server.client.get(key).count for key in (b"/a", b"/b")] == [0, 0]
+    assert server.client.get(b"/c").kvs[0].value == "名!".encode()
+    assert top.send("q", "q").ended() == 0
+    assert re.findall(rb"\x1b\[\?2004(.)", top.raw) == [b"h", b"l"]
+
+
+def test_a_paste_confirms_nothing(top, server):
+    server.client.fill((key, b"x") for key in (b"a/1", b"a/2", b"b"))
+    top.send("K").wait("2 keys with this prefix")
+    top.send("x").wait("Type 2 to go on:")
+    top.send(paste("2\r"), ENTER).wait("not done: the number was 2")
+    top.send("G", "x").wait("delete b?", "[y/N]")
+    top.send(paste("yes\r"), ESCAPE).wait("not done", absent="[y/N]")
+    assert [server.client.get(key).count for key in (b"a/1", b"a/2", b"b")] == [1, 1, 1]
+
+
+def test_a_pasted_filter_applies_at_once(top, server):
+    server.client.fill([(b"/apple", b"x"), (b"/pear", b"x")])
+    top.send(":get --prefix /", ENTER).wait("/apple", "/pear")
+    top.send("/", paste("pear\r")).wait(like(r"^/pear\s*\Z"), absent="/apple")
+
+
+def test_a_pasted_transaction_fills_the_form_and_is_not_sent(top, server):
+    top.send(":txn -i", ENTER).wait("if all of these hold")
+    top.send(paste('mod("k") = "0"\r\rput k new\r\rget k\r\r\r\rq\r')).wait("● can be sent", "not pasted from line 9 on")
+    assert server.client.get(b"k").count == 0
+    top.send("\x18").wait("SUCCESS")
+    assert server.client.get(b"k").kvs[0].value == b"new"
+
+
+def test_a_password_may_be_pasted(etcdtop, sandbox):
+    top = etcdtop(on=sandbox.member("--bcrypt-cost=4").start().address)
+    top.wait("HEALTHY")
+    top.send(":user add bob", ENTER).wait(like(r"Password of bob:.*\Z"))
+    top.send(paste(":secret\r"), ENTER).wait(like(r"again for confirmation:.*\Z"))
+    top.send(":secret", ENTER).wait("User bob created")
+    assert b"secret" not in top.raw
