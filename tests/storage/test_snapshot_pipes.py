@@ -73,8 +73,8 @@ def test_commands_say_what_they_wait_for(sandbox, snapshot):
     restoring.wait_for_log("waiting for the snapshot from")
     sandbox.path("pipe").write_bytes(snapshot)
     assert restoring.ended() == 0
-    saving.wait_for_log("refused")
-    assert "still waiting for the snapshot" in saving.log()
+    saving.wait_for_log("still waiting for the snapshot")
+    assert "refused" in saving.records("still waiting for the snapshot")[0]["reason"]
 
 
 def test_new_volumes_are_taken_as_they_come_and_keep_their_owner(sandbox, snapshot):

@@ -79,6 +79,7 @@ def test_wrong_peer_url(cluster, sandbox):
         comes(cluster, says=wrong)
     victim.kill()  # with etcd, the fault shows only with new connections
     victim.start()
+    comes(cluster, says=wrong)
     first_is("peer-url-wrong", cluster, health="DEGRADED", says=wrong)
     cluster.change(lambda client: client.member_update(ID=victim_id, peerURLs=[victim.peer_url]), on=leader)
     goes("peer-url-wrong", cluster)
