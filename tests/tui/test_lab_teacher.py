@@ -461,6 +461,7 @@ def test_several_files_and_folders_are_graded_in_one_table(tmp_path):
     assert results("--grade", "ada", "exam.lesson", "friday", "monday/") == ["ada passed", "friday", "monday/bo passed"]
     assert results("--lesson", "exam.lesson", "--grade", "ada", "exam.lesson") == ["ada passed", "exam.lesson"]
     assert results("exam.lesson", "--grade", "monday/") == ["bo passed"]
+    assert results("exam.lesson", "--grade", "monday", "./monday/bo", "ada", "ada") == ["monday/bo passed", "ada passed"]
     assert "sunday: No such file" in run_lab("--grade", "monday", "sunday", cwd=tmp_path, status=2).stderr
 
 

@@ -10,6 +10,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -210,7 +211,27 @@ struct listing {
     struct buf paths;
     size_t count;
     const char *folder; /* the only one that was named, which the table leaves out of the paths; NULL: none */
+    struct buf places;  /* of the paths, without links and dots, each between zero bytes */
+    size_t earlier;     /* size of those that earlier names on the command line have brought */
 };
+
+/* Names may overlap, as "class" and "class/ada" do. A link to another pupil's file keeps its own row. */
+static void add_once(struct listing *listing, const char *path)
+{
+    char *outer = mem_strdup(path), *inner = mem_strdup(path), *folder = realpath(dirname(outer), NULL);
+    size_t start = listing->places.size;
+    buf_append_byte(&listing->places, 0);
+    buf_printf(&listing->places, "%s/%s", folder != NULL ? folder : path, basename(inner));
+    buf_append_byte(&listing->places, 0);
+    const uint8_t *places = listing->places.data;
+    if (memmem(places, listing->earlier, places + start, listing->places.size - start) == NULL) {
+        buf_append_bytes(&listing->paths, bytes_of(path, strlen(path) + 1));
+        listing->count++;
+    }
+    free(folder);
+    free(inner);
+    free(outer);
+}
 
 /* A folder and those around it, because links may form a circle. */
 struct visit {
@@ -235,10 +256,7 @@ static struct error *list_files(const char *path, const struct visit *outer, str
     int found = is_folder ? scandir(path, &entries, is_visible, alphasort) : 0;
     bool is_whole_class = path == listing->folder;
     struct error *error = found < 0 && is_whole_class ? error_system(errno, "%s", path) : NULL;
-    if (found <= 0 && !is_whole_class) {
-        buf_append_bytes(&listing->paths, bytes_of(path, strlen(path) + 1));
-        listing->count++;
-    }
+    if (found <= 0 && !is_whole_class) add_once(listing, path);
     for (int i = 0; i < found; i++) {
         char *inner = mem_printf("%s%s%s", path, separator_after(path), entries[i]->d_name);
         if (error == NULL) error = list_files(inner, &visit, listing);
@@ -257,6 +275,7 @@ static struct error *list_all(const struct words *paths, struct listing *listing
         /* A link that leads nowhere gets a row among others, as it does in a folder. */
         if ((paths->count == 1 ? stat : lstat)(path, &status) != 0) return error_system(errno, "%s", path);
         if (paths->count == 1 && S_ISDIR(status.st_mode)) listing->folder = path;
+        listing->earlier = listing->places.size;
         TRY(list_files(path, NULL, listing));
     }
     return NULL;
@@ -296,6 +315,7 @@ struct error *grade_runs(const struct words *paths, const char *name, FILE *out)
                               : list_all(paths, &listing);
     if (error == NULL) grade_all(&listing, given, out);
     buf_deinit(&listing.paths);
+    buf_deinit(&listing.places);
     lesson_free(given);
     return error;
 }
