@@ -249,6 +249,49 @@ static void a_solution_that_is_not_saved_is_never_lost_at_the_first_try(void **s
     session_free(session);
 }
 
+static void a_run_that_is_not_saved_survives_the_first_command_that_starts_again(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("seed 1");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_do(controller, "rule majority off"));
+    must(controller_do(controller, "members 5"));
+    must(controller_do(controller, "crash S1"));
+    must_say(controller_do(controller, "timers off"), "the first time", "starts the cluster again");
+    assert_true(holds(session, "down S1"));
+    must(controller_do(controller, "timers off"));
+    assert_false(holds(session, "down S1"));
+    must(controller_do(controller, "extensions off"));
+    controller_free(controller);
+    session_free(session);
+}
+
+static void homework_is_solved_where_a_jump_in_time_has_passed_its_goal(void **state)
+{
+    static const struct {
+        const char *task;
+        bool is_solved;
+    } cases[] = {{"check: leader\nlimit: seconds <= 3", true},
+                 {"check: candidate", true},
+                 {"check: leader\nlimit: seconds <= 0", false}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        char path[] = "/tmp/test-lab-XXXXXX", text[128];
+        snprintf(text, sizeof(text), "title: T\nhomework: yes\npage:\ntask: x\n%s\n", cases[i].task);
+        write_file(path, text);
+        struct session *session = BEGIN("seed 1");
+        struct controller *controller = controller_new(session, glyphs_get(false));
+        must(controller_open_lesson(controller, path));
+        unlink(path);
+        must(controller_do(controller, "run 5s"));
+        assert_int_equal(controller_lesson(controller),
+                         cases[i].is_solved ? CONTROLLER_WAITS_FOR_ENTER : CONTROLLER_ASTRAY);
+        assert_int_equal(holds(session, "seconds >= 4"), !cases[i].is_solved);
+        controller_free(controller);
+        session_free(session);
+    }
+}
+
 /* ---- options ---- */
 
 static void the_pager_cuts_no_line_of_the_help(void **state)
@@ -306,6 +349,8 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_lesson_may_be_laid_out_in_other_ways),
         cmocka_unit_test(a_slip_in_a_lesson_is_named_with_its_line),
         cmocka_unit_test(a_solution_that_is_not_saved_is_never_lost_at_the_first_try),
+        cmocka_unit_test(a_run_that_is_not_saved_survives_the_first_command_that_starts_again),
+        cmocka_unit_test(homework_is_solved_where_a_jump_in_time_has_passed_its_goal),
         cmocka_unit_test(the_pager_cuts_no_line_of_the_help),
         cmocka_unit_test(an_option_without_effect_is_refused),
     };

@@ -303,6 +303,7 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     struct error *error = replacement_write(path, 0, buf_bytes(&text));
     buf_deinit(&text);
     if (error != NULL) return error;
+    controller->has_unsaved_run = false;
     if (controller->solved.is_set) controller->has_unsaved_work = controller->has_unsaved_solution = false;
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
     if (is_homework && session_history(controller->session)->task[0] == 0)
@@ -431,6 +432,17 @@ static bool is_one_of(const struct lab_command *command, const char *const *name
     return *names != NULL;
 }
 
+/* A command such as "timers off" does not sound as if it threw the run away. A lesson can lead back to its own. */
+static struct error *check_new_start(struct controller *controller, const struct lab_command *command)
+{
+    TRY(controller_check_saved(controller));
+    if (controller->lesson != NULL || !controller->has_unsaved_run || controller->warned == command ||
+        session_frame(controller->session)->is_live || strcmp(command->name, "reset") == 0)
+        return NULL;
+    controller->warned = command;
+    return lab_error(ERROR_INVALID, SAY_RUN_NOT_SAVED);
+}
+
 static struct error *check_line(struct controller *controller, const struct lab_command *command,
                                 const char *line)
 {
@@ -440,7 +452,7 @@ static struct error *check_line(struct controller *controller, const struct lab_
     if (frame->is_live && is_one_of(command, LAB_LIST("lesson", "go", "rules", "save")))
         return lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, command->name);
     TRY(grammar_check_command(line, frame));
-    return command->kind == LAB_SETUP ? controller_check_saved(controller) : NULL;
+    return command->kind == LAB_SETUP ? check_new_start(controller, command) : NULL;
 }
 
 static struct error *do_line(struct controller *controller, char *line)
@@ -455,9 +467,13 @@ static struct error *do_line(struct controller *controller, char *line)
     if (strcmp(command->name, "save") != 0) controller->refused_path[0] = 0;
     if (command->kind == LAB_SCREEN) return do_on_screen(controller, command, line);
     uint32_t complaint = controller_complaint(controller);
+    uint64_t before = session_frame(controller->session)->event;
     struct error *error = run_on_cluster(controller, line, session_do_keeping_rules);
     controller->is_own_way = false;
-    if (error == NULL && command->kind == LAB_SETUP) controller->has_unsaved_solution = false;
+    if (error == NULL && command->kind == LAB_SETUP)
+        controller->has_unsaved_solution = controller->has_unsaved_run = false;
+    if (error == NULL && command->kind == LAB_CHANGE && strcmp(command->name, "rule") != 0)
+        controller->has_unsaved_run = true;
     if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0) {
         size_t number = command->kind == LAB_CHANGE ? session_journal(controller->session)->count : 0;
         controller_remember_action(controller, line, number, complaint, session_frame(controller->session));
@@ -466,6 +482,7 @@ static struct error *do_line(struct controller *controller, char *line)
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
     /* Even while a command has waited in vain, the task may have been fulfilled. */
     controller_look_at_lesson(controller, true);
+    if (command->kind == LAB_TIME) controller_return_to_goal(controller, before);
     return error;
 }
 

@@ -72,6 +72,7 @@ struct controller {
     bool is_own_way;              /* since the lesson began, only the lesson has moved the cluster */
     struct pupil_action *actions; /* on all branches, the newest last */
     size_t action_count;
+    bool has_unsaved_run; /* the cluster was changed by hand since it was started or saved */
     bool has_unsaved_work;
     bool has_unsaved_solution;         /* at some moment of some branch */
     const struct lab_command *command; /* the one that runs */
@@ -114,6 +115,9 @@ const struct lab_message *controller_explained(const struct controller *controll
 /* Called after every command: checks whether the task is fulfilled or the scene has ended. `may_derail`: the
  * command was not the mere passing of time in a scene. */
 void controller_look_at_lesson(struct controller *controller, bool may_derail);
+/* Time has jumped ahead from that event. If the goal of homework was reached on the way but does not count now, it
+ * goes back to that moment, which is the one that grading counts. */
+void controller_return_to_goal(struct controller *controller, uint64_t from);
 struct detour controller_detour(const struct controller *controller);
 /* A checksum of what is said about the detour; 0: there is none. */
 uint32_t controller_complaint(const struct controller *controller);

@@ -71,14 +71,20 @@ bool controller_may_say(const struct controller *controller, const struct lab_ph
     return unmet_premise(controller, phrase, premises) == NULL;
 }
 
+/* The action with which the setup of homework ends; NULL: there is none. */
+static const struct journal_action *beginning(const struct controller *controller)
+{
+    const struct journal *journal = session_journal(controller->session);
+    for (size_t i = 0; i < journal->count; i++)
+        if (strcmp(journal->actions[i].line, "begin") == 0) return &journal->actions[i];
+    return NULL;
+}
+
 /* Whether the pupil has only gone back in time, into the setup of the homework. */
 static bool is_before_start(const struct controller *controller)
 {
-    const struct journal *journal = session_journal(controller->session);
-    if (!controller->lesson->is_homework || session_frame(controller->session)->tally.has_begun) return false;
-    for (size_t i = 0; i < journal->count; i++)
-        if (strcmp(journal->actions[i].line, "begin") == 0) return true;
-    return false;
+    return controller->lesson->is_homework && !session_frame(controller->session)->tally.has_begun &&
+           beginning(controller) != NULL;
 }
 
 /* A task changes the cluster, so the premises of its page count only when it is opened. Those of other pages count
@@ -266,6 +272,42 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail)
     end_scene(controller);
 }
 
+/* Plays the present run in `replay`, and looks for the goal from the event `from` on. */
+static struct error *replay_to_goal(const struct controller *controller, uint64_t from,
+                                    struct session *replay)
+{
+    uint64_t end = session_frame(controller->session)->event;
+    struct buf text = {0};
+    history_write(session_history(controller->session), end, &text);
+    buf_printf(&text, "to %s\n", LAB_NUMBER(from));
+    struct error *error = session_read(replay, buf_string(&text));
+    buf_deinit(&text);
+    return error != NULL ? error : session_go_until(replay, end, controller_page_open(controller)->check);
+}
+
+void controller_return_to_goal(struct controller *controller, uint64_t from)
+{
+    const struct lesson_page *page = controller_page_open(controller);
+    const struct journal_action *start = beginning(controller);
+    if (page == NULL || !controller->lesson->is_homework || controller->state != PAGE_TASK || start == NULL)
+        return;
+    if (from < start->event) from = start->event;
+    if (controller->shows || session_frame(controller->session)->event <= from + 1) return;
+    struct session *replay = NULL;
+    bool is_reached = false;
+    struct error *error = session_new(NULL, &replay);
+    if (error == NULL) error = replay_to_goal(controller, from, replay);
+    if (error == NULL) error = condition_test(page->check, session_frame(replay), &is_reached);
+    if (is_reached && lesson_broken_limit(controller->lesson, session_frame(replay)) == NULL) {
+        char line[32];
+        snprintf(line, sizeof(line), "to %s", LAB_NUMBER(session_frame(replay)->event));
+        error = controller_run(controller, line);
+        controller_look_at_lesson(controller, true);
+    }
+    error_free(error);
+    session_free(replay);
+}
+
 /* ---- pages ---- */
 
 static void set_picture(struct controller *controller, size_t picture)
@@ -409,6 +451,7 @@ static struct error *resume(struct controller *controller, const char *name, str
     TRY(recall_actions(controller, replay));
     TRY(run_with(controller, "to", LAB_NUMBER(frame->event)));
     controller_look_at_lesson(controller, false);
+    controller_return_to_goal(controller, 0);
     return NULL;
 }
 
