@@ -243,6 +243,15 @@ static void show_space(const struct model *model, struct model_finding *finding,
     show_largest(model, finding);
 }
 
+/* Guesses from the counts alone whether the history may take `bytes`. Before the first compaction, each key has taken
+ * one revision, and the store began at revision 1; only the rest is history. */
+static bool history_may_take(const struct model *model, double bytes)
+{
+    double kept = history_of(model);
+    if (kept < (double)model->revision) return kept > model->keys;
+    return (kept - 1 - model->keys) * REQUEST_LARGEST > fmax(bytes, 0);
+}
+
 /* Advises the first step that gets the member below the share `goal` of its quota: defragment, else compact, else
  * the user must decide. Our members tell what their keys and their history take; of etcd, that is guessed. */
 static void advise_space(struct triage *triage, struct model_finding *finding,
@@ -256,7 +265,7 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
     double size = (double)usage_size(usage);
     bool compaction_helps =
         size > 0 ? usage->history_bytes > usage->bytes / 10 && in_use * (double)usage->bytes / size < room
-                 : kept > model->keys;
+                 : history_may_take(model, in_use - room);
     /* Pages that a compaction has freed count as free only after the next write, and that may be refused. */
     bool may_be_free =
         !compaction_helps && (size > 0 ? size < room / 2 : kept < 1 && free_part(member) >= FREE_SOME);

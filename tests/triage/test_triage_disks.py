@@ -56,6 +56,7 @@ def test_quota_full_of_data(sandbox, release):
     """Without a history to compact, keys must be deleted. That is one revision, but it frees most of the space."""
     member = sandbox.member(f"--quota-backend-bytes={8 * MIB}", COMMITS_SOON, release=release).start()
     use_up_quota(member.client, [b"data/%d" % number for number in range(100)])
+    assert "old revisions" not in first_is("no-space", [member])["cause"]
     member.client.compact(member.client.revision())
     first_is("no-space", [member], health="CRITICAL", says="the history is compacted")
     first_is("no-space", [member], says="100% is in data/: " if release is OURS else "etcdctl du")
