@@ -36,6 +36,9 @@ const char *model_member_state(const struct model *model, const struct model_mem
         if (finding->member == member->serial && finding->state[0] != 0) return finding->state;
     }
     if (member->endpoint[0] == 0) return member->name[0] == 0 ? "added" : "unstarted";
+    /* One error stands for certificates that have expired and for those that are not valid yet. */
+    if (member->trouble == MODEL_EXPIRED && strstr(member->status.why, " is before ") != NULL)
+        return troubles[MODEL_TLS];
     return troubles[member->trouble];
 }
 

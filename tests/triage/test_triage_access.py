@@ -54,6 +54,16 @@ def test_certificate_expired(sandbox, release):
     goes("certificate-expired", [member], trust)
 
 
+def test_a_certificate_of_the_future_is_not_called_expired(sandbox):
+    authority = Authority(sandbox.path("ca"), "authority")
+    early = authority.issue("m1", names="IP:127.0.0.1", start="480101000000Z", end="490101000000Z")
+    member = sandbox.member(security=Security(authority, early)).spawn()
+    member.wait_for_log("ready to serve client requests")
+    report = look([member], f"--cacert={authority.certificate}")
+    assert "not valid yet" in report["findings"][0]["text"]
+    assert report["members"][0]["state"] == "TLS refused"
+
+
 def test_certificate_expires(sandbox, release):
     soon = time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + 5.5 * 86400))
     member, trust, renew = serve_with_certificate(sandbox, release, soon)
