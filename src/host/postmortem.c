@@ -94,6 +94,13 @@ static const struct reason hindrances[] = {
      "the same; "
      "a data directory keeps its first ones, so move it away if the cluster has never run",
      false},
+    {"Z is before ", "a peer certificate is not valid yet, or this host's clock is behind",
+     "compare date on the members' hosts with openssl x509 -noout -dates -in FILE for each --peer-cert-file",
+     false},
+    {"certificate has expired", "a peer certificate has expired",
+     "renew --peer-cert-file on each member, and --cert-file and the authority if they are as old; "
+     "openssl x509 -noout -enddate -in FILE tells. The data need no repair",
+     false},
     {"x509|tls: |server gave HTTP response", "TLS fails between it and other members",
      "compare the schemes of the peer URLs, and check that each peer certificate is valid, has its member's "
      "address, "
@@ -545,8 +552,7 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
 {
     struct arena *arena = inquest->arena;
     int pid = inquest->member->pid;
-    const struct member_log_line *waits =
-        subject->is_guess && subject->is_mute && subject->is_late ? sign_of_waiting(inquest) : NULL;
+    const struct member_log_line *waits = subject->may_wait ? sign_of_waiting(inquest) : NULL;
     const struct reason *hindrance = waits == NULL ? NULL : find_hindrance(inquest, &waits);
     inquest->state = inquest->member->is_stopped ? "stopped"
                      : waits != NULL             ? "waits"
@@ -688,6 +694,7 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
             is_silent && (trouble == MODEL_HANGS || trouble == MODEL_UNREACHABLE) && !member->metrics.good,
         .is_refused = is_silent && refuses,
         .is_guess = is_silent && member->from_user && model->members_up == 0};
+    subject.may_wait = model->members_up == 0 && subject.is_late;
     subject.is_unstarted = member->listed && member->endpoint[0] == 0;
     subject.is_silent |= subject.is_unstarted;
     memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));

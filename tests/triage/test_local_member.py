@@ -293,6 +293,21 @@ def test_a_member_that_waits_is_told_why(sandbox):
     assert "different clusters" in finding["cause"]
 
 
+@pytest.mark.parametrize(("start", "end", "says"), [("200101000000Z", "210101000000Z", "has expired"),
+                                                    ("480101000000Z", "490101000000Z", "is not valid yet")])
+def test_a_member_that_waits_names_the_dates_of_peer_certificates(sandbox, start, end, says):
+    authority = Authority(sandbox.path("ca"), "authority")
+    pair = authority.issue("peer", names="IP:127.0.0.1", start=start, end=end)
+    finding = bare_report(sandbox, f"""
+        start() {{ etcd --name $1 --initial-cluster a=https://127.0.0.1:1,b=https://127.0.0.1:2 \\
+            --listen-peer-urls https://127.0.0.1:$2 --initial-advertise-peer-urls https://127.0.0.1:$2 \\
+            --listen-client-urls http://127.0.0.1:$3 --advertise-client-urls http://127.0.0.1:$3 \\
+            --peer-cert-file {pair.certificate} --peer-key-file {pair.key} --peer-trusted-ca-file {authority.certificate} 2>$1.log & }}
+        start b 2 3; start a 1 2379
+        until grep -q "prober.*has expired" a.log; do kill -0 $!; sleep 0.1; done""")["findings"][0]
+    assert finding["cause"].startswith(f"a peer certificate {says}")
+
+
 def test_a_member_that_waits_passes_on_why_another_does_not_start(sandbox):
     finding = bare_report(sandbox, """
         all=default=http://localhost:2380,b=http://localhost:1
