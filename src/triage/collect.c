@@ -238,6 +238,10 @@ static void on_reply(void *context, struct client_reply *reply)
     if (!collector->closed && reply->error == NULL) take_reply(collector, question, reply->response);
     if (!collector->closed && reply->error != NULL) {
         struct model_failure failure = {failure_of_call(reply->error), failure_words(reply->error)};
+        /* A call that waits for a new connection ends with the error of the last one, which may be long past. */
+        if (failure.trouble == MODEL_REFUSED && member != NULL && !member->metrics.good &&
+            member->metrics.trouble == MODEL_HANGS)
+            failure = (struct model_failure){MODEL_HANGS, "context deadline exceeded"};
         if (failure.trouble == MODEL_HANGS && (collector->is_logging_in || collector->login_was_slow))
             failure.trouble = MODEL_LOGIN_SLOW;
         if (question->cancel_reason.size > 0)
@@ -427,8 +431,8 @@ static void ask_advertised(struct collector *collector)
     ask_aliases(collector);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!model_member_is_ours(model, member) || member->client_url[0] == 0 ||
-            strncasecmp(member->client_url, "unix", 4) == 0 ||
+        if (!(model_member_is_ours(model, member) || model_member_may_have_moved(member)) ||
+            member->client_url[0] == 0 || strncasecmp(member->client_url, "unix", 4) == 0 ||
             model_same_endpoint(member->endpoint, member->client_url) ||
             is_asked(collector, ANSWER_ADVERTISED, member->serial))
             continue;

@@ -443,8 +443,9 @@ static void take_listed(struct model *model, const Etcdserverpb__MemberListRespo
     set_text(member->name, sizeof(member->name), listed->name);
     make_harmless(member->name);
     if (listed->n_peerurls > 0) set_text(member->peer_url, sizeof(member->peer_url), listed->peerurls[0]);
-    set_text(member->client_url, sizeof(member->client_url),
-             listed->n_clienturls > 0 ? listed->clienturls[0] : "");
+    const char *url = listed->n_clienturls > 0 ? listed->clienturls[0] : "";
+    member->has_moved |= member->client_url[0] != 0 && !model_same_endpoint(member->client_url, url);
+    set_text(member->client_url, sizeof(member->client_url), url);
     if (!member->from_user) {
         set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
         place_socket(model, list, member->endpoint);
@@ -504,6 +505,26 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
     sort_members(model);
 }
 
+bool model_member_may_have_moved(const struct model_member *member)
+{
+    return member->from_user && member->listed && member->has_moved && !member->status.good &&
+           !model_same_endpoint(member->endpoint, member->client_url);
+}
+
+/* The given endpoint gets a row of its own, as if the tool had been started now. */
+static void follow_move(struct model *model, struct model_member *member)
+{
+    struct model_member *left = add_member(model);
+    if (left == NULL) return;
+    left->from_user = true;
+    set_text(left->endpoint, sizeof(left->endpoint), member->endpoint);
+    model_fail(&left->status, (struct model_failure){member->status.trouble, member->status.why});
+    member->from_user = false;
+    set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
+    model_add_event(model, MODEL_NOTE, "%s has moved to %s", model_member_label(member).text,
+                    member->endpoint);
+}
+
 void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
                             int64_t now)
 {
@@ -511,6 +532,8 @@ void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserv
     if (member == NULL || status->header == NULL) return;
     answered(&member->advertised, now);
     member->advertised_id = status->header->member_id;
+    if (member->advertised_id == member->id && model_member_may_have_moved(member))
+        follow_move(model, member);
 }
 
 void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure)

@@ -97,6 +97,7 @@ struct model_member {
     char client_url[MODEL_TEXT]; /* the first advertised client URL; "": none */
     char peer_url[MODEL_TEXT];
     bool from_user; /* the endpoint was given on the command line */
+    bool has_moved; /* its client URL has changed while it was watched */
     bool listed;    /* in the member list */
     bool is_learner;
     uint64_t cluster_id; /* as the member reported it; 0: not yet */
@@ -374,6 +375,8 @@ bool model_same_endpoint(const char *a, const char *b);
 bool model_member_is_ours(const struct model *model, const struct model_member *member);
 /* Whether the member has named another cluster. Unlike is_foreign, this does not wait for a refresh. */
 bool model_member_is_foreign(const struct model *model, const struct model_member *member);
+/* It is silent at the endpoint that the user gave, and has advertised another one meanwhile. */
+bool model_member_may_have_moved(const struct model_member *member);
 /* Whether an endpoint from the command line has neither answered nor failed yet. Until all have, the member
  * list cannot be matched with them. */
 bool model_waits_for_endpoints(const struct model *model);

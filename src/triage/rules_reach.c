@@ -280,7 +280,10 @@ void rule_quorum_lost(struct triage *triage)
     SAY(finding, cause, "too many members %s, so writes and linearizable reads wait",
         unclear == 0 ? "are down" : "hang, cannot be reached or are down");
     if (unclear != 0) finding->resource = RESOURCE(UNSPECIFIED);
-    silent_name_all(triage, missing & ~unclear, &down);
+    uint64_t to_start = missing & ~unclear, listening = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->trouble == MODEL_HANGS) listening |= UINT64_C(1) << i;
+    silent_name_all(triage, (to_start & ~listening) != 0 ? to_start & ~listening : to_start, &down);
     silent_name_all(triage, unclear, &others);
     SAY(finding, advice,
         "%s%s%s%s%s%s. Only if their data is lost for good: restore the newest snapshot, or restart a "

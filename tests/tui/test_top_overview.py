@@ -181,6 +181,29 @@ def test_a_cluster_that_was_founded_anew_is_not_called_down(etcdtop, sandbox):
     top.wait("another cluster now answers", "quit and start again", "findings (1)")
 
 
+def test_a_member_is_followed_to_its_new_client_url(etcdtop, sandbox):
+    cluster = sandbox.cluster().start()
+    moved, address = cluster.followers()[0], f"127.0.0.1:{sandbox.port()}"
+    top = etcdtop(on=",".join(member.address for member in cluster), width=160, height=50)
+    top.wait("1 may fail")
+    moved.stop()
+    moved.spawn(f"--listen-client-urls=http://{address}", f"--advertise-client-urls=http://{address}")
+    top.wait(like(f"{moved.name} .*{address} .*follower"), f"no member is known at {moved.address}", "1 may fail")
+
+
+def test_a_member_that_is_back_and_waits_for_a_quorum_is_not_called_down(etcdtop, sandbox):
+    cluster = sandbox.cluster().start()
+    top = etcdtop(on=cluster[0].address, width=160, height=50)
+    top.wait("1 may fail")
+    for member in cluster:
+        member.kill()
+    row = f"{cluster[1].name} .*{cluster[1].address} .*"
+    top.wait(like(row + "down"))
+    cluster[1].spawn()
+    top.wait(like(row + "(silent|waits)"))
+    top.send("t").wait(f"start etcd on {cluster[0].name}, {cluster[2].name}.")
+
+
 def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     # The names differ from the foreign member's. A follower is frozen, so that no write meets an election.
     cluster = sandbox.cluster(0, "--election-timeout=3000")
