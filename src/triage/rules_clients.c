@@ -195,9 +195,11 @@ static bool keeps_failing(const Cetcdpb__RequestKind *kind)
 {
     double errors = measure_of(kind->load, MEASURE_ERRORS);
     /* The collector makes these itself, and a new token for each member costs it a refusal. */
-    static const char *const own[] = {"Status", "MemberList", "Conditions", "ClientList"};
+    static const char *const own[] = {"Status", "Conditions", "ClientList"};
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
         if (strcmp(kind->method, own[i]) == 0) return false;
+    /* So it does with MemberList. Tools repeat a change of members until the cluster is ready for it. */
+    if (strncmp(kind->method, "Member", strlen("Member")) == 0) return false;
     /* To a check of health, a read that is denied is a good answer. */
     if (kind->exact_key && strcmp(kind->prefix, "health") == 0) return false;
     return errors >= ERRORS_HIGH && kind->load->total->errors >= ERRORS_LEAST &&
