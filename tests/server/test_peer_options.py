@@ -5,6 +5,7 @@ import time
 
 import pytest
 from harness.client import grpc, refusal
+from harness.member import STAYS_AT_35
 from harness.programs import OURS, installed, run
 from harness.waiting import LIMIT
 
@@ -145,7 +146,8 @@ def test_a_member_that_listens_everywhere_advertises_the_address_of_the_default_
 def test_leases_go_on_from_their_checkpoints_only_with_the_gates(sandbox):
     """The leader records the remaining time every five minutes. tests/sim/test_sim_lease.c shows this in simulated time."""
     gate = "--feature-gates=LeaseCheckpoint=true"
-    kept, lost = sandbox.member(f"{gate},LeaseCheckpointPersist=true").start(), sandbox.member(gate).start()
+    kept, lost = (sandbox.member(gates, env=STAYS_AT_35).start()  # from 3.6 on, checkpoints are always stored
+                  for gates in (f"{gate},LeaseCheckpointPersist=true", gate))
     told, untold = sandbox.cluster(3, gate).start(), sandbox.cluster(3).start()
     for member in kept, lost, told[0], untold[0]:
         member.client.grant(1000, lease=7)

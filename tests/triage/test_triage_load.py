@@ -19,7 +19,8 @@ class Nuisance(Worker):
 
 @pytest.fixture
 def single(sandbox, release):
-    return sandbox.cluster([release]).start()
+    """The usual quota would be full within minutes, and that finding would come first."""
+    return sandbox.cluster([release], f"--quota-backend-bytes={256 << 30}").start()
 
 
 def fires_only_during(rule, cluster, act, says, clients):
