@@ -446,8 +446,8 @@ static void warn_of_inodes(struct triage *triage, const struct model_member *mem
                 units_bytes(model_scrape(member, 0)->disk_space).text);
     SAY(finding, cause, "many small files on the same disk");
     SAY(finding, advice,
-        "find them on its host with du --inodes -x, and remove what is not etcd's. When the member cannot "
-        "create a file, it stops");
+        "df -i on its --data-dir and --wal-dir shows which disk it is. Find the files with du --inodes -x, "
+        "and remove what is not etcd's. When the member cannot create a file, it stops");
     triage_command_to(finding, member, "endpoint status -w table");
     SAY(finding, check, "this finding disappears");
 }
