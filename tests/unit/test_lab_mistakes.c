@@ -78,6 +78,19 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
     session_free(session);
 }
 
+static void a_key_may_be_named_like_a_member(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("until leader", "put leader=S1");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_do(controller, "get leader"));
+    must(controller_do(controller, "run 1s"));
+    for (int i = 0; i <= LAB_CALLS_MAX; i++) must(controller_do(controller, "get leader"));
+    must_say(controller_do(controller, "get follower"), "another key", "get x follower");
+    controller_free(controller);
+    session_free(session);
+}
+
 static void a_session_opens_but_names_the_line_that_it_has_not_obeyed(void **state)
 {
     static const char *const files[][2] = {
@@ -225,6 +238,42 @@ static void a_slip_in_a_lesson_is_named_with_its_line(void **state)
     session_free(session);
 }
 
+static bool shows(struct controller *controller, const char *text)
+{
+    struct canvas canvas = {.cells = NULL};
+    struct buf screen = {0};
+    controller_draw(controller, &canvas, 80, 24);
+    for (int y = 0; y < 24; y++) canvas_row_text(&canvas, y, &screen);
+    bool has_text = strstr(buf_string(&screen), text) != NULL;
+    buf_deinit(&screen);
+    canvas_deinit(&canvas);
+    return has_text;
+}
+
+static void a_question_needs_no_answer_line(void **state)
+{
+    (void)state;
+    char path[] = "/tmp/test-lab-XXXXXX";
+    write_file(path, "title: T\npage:\nask: Why?\npage:\nask: Who?\nchoice: all\nchoice: nobody\nright: 2\n"
+                     "page:\nask: How?\ntask: Try it.\ncheck: down\nshow: crash S1\n");
+    struct session *session = BEGIN("seed 1");
+    must(lesson_check(session, path, NULL));
+    must(session_do(session, "reset"));
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_open_lesson(controller, path));
+    unlink(path);
+    assert_true(shows(controller, "Enter go on"));
+    must(controller_do(controller, "go"));
+    assert_true(shows(controller, "Who?") && shows(controller, "Enter answer"));
+    controller_handle(controller, &(const struct input){.key = '1'});
+    assert_true(shows(controller, "✓ nobody"));
+    must(controller_do(controller, "go"));
+    must(controller_do(controller, "go"));
+    assert_true(shows(controller, "Try it."));
+    controller_free(controller);
+    session_free(session);
+}
+
 static void a_solution_that_is_not_saved_is_never_lost_at_the_first_try(void **state)
 {
     static const char *const leaving[] = {"again", "quit", "members 3", "reset", "again"};
@@ -344,10 +393,12 @@ int main(int count, char **arguments)
     if (count > 1) runs = strtoull(arguments[1], NULL, 10);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_that_would_not_do_what_it_says_is_refused),
+        cmocka_unit_test(a_key_may_be_named_like_a_member),
         cmocka_unit_test(a_session_opens_but_names_the_line_that_it_has_not_obeyed),
         cmocka_unit_test(whatever_is_typed_is_saved_and_replayed_to_the_same_state),
         cmocka_unit_test(a_lesson_may_be_laid_out_in_other_ways),
         cmocka_unit_test(a_slip_in_a_lesson_is_named_with_its_line),
+        cmocka_unit_test(a_question_needs_no_answer_line),
         cmocka_unit_test(a_solution_that_is_not_saved_is_never_lost_at_the_first_try),
         cmocka_unit_test(a_run_that_is_not_saved_survives_the_first_command_that_starts_again),
         cmocka_unit_test(homework_is_solved_where_a_jump_in_time_has_passed_its_goal),

@@ -161,7 +161,11 @@ static void describe_answer(const struct panel *panel)
                 choice == page->right ? SAY_PREDICTED_RIGHT : SAY_PREDICTED_WRONG, buf_string(&chosen));
         buf_deinit(&chosen);
     }
-    add_phrase(panel, STYLE_NORMAL, "", &page->answer);
+    if (lesson_say(&page->answer) != NULL)
+        add_phrase(panel, STYLE_NORMAL, "", &page->answer);
+    else
+        add_phrase(panel, STYLE_GOOD, panel->controller->glyphs->ascii ? "+ " : "✓ ",
+                   &page->choices.items[page->right - 1]);
 }
 
 /* The text about the result is only for those who have reached it as the lesson expects, and are still there. */
@@ -272,7 +276,7 @@ static enum lab_text enter_label(const struct controller *controller)
     if (controller_lesson(controller) == CONTROLLER_ASTRAY && !controller->is_own_way)
         return SAY_KEY_LEAD_BACK;
     if (controller->play_until != NULL) return SAY_KEY_SKIP;
-    bool asks = lesson_say(&controller_page_open(controller)->ask) != NULL && controller->state == PAGE_READ;
+    bool asks = lesson_has_answer(controller_page_open(controller)) && controller->state == PAGE_READ;
     return asks ? SAY_KEY_ANSWER : SAY_KEY_GO_ON;
 }
 

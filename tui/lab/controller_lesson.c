@@ -516,8 +516,7 @@ struct error *controller_go_on(struct controller *controller)
                (!controller->was_asked_to_choose || controller->lesson->is_homework)) {
         controller->was_asked_to_choose = true;
         controller_tell(controller, SAY_PREDICT_FIRST, LAB_NUMBER(page->choices.count));
-    } else if (state != CONTROLLER_ASTRAY && lesson_say(&page->ask) != NULL &&
-               controller->state == PAGE_READ) {
+    } else if (state != CONTROLLER_ASTRAY && lesson_has_answer(page) && controller->state == PAGE_READ) {
         controller->state = PAGE_ANSWERED;
     } else if (state == CONTROLLER_WAITS_FOR_TASK) {
         bool has_hint = controller->hints < page->hints.count;
@@ -525,7 +524,8 @@ struct error *controller_go_on(struct controller *controller)
             controller_tell(controller, has_hint ? SAY_NOT_YET_HINT : SAY_NOT_YET);
         else
             controller_tell(controller, has_hint ? SAY_NOT_YET_EXAM_HINT : SAY_NOT_YET_EXAM);
-    } else if (state != CONTROLLER_ASTRAY && page->check != NULL && controller->state == PAGE_ANSWERED) {
+    } else if (state != CONTROLLER_ASTRAY && page->check != NULL &&
+               (controller->state == PAGE_READ || controller->state == PAGE_ANSWERED)) {
         controller->state = PAGE_TASK;
         controller_look_at_lesson(controller, false);
     } else {

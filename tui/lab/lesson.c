@@ -498,6 +498,11 @@ struct error *lesson_parse(const char *text, struct lesson **lesson)
     return parse(text, "", lesson);
 }
 
+bool lesson_has_answer(const struct lesson_page *page)
+{
+    return lesson_say(&page->ask) != NULL && (lesson_say(&page->answer) != NULL || page->choices.count > 0);
+}
+
 bool lesson_sets_up(const struct lesson *lesson)
 {
     for (size_t i = 0; i < lesson->start.count; i++)

@@ -86,6 +86,8 @@ struct error *lesson_error_at(const struct lesson *lesson, const struct lesson_p
                               struct error *error) __attribute__((returns_nonnull, warn_unused_result));
 /* Whether it starts a cluster of its own. Otherwise it goes on with the one that is there. */
 bool lesson_sets_up(const struct lesson *lesson);
+/* False for a page without a question, and for an open question: one with neither an answer nor choices. */
+bool lesson_has_answer(const struct lesson_page *page);
 /* Returns the first of the conditions that does not hold; NULL: all do. */
 const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame);
 /* The first limit of the homework that is not kept now; NULL: none. A run must keep them after each action. */

@@ -103,16 +103,12 @@ static bool is_about_links(const struct lab_command *command)
 
 static struct error *check_words(const struct lab_command *command, struct lab_words *words)
 {
-    const char *first = lab_word(words, 0);
     if (is_called(command, "put")) {
         struct lab_request request;
         TRY(lab_parse_put(words, &request));
         if (request.value == NULL && (words->count > 1 || !condition_is_member_name(request.member)))
             return lab_error(ERROR_INVALID, SAY_PUT_NEEDS);
     }
-    if (is_called(command, "get") && words->count == 1 && !isdigit((unsigned char)*first) &&
-        condition_is_member_name(first))
-        return lab_error(ERROR_INVALID, SAY_GET_NEEDS, first);
     if ((is_about_links(command) || is_called(command, "joint")) && strstr(words->rest, ", ") != NULL)
         return lab_error(ERROR_INVALID, SAY_BLANK_IN_GROUP);
     return check_count(command, words);
@@ -133,6 +129,30 @@ static struct error *check_links(const struct lab_command *command, const struct
         }
     if (!has_link) return lab_error(ERROR_INVALID, SAY_NO_LINK);
     return is_called(command, "cut") && !has_whole_link ? lab_error(ERROR_INVALID, SAY_CUT_ALREADY) : NULL;
+}
+
+/* A frame has only the first keys of each member, and the last calls. */
+static bool may_have_key(const struct lab_frame *frame, const char *key)
+{
+    char put[LAB_LINE_MAX + sizeof("put =")];
+    snprintf(put, sizeof(put), "put %s=", key);
+    for (size_t i = 0; i < frame->call_count; i++)
+        if (strncmp(frame->calls[i].asked, put, strlen(put)) == 0) return true;
+    for (size_t i = 0; i < frame->members; i++) {
+        const struct lab_member *member = &frame->member[i];
+        if (member->key_count > LAB_KEYS_MAX) return true;
+        for (size_t k = 0; k < member->key_count; k++)
+            if (strcmp(member->keys[k].key, key) == 0) return true;
+    }
+    return false;
+}
+
+/* "get S2" is meant as "get x S2", unless there is a key of that name. */
+static struct error *check_key(const char *key, const struct lab_frame *frame)
+{
+    if (isdigit((unsigned char)*key) || !condition_is_member_name(key) || may_have_key(frame, key))
+        return NULL;
+    return lab_error(ERROR_INVALID, SAY_GET_NEEDS, key);
 }
 
 static struct error *check_member(const struct lab_command *command, const char *name,
@@ -178,5 +198,6 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     if (is_called(command, "until")) return grammar_check_condition(words.rest, count_members(frame));
     if (frame == NULL || words.count == 0) return NULL;
     if (strcmp(command->arguments, "MEMBER") == 0) return check_member(command, words.items[0], frame);
+    if (is_called(command, "get") && words.count == 1) return check_key(words.items[0], frame);
     return is_about_links(command) ? check_links(command, &words, frame) : NULL;
 }
