@@ -71,7 +71,8 @@ def test_slow_watchers(member, sandbox):
 
 @pytest.mark.timed
 def test_member_far_behind(sandbox, release):
-    """The link takes seconds, and there are more writes in that time than the rule allows."""
+    """The link takes seconds, and there are more writes in that time than the rule allows. One of ours tells that it
+    receives a snapshot."""
     cluster = sandbox.cluster([release] * 3, network=sandbox.network(slow=True)).start()
     cluster.move_leader(cluster[0])  # the clients write there
     victim = cluster[2]
@@ -82,18 +83,19 @@ def test_member_far_behind(sandbox, release):
             call.result()
     nuisances = [Nuisance(cluster, put) for _ in range(3)]
     wait_for("it falls behind",
-             lambda: any(one["id"] == "behind" and victim.name in one["text"] for one in faults(look(cluster))))
+             lambda: any(one["id"] in ("behind", "member-joining") and victim.name in one["text"] for one in faults(look(cluster))))
     for nuisance in nuisances:
         nuisance.finish()
     victim.place.delay(0)
     goes("behind", cluster)
+    goes("member-joining", cluster)
 
 
 @pytest.mark.timed
 def test_expensive_requests(sandbox):
     cluster = sandbox.cluster(1, "--warning-apply-duration=20ms").start()
-    for first in range(0, 60_000, 100):
+    for first in range(0, 100_000, 100):
         cluster[0].client.txn(success=[put_op(b"%08d" % number, os.urandom(8)) for number in range(first, first + 100)])
     compare = rpc.Compare(key=b"0", range_end=b"9", target=rpc.Compare.VERSION, result=rpc.Compare.GREATER, version=0)
-    fires_only_during("slow-requests", cluster, lambda client: client.txn(compare=[compare] * 10, success=[put_op(b"x")]),
-                      "slow requests", 3)
+    fires_only_during("slow-requests", cluster, lambda client: client.txn(compare=[compare] * 120, success=[put_op(b"x")]),
+                      "slow requests", 5)
