@@ -22,18 +22,27 @@ static void interrupt_shell(int number)
     shell_interrupt(signaled_shell);
 }
 
+static void handle_signals(void (*handler)(int))
+{
+    struct sigaction action = {.sa_handler = handler};
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+}
+
 /* Some commands clean up when they are interrupted. All others end with the process. */
-static void catch_signals(struct shell *shell, const struct words *words)
+static int run_command(struct shell *shell, const struct words *words)
 {
     struct command_path path;
     struct words rest;
     struct bytes unknown;
-    if (!command_find(&command_root, words, shell->arena, &path, &rest, &unknown)) return;
-    if ((command_of(&path)->properties & COMMAND_HANDLES_SIGNALS) == 0) return;
+    if (!command_find(&command_root, words, shell->arena, &path, &rest, &unknown) ||
+        (command_of(&path)->properties & COMMAND_HANDLES_SIGNALS) == 0)
+        return shell_run(shell, words);
     signaled_shell = shell;
-    struct sigaction action = {.sa_handler = interrupt_shell};
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
+    handle_signals(interrupt_shell);
+    int status = shell_run(shell, words);
+    handle_signals(SIG_IGN); /* the shell goes away, and one more Ctrl-C must not change the status */
+    return status;
 }
 
 /* The options of a command line without a command. */
@@ -130,8 +139,7 @@ int main(int argument_count, char **arguments)
     } else if (is_plain_start(&words, arena, &start)) {
         status = run_without_command(&shell, &words, &start);
     } else {
-        catch_signals(&shell, &words);
-        status = shell_run(&shell, &words);
+        status = run_command(&shell, &words);
     }
     shell_deinit(&shell);
     arena_free(arena);

@@ -153,7 +153,8 @@ int shell_run(struct shell *shell, const struct words *words)
 int shell_run_from(struct shell *shell, const struct command *root, const struct words *words)
 {
     arena_reset(shell->arena);
-    shell->interrupted = 0;
+    /* An interrupt before the only command is meant for it. */
+    if (shell->streams.manner != SHELL_ONE_SHOT) shell->interrupted = 0;
     shell->input_ended = false;
     buf_clear(&shell->input);
     shell->is_prepared = shell->has_timed_out = shell->comparisons_failed = shell->has_reported = false;
