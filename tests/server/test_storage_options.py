@@ -46,7 +46,7 @@ def test_surplus_snapshots_and_segments_are_deleted_at_the_start(sandbox, size, 
     member.stop()
     assert len(files("snap")) > 4 and len(files("wal")) >= segments[0]
     for kept in (4, segments[1]), (2, segments[2]):
-        member.start(f"--max-snapshots={kept[0]}", f"--max-wals={kept[1]}")
+        member.start(f"--max-snapshots={kept[0]}", f"--max-wals={kept[1]}", "--snapshot-count=1000")  # no new one is due
         wait_for(f"{kept} snapshots and segments", lambda kept=kept: (len(files("snap")), len(files("wal"))) == kept)
         member.stop()
 
