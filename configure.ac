@@ -16,7 +16,10 @@ AC_PROG_RANLIB
 dnl Without the "u" of automake's default, which ar ignores with a warning when it writes deterministic archives.
 AC_SUBST([ARFLAGS], [cr])
 AM_PROG_AR
+m4_ifndef([PKG_PROG_PKG_CONFIG], [m4_fatal([the macros of pkg-config are missing (Debian: pkg-config)])])
+m4_ifndef([AX_CHECK_COMPILE_FLAG], [m4_fatal([the Autoconf Archive is missing (Debian: autoconf-archive)])])
 PKG_PROG_PKG_CONFIG
+AS_IF([test -z "$PKG_CONFIG"], [AC_MSG_ERROR([pkg-config is missing (Debian: pkg-config)])])
 AX_CHECK_COMPILE_FLAG([-Wshadow], [], [AC_MSG_ERROR([a GCC- or Clang-compatible compiler is needed])])
 
 dnl The level of behaviour that clients and peers see; the package's own release is PACKAGE_VERSION.
@@ -27,16 +30,18 @@ AC_DEFINE([ETCD_LATER_VERSION], ["3.7.1"], [the same in a cluster whose version 
 AC_CHECK_PROGS([PROTOC_C], [protoc-c])
 AS_IF([test -z "$PROTOC_C"], [AC_MSG_ERROR([protoc-c is missing (Debian: protobuf-c-compiler)])])
 
-PKG_CHECK_MODULES([UV], [libuv >= 1.40])
-PKG_CHECK_MODULES([NGHTTP2], [libnghttp2 >= 1.50])
-PKG_CHECK_MODULES([ZLIB], [zlib])
-PKG_CHECK_MODULES([PROTOBUF_C], [libprotobuf-c >= 1.3])
-PKG_CHECK_MODULES([OPENSSL], [openssl >= 1.1.1])
-PKG_CHECK_MODULES([JANSSON], [jansson])
-PKG_CHECK_MODULES([CRYPT], [libxcrypt])
-PKG_CHECK_MODULES([YAML], [yaml-0.1])
-PKG_CHECK_MODULES([NCURSESW], [ncursesw])
-PKG_CHECK_MODULES([READLINE], [readline])
+dnl NEED_LIBRARY(PREFIX, MODULE, DEBIAN-PACKAGE)
+AC_DEFUN([NEED_LIBRARY], [PKG_CHECK_MODULES([$1], [$2], [], [AC_MSG_ERROR([$2 is missing (Debian: $3): $$1_PKG_ERRORS])])])
+NEED_LIBRARY([UV], [libuv >= 1.40], [libuv1-dev])
+NEED_LIBRARY([NGHTTP2], [libnghttp2 >= 1.50], [libnghttp2-dev])
+NEED_LIBRARY([ZLIB], [zlib], [zlib1g-dev])
+NEED_LIBRARY([PROTOBUF_C], [libprotobuf-c >= 1.3], [libprotobuf-c-dev])
+NEED_LIBRARY([OPENSSL], [openssl >= 1.1.1], [libssl-dev])
+NEED_LIBRARY([JANSSON], [jansson], [libjansson-dev])
+NEED_LIBRARY([CRYPT], [libxcrypt], [libcrypt-dev])
+NEED_LIBRARY([YAML], [yaml-0.1], [libyaml-dev])
+NEED_LIBRARY([NCURSESW], [ncursesw], [libncurses-dev])
+NEED_LIBRARY([READLINE], [readline], [libreadline-dev])
 PKG_CHECK_MODULES([CMOCKA], [cmocka], [],
   [AC_MSG_WARN([cmocka is missing (Debian: libcmocka-dev): the programs can be built, the tests cannot])])
 net_saved_CPPFLAGS=$CPPFLAGS
