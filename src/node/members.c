@@ -208,9 +208,10 @@ enum node_hand_over node_hand_over(struct node *node)
     if (node->soft.role != RAFT_LEADER) return NODE_HAND_OVER_NOT_LEADER;
     for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
         struct raft_progress_status other = raft_progress_at(node->raft, i);
-        if (!other.voter || !other.recent_active || other.id == node->config.member_id) continue;
+        if (!other.voter || other.id == node->config.member_id) continue;
         const struct node_peer *peer = node_find_peer(node, other.id);
-        if (peer != NULL && peer->is_lost) continue;
+        bool is_active = other.recent_active || (peer != NULL && node->now < peer->counts_until);
+        if (!is_active || (peer != NULL && peer->is_lost)) continue;
         if (best.id == RAFT_NONE || is_better_leader(node, other, best)) best = other;
     }
     if (best.id == RAFT_NONE) return NODE_HAND_OVER_NOBODY;

@@ -89,6 +89,7 @@ struct node_peer {
     int64_t active_since;   /* time since which a connection is up; 0: none */
     bool is_lost;           /* there was a connection, and now there is none */
     int64_t heartbeat_at;   /* when the last heartbeat was sent to it */
+    int64_t counts_until; /* it counts as active, although a quorum check has made raft forget its answers */
 };
 
 /* A first-in first-out queue of outputs. */
@@ -644,6 +645,8 @@ void node_answer_member_change(struct node *node, struct node_request *request);
 /* ---- peers.c ---- */
 /* Campaigns if the leader has gone and it is this member's turn. */
 void node_succeed_when_due(struct node *node);
+/* Call this before raft's tick, which may be a quorum check. */
+void node_remember_active_peers(struct node *node);
 /* NULL: nothing was reported about this id. */
 struct node_peer *node_find_peer(struct node *node, uint64_t id);
 /* NULL: there is no room. */

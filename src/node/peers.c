@@ -47,6 +47,18 @@ int64_t node_connected_for(void *context, uint64_t id)
     return node->now > peer->active_since ? node->now - peer->active_since : 0;
 }
 
+/* The answers to the next heartbeat take a round trip, which is far less than an election timeout. */
+void node_remember_active_peers(struct node *node)
+{
+    if (node->soft.role != RAFT_LEADER) return;
+    for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
+        struct raft_progress_status progress = raft_progress_at(node->raft, i);
+        struct node_peer *peer = progress.recent_active ? node_find_peer(node, progress.id) : NULL;
+        if (peer != NULL)
+            peer->counts_until = node->now + node->config.tick * node->config.election_ticks / 4;
+    }
+}
+
 /* A restarted member need not wait for a whole election timeout: other members are connected, so an existing
  * leader will be heard from within two heartbeats. */
 static void advance_initial_ticks(struct node *node)

@@ -277,6 +277,18 @@ static void a_leader_hands_over_to_another_when_its_choice_has_gone(void **state
     story_free(distant.story);
 }
 
+/* Raft forgets at each quorum check who has answered, and the next answers take a round trip. */
+static void a_leader_can_hand_over_at_any_moment(void **state)
+{
+    (void)state;
+    for (int64_t wait = 0; wait <= SECOND; wait += ROUND_TRIP / 2) {
+        struct distant distant = distant_new(1, 3);
+        story_run(distant.story, wait);
+        assert_int_equal(node_hand_over(story_node(distant.story, distant.leader)), NODE_HANDING_OVER);
+        story_free(distant.story);
+    }
+}
+
 static void an_ordered_transfer_fails_as_soon_as_its_target_has_gone(void **state)
 {
     (void)state;
@@ -405,6 +417,7 @@ int main(void)
         cmocka_unit_test(a_write_at_a_follower_outlives_a_transfer_that_fails),
         cmocka_unit_test(an_ordered_transfer_fails_as_soon_as_its_target_has_gone),
         cmocka_unit_test(a_leader_hands_over_to_another_when_its_choice_has_gone),
+        cmocka_unit_test(a_leader_can_hand_over_at_any_moment),
         cmocka_unit_test(a_read_is_asked_again_of_the_new_leader),
         cmocka_unit_test(a_read_does_not_wait_for_announced_entries_that_were_lost),
         cmocka_unit_test(a_leader_that_one_follower_cannot_reach_keeps_its_place),
