@@ -12,6 +12,7 @@
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { SERIAL_BYTES = 16, DAYS_PER_YEAR = 365, SECONDS_PER_DAY = 24 * 60 * 60 };
@@ -67,9 +68,10 @@ static bool fill(X509 *certificate, EVP_PKEY *key, const char *const *hosts, siz
                  unsigned years)
 {
     X509_NAME *name = X509_get_subject_name(certificate);
+    time_t now = time(NULL);
     return X509_set_version(certificate, X509_VERSION_3) == 1 && set_serial(certificate) &&
-           X509_gmtime_adj(X509_getm_notBefore(certificate), 0) != NULL &&
-           X509_time_adj_ex(X509_getm_notAfter(certificate), (int)(DAYS_PER_YEAR * years), 0, NULL) != NULL &&
+           X509_time_adj(X509_getm_notBefore(certificate), 0, &now) != NULL &&
+           X509_time_adj_ex(X509_getm_notAfter(certificate), (int)(DAYS_PER_YEAR * years), 0, &now) != NULL &&
            X509_NAME_add_entry_by_txt(name, "O", MBSTRING_ASC, (const unsigned char *)"etcd", -1, -1, 0) ==
                1 &&
            X509_set_issuer_name(certificate, name) == 1 && X509_set_pubkey(certificate, key) == 1 &&
