@@ -90,7 +90,9 @@ def test_an_older_copy_of_a_directory_is_refused_and_the_members_own_still_serve
     copy = shutil.copytree(own, sandbox.path("copy"))
     victim.start()
     cluster.move_leader(cluster[0])
-    put(cluster, b"k")
+    cluster[1].freeze()  # so that the leader needs the victim's acknowledgement
+    cluster[0].client.put(b"k")
+    cluster[1].thaw()
     victim.kill()
     victim.data = copy
     for _ in range(2):

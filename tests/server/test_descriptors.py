@@ -41,7 +41,7 @@ def standard_streams(process):
 
 @pytest.fixture(scope="module")
 def streamless(module_sandbox):
-    return module_sandbox.member(wrapper=without(ALL_CLOSED)).start()
+    return module_sandbox.member("--unsafe-no-fsync", wrapper=without(ALL_CLOSED)).start()  # so that etcdtop finds no slow disk
 
 
 def test_no_file_takes_the_place_of_the_closed_streams_of_a_member(streamless):

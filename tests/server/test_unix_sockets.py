@@ -53,7 +53,8 @@ def test_with_tls_the_certificate_has_the_host_that_the_file_is_named_after(sand
     peer_files = {name: f"127.0.0.1:{sandbox.port()}" for name in ("one", "two")}
     client_files = {name: str(sandbox.path(f"127.0.0.1:{sandbox.port()}")) for name in peer_files}
     peers = {name: f"unixs://{file}" for name, file in peer_files.items()}
-    members = {name: start_member(sandbox, name, peers, f"unixs:///{client_files[name]}", *security.flags) for name in peers}
+    flags = *security.flags, "--unsafe-no-fsync"  # so that etcdtop finds no slow disk
+    members = {name: start_member(sandbox, name, peers, f"unixs:///{client_files[name]}", *flags) for name in peers}
     for name, member in members.items():
         listens_only_on(member, client_files[name], peer_files[name])
     endpoints = sorted(f"unixs://{file}" for file in client_files.values())

@@ -124,6 +124,8 @@ def test_a_member_that_was_down_does_not_guess(sandbox):
     absent, other = cluster.followers()
     absent.stop()
     cluster.change(lambda client: client.put(b"k", b"first"))
+    for member in cluster.running():
+        member.wait_until_ready()  # each notes the time at which it applies a change
     then = now()
     time.sleep(2.5)  # shorter absences count as precise
     cluster.change(lambda client: client.put(b"k", b"second"))
@@ -144,6 +146,7 @@ def test_an_original_etcd_says_that_it_has_no_times(sandbox):
 def test_a_moment_is_restored_with_its_leases_and_users(sandbox):
     directory = sandbox.path("backups")
     member, spare = sandbox.member(*ALONE, f"--backup-dir={directory}").start(), sandbox.member(*ALONE)
+    wait_until_archived(member)
     lease = member.client.grant(1000).ID
     users.enable(member)
     with users.as_user(member, "root", "rootpw") as root:

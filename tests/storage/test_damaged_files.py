@@ -114,7 +114,8 @@ def test_a_damaged_log_is_refused(copy, kind):
     damage, *texts = LOG_DAMAGE[kind]
     segment = segments(copy)[-1]
     found = records(segment)
-    at, size = found[len(found) // 2]
+    # A put, less than 64 KiB before the end. A zero size in the last bytes of a sector would look like the end of the log.
+    at, size = next((at, size) for at, size in found[len(found) * 2 // 3:] if size > 700 and at % 512 < 504)
     damage(segment, at, size)
     said = refused_start(copy)
     for text in texts:

@@ -15,6 +15,12 @@ def write_large_entries(member):
         member.client.put(b"key", VALUE)
 
 
+def segments_before_snapshot(member):
+    """Only the last of these is needed. The number of all segments varies, because they are shorter on a busy disk."""
+    snapshot = max((line["snapshot-index"] for line in member.records("saved snapshot to disk")), default=0)
+    return sum(int(segment.stem.partition("-")[2], 16) < snapshot for segment in segments(member))
+
+
 def make_snap_files(member):
     wanted = len(snap_files(member)) + 3
     member.start()
@@ -37,7 +43,7 @@ def test_a_stop_during_the_removal_keeps_the_segments_that_are_needed(sandbox):
     write_large_entries(member)
     # A member that is not alone waits for an election timeout before it is published.
     member.client.member_add(f"http://{member.host}:{sandbox.port()}", learner=True)
-    member.wait_for_log("saved snapshot to disk")
+    wait_for("the oldest segment is needless", lambda: segments_before_snapshot(member) > 1)
     member.stop()
     oldest, *_, newest = segments(member)
     with lease_on(oldest, fcntl.F_RDLCK) as held:
@@ -69,13 +75,8 @@ def test_few_large_entries_do_not_make_the_log_grow(sandbox):
     member = sandbox.member("--max-wals=1", "--unsafe-no-fsync").start()
     first, = segments(member)
     write_large_entries(member)
-
-    def only_needed_ones_are_left():
-        """Their number varies, because segments are shorter on a busy disk."""
-        snapshot = member.records("saved snapshot to disk")[-1]["snapshot-index"]
-        return sum(int(segment.stem.partition("-")[2], 16) < snapshot for segment in segments(member)) <= 1
     # The regular removal comes every 30 seconds, later than this waits.
-    wait_for("old segments are removed", lambda: not first.exists() and only_needed_ones_are_left(), limit=20)
+    wait_for("old segments are removed", lambda: not first.exists() and segments_before_snapshot(member) <= 1, limit=20)
 
 
 def test_a_member_stops_when_its_data_directory_or_its_log_is_removed(sandbox):
