@@ -122,7 +122,7 @@ def test_restored_alarm_of_a_former_member_is_disarmed(sandbox, member):
 
 
 def test_founder_that_is_restored_alone_meets_its_old_cluster(sandbox):
-    cluster = sandbox.cluster(1).start()
+    cluster = sandbox.cluster(1, "--strict-reconfig-check=false").start()
     founder, *later = cluster[0], cluster.join(), cluster.join()
     assert len({(member.data / "member/origin").read_text() for member in cluster}) == 1
     fill(founder, 3)

@@ -90,7 +90,7 @@ def test_a_downgrade_that_is_canceled_while_a_member_is_down_says_what_raises_th
 
 
 def test_members_follow_a_cluster_at_3_7_and_its_downgrade(sandbox):
-    cluster = sandbox.cluster(2, QUICK, "--max-cluster-version=3.7").start()
+    cluster = sandbox.cluster(2, QUICK, "--max-cluster-version=3.7", "--strict-reconfig-check=false").start()
     all_say(cluster, "3.7.0")
     cluster.flags = [QUICK]
     cluster.join()

@@ -13,6 +13,7 @@ from harness.waiting import wait_for
 from stored_state import contents, restore, segments, write_some
 
 PAGE = 4096
+AT_ONCE = "--strict-reconfig-check=false"  # or a change of members waits until the connections are five seconds old
 
 
 def utl(*words, **options):
@@ -259,7 +260,7 @@ def test_a_packed_backup_in_a_folder_is_not_passed_over_in_silence(sandbox, memb
 
 
 def test_a_learner_can_be_forced_and_a_removed_member_rescued(sandbox):
-    cluster = sandbox.cluster(2).start()
+    cluster = sandbox.cluster(2, AT_ONCE).start()
     first, removed = cluster
     first.client.put(b"key", b"value")
     learner = cluster.join(learner=True)
@@ -416,7 +417,8 @@ def test_a_member_with_another_history_under_the_same_ids_starts_like_a_corrupt_
     member.start()
 
 
-def test_a_member_that_missed_its_removal_is_neither_started_nor_replaced(cluster):
+def test_a_member_that_missed_its_removal_is_neither_started_nor_replaced(sandbox):
+    cluster = sandbox.cluster(3, AT_ONCE).start()
     gone, gone_id = cluster[2], cluster[2].id()
     gone.stop()
     cluster.remove(gone, member_id=gone_id)
@@ -440,7 +442,7 @@ def test_members_move_although_their_databases_know_none_of_them(sandbox):
 
 
 def test_only_voters_count_for_a_quorum(sandbox):
-    cluster = sandbox.cluster(2).start()
+    cluster = sandbox.cluster(2, AT_ONCE).start()
     first, second = cluster
     first.client.put(b"key", b"value")
     learner = cluster.join(learner=True)
