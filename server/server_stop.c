@@ -113,6 +113,24 @@ static void begin_hand_over(struct engine *engine, struct node *node, struct eng
     atomic_store(&hand_over->done, true);
 }
 
+/* The node gives up when the last member that could take over has gone, as when all are stopped together. */
+static void check_hand_over(struct engine *engine, struct node *node, struct engine_task *task)
+{
+    struct hand_over *hand_over = CONTAINER(task, struct hand_over, task);
+    struct raft_status status = raft_status(node_raft(node));
+    (void)engine;
+    if (status.soft_state.role == RAFT_LEADER && status.lead_transferee == RAFT_NONE)
+        hand_over->result = NODE_HAND_OVER_NOBODY;
+    atomic_store(&hand_over->done, true);
+}
+
+static void run_on_node(struct server *server, struct hand_over *hand_over)
+{
+    atomic_store(&hand_over->done, false);
+    engine_post(server->engine, &hand_over->task);
+    while (!atomic_load(&hand_over->done)) loop_run_once(server->control, MILLISECOND);
+}
+
 /* A leader transfers its leadership, so that the others need not wait for an election timeout. It keeps
  * serving in the meantime. */
 static void hand_over_leadership(struct server *server)
@@ -127,11 +145,13 @@ static void hand_over_leadership(struct server *server)
     int64_t begun = clock_monotonic();
     int64_t limit = begun + (int64_t)server->options->election_timeout * MILLISECOND;
     struct node_metrics *metrics = engine_node_metrics(server->engine);
-    engine_post(server->engine, &hand_over.task);
-    while (!atomic_load(&hand_over.done)) loop_run_once(server->control, MILLISECOND);
-    if (hand_over.result == NODE_HANDING_OVER)
-        while (metric_gauge_read(&metrics->is_leader) != 0 && clock_monotonic() < limit)
-            loop_run_once(server->control, 5 * MILLISECOND);
+    run_on_node(server, &hand_over);
+    hand_over.task.run = check_hand_over;
+    while (hand_over.result == NODE_HANDING_OVER && metric_gauge_read(&metrics->is_leader) != 0 &&
+           clock_monotonic() < limit) {
+        loop_run_once(server->control, 5 * MILLISECOND);
+        run_on_node(server, &hand_over);
+    }
     log_info(server->logger, outcomes[hand_over.result], LOG_HEX("local-member-id", server->member.id),
              LOG_HEX("current-leader-member-id", metric_gauge_read(&metrics->leader)),
              LOG_DURATION("took", clock_monotonic() - begun));

@@ -1,4 +1,6 @@
 """A member that has to stop does so, and does not wait for work that nobody needs any more."""
+import signal
+
 from harness.client import rpc
 from harness.ports import free_port
 from harness.waiting import wait_for
@@ -15,6 +17,16 @@ def test_a_member_that_learns_of_its_removal_during_the_initial_check_ends(sandb
     removed.spawn("--feature-gates=InitialCorruptCheck=true").wait_for_log("permanently removed")
     frozen.thaw()
     assert removed.ended() == 0
+
+
+def test_a_leader_does_not_wait_for_a_successor_that_has_ended(sandbox):
+    cluster = sandbox.cluster(1, "--election-timeout=50000", "--raft-read-timeout=1h").start()  # longer than the test waits
+    leader, successor = cluster[0], cluster.join()
+    successor.freeze()
+    leader.process.terminate()
+    leader.wait_for_log("leadership transfer starting")
+    successor.kill()
+    assert leader.ended() == -signal.SIGTERM
 
 
 def test_a_stop_does_not_wait_for_minutes_of_password_hashing(sandbox):

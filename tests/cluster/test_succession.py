@@ -49,8 +49,6 @@ def test_no_request_fails_and_nobody_waits_for_the_election_timeout(sandbox, siz
             stop.set()
         for worker in workers:
             worker.result()
-    for member in cluster.running():  # a leader that stops would wait for one that has stopped
-        member.kill()
 
 
 def test_a_leader_keeps_its_place_when_only_the_relay_in_front_of_it_fails(sandbox):
@@ -102,5 +100,3 @@ def test_a_client_that_requires_a_leader_waits_for_the_successor(sandbox):
     put = client.later("put_", key=b"key")
     slow.thaw()
     put.result()
-    for member in asked, slow:
-        member.kill()  # a leader that stops would wait long for a hand-over
