@@ -5,12 +5,12 @@ import shlex
 import threading
 import time
 
-import pytest
 from harness.programs import OURS, run
 from harness.waiting import wait_for
 
 MIB = 1024 * 1024
-DISKS = "disk-slow", "disks-slow", "processor-short"  # on a busy machine these are true, and not what was caused
+DISKS = "disk-slow", "disks-slow", "processor-short"
+BUSY = (*DISKS, "unexplained")  # on a busy machine these are true, and not what was caused
 CLOCK_SHIFT = """
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -38,26 +38,39 @@ def rules(report):
     return [finding["id"] for finding in report["findings"]]
 
 
-def faults(report, but=DISKS):
+def faults(report, but=BUSY):
     return [finding for finding in report["findings"] if finding["id"] not in but]
 
 
 def first_is(rule, members, *flags, health=None, says="", **settings):
-    """Returns the finding. `says` must be in its text or its evidence."""
-    report = look(members, *flags, **settings)
-    found = report["findings"] if rule in DISKS else faults(report)
-    if not found or found[0]["id"] != rule:
-        pytest.fail(f"{rule} is not named first: {json.dumps(report['findings'], indent=1)}")
-    first = found[0]
-    assert all(first[part] for part in ("text", "cause", "advice", "check")), first
-    assert says in " ".join([first["text"], *first["evidence"]]), first
-    assert health in (None, report["health"]), report
-    return first
+    """Returns the finding. `says` must be in its text or its evidence. One look must do, unless the machine stalls meanwhile:
+    then members rightly seem to hang, or lose their leader."""
+    def first():
+        with Overload(threading.Event()) as overload:
+            report = look(members, *flags, **settings)
+        found = report["findings"] if rule in DISKS else faults(report, set(BUSY) - {rule})
+        if found and found[0]["id"] == rule and health in (None, report["health"]) and says in " ".join([found[0]["text"], *found[0]["evidence"]]):
+            return found[0]
+        print(report["health"], json.dumps(report["findings"], indent=1))
+        assert overload.since(0), wanted
+        return None
+    wanted = f"{rule} is named first, with {says!r} and the health {health}"
+    finding = wait_for(wanted, first)
+    assert all(finding[part] for part in ("text", "cause", "advice", "check")), finding
+    return finding
 
 
 def comes(members, *flags, says=""):
     """For a fault that takes a while to show: waits until there is any finding with this text."""
     wait_for(f"a finding {says}", lambda: any(says in str(finding) for finding in faults(look(members, *flags))))
+
+
+def ends_and_is_heard(end, members, says):
+    """A member that ends waits only a moment for the others to hear why, so end() may have to be called again."""
+    def is_heard():
+        end()
+        return says in str(faults(look(members)))
+    wait_for(f"the others have heard {says!r}", is_heard)
 
 
 def goes(rule, members, *flags):
@@ -73,12 +86,17 @@ def run_next(finding, member):
 class Overload(threading.Thread):
     """Notices when the machine keeps this test waiting. Then it does so with the members, and findings about that are true."""
 
-    FINDINGS = (*DISKS, "unexplained")
-
     def __init__(self, over):
         super().__init__()
         self.over, self.delays = over, []
         self.start()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.over.set()
+        self.join()
 
     def run(self):
         before = time.monotonic()

@@ -34,8 +34,9 @@ def secure():
 
 
 @pytest.fixture
-def host(sandbox):
-    return Host(sandbox.path("host"))
+def host():
+    with Sandbox() as on_disk:  # it has a program, and /dev/shm may forbid those
+        yield Host(on_disk.path("host"))
 
 
 def install(host, member, folder, client="client", inside=None):
@@ -313,9 +314,11 @@ def test_a_member_that_waits_passes_on_why_another_does_not_start(sandbox):
         all=default=http://localhost:2380,b=http://localhost:1
         etcd --initial-cluster $all 2>log &
         until grep -q "new election" log; do kill -0 $!; sleep 0.1; done
-        etcd --initial-cluster $all --name b --listen-peer-urls http://localhost:1 \\
-            --initial-advertise-peer-urls http://localhost:1 --listen-client-urls http://localhost:2380 \\
-            --advertise-client-urls http://localhost:2 2>b.log || true""")["findings"][0]
+        until grep -q "another member has stopped" log; do  # it waits only a moment to be heard
+            etcd --initial-cluster $all --name b --listen-peer-urls http://localhost:1 \\
+                --initial-advertise-peer-urls http://localhost:1 --listen-client-urls http://localhost:2380 \\
+                --advertise-client-urls http://localhost:2 2>b.log || sleep 0.1
+        done""")["findings"][0]
     assert "ago. b: " in finding["cause"]
     assert "address already in use" in finding["cause"]
 
@@ -587,7 +590,7 @@ def test_the_dashboard_and_the_shell_take_the_current_context(sandbox, ctl, term
     ctl("context", "set", "test", "--endpoints", member.address)
     ctl("context", "use", "prod")
     shell = terminal(OURS.etcdctl, XDG_CONFIG_HOME=sandbox.folder, width=200)
-    shell.wait("Using context prod", "1 member")
+    shell.wait("Using context prod", "Type a command")
     shell.send("member list --context test", ENTER).wait(member.peer_url)
     shell.send("member list", ENTER).wait(secure.peer_url)
     top = terminal(OURS.etcdtop, "--context=prod", XDG_CONFIG_HOME=sandbox.folder, ETCDCTL_CACERT="/missing", ETCDCTL_CONTEXT="test", width=200)

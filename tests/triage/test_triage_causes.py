@@ -3,7 +3,7 @@ import socket
 import time
 
 import pytest
-from diagnosis import comes, faults, first_is, goes, look
+from diagnosis import comes, ends_and_is_heard, faults, first_is, goes, look
 from harness import users
 from harness.certificates import Authority, Security
 from harness.programs import ETCD35, OURS
@@ -17,7 +17,7 @@ only_ours = pytest.mark.parametrize("release", [OURS])  # etcd tells the cause o
 def test_an_orderly_stop_is_no_crash(cluster):
     victim = cluster.followers()[0]
     wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
-    victim.stop()
+    ends_and_is_heard(lambda: (victim if victim.running else victim.start()).stop(), cluster, "orderly")
     assert "orderly" in first_is("member-down", cluster)["cause"]
 
 
@@ -26,7 +26,7 @@ def test_port_taken(cluster):
     victim = cluster.followers()[0]
     victim.stop()
     with socket.create_server((victim.host, victim.peer_port)):
-        victim.start_refused()
+        ends_and_is_heard(victim.start_refused, cluster, "member-failed")
         finding = first_is("member-failed", cluster, says="another process has its port")
     assert (finding["member"], finding["resource"]) == (victim.name, "settings")
     victim.start()
@@ -43,7 +43,7 @@ def test_restored_alone(cluster, sandbox):
     sandbox.spawn(OURS.etcdutl, "snapshot", "restore", sandbox.path("snapshot.db"), f"--data-dir={victim.data}",
                   f"--name={victim}", f"--initial-cluster={cluster.initial_cluster()}",
                   f"--initial-advertise-peer-urls={victim.peer_url}").ended()
-    victim.start_refused()
+    ends_and_is_heard(victim.start_refused, cluster, "member-failed")
     finding = first_is("member-failed", cluster, says="must take no part")
     assert (finding["member"], finding["resource"]) == (victim.name, "data")
 
@@ -77,8 +77,8 @@ def test_endpoint_is_no_voter(sandbox):
     assert look([learner, cluster[0]])["may_fail"] == 0
 
 
-def test_no_quorum_for_a_login(cluster):
-    survivor, *victims = cluster
+def test_no_quorum_for_a_login(sandbox, release):
+    survivor, *victims = cluster = sandbox.cluster([release] * 3, "--bcrypt-cost=4").start()
     users.enable(survivor, "secret")
     for victim in victims:
         victim.kill()

@@ -35,6 +35,7 @@ def test_among_200_clients_the_three_that_misbehave_are_named(member, same_agent
     wait_for("the findings are gone", lambda: not about_load(look([member])))
 
 
+@pytest.mark.timed
 def test_the_first_look_at_a_new_load_names_all_three(member):
     crowd = Crowd([member])
     crowd.misbehave()
@@ -82,4 +83,4 @@ def test_a_recording_has_the_clients_but_not_their_prefixes(member, terminal):
     assert b"SECRET" not in path.read_bytes()
     top = terminal(OURS.etcdtop, f"--replay={path}")
     top.wait("quit")
-    top.send("W").wait("(curl/8)")
+    top.send(">", "W").wait("(curl/8)")

@@ -5,7 +5,7 @@ import resource
 import shutil
 
 import pytest
-from diagnosis import Overload, comes, faults, first_is, look
+from diagnosis import comes, ends_and_is_heard, faults, first_is, look
 from harness import users
 from harness.certificates import Authority, Security
 from harness.client import put_op, refusal
@@ -41,7 +41,7 @@ def test_a_lack_of_inodes_is_told_in_time(sandbox):
     member.start()
     for number in range(375):
         (member.data / f"junk-{number}").touch()
-    wait_for("the member has looked at its disk", lambda: look([member])["findings"])
+    comes([member], says="runs out of inodes")
     first_is("disk-full", [member], health="DEGRADED", says="runs out of inodes")
 
 
@@ -60,14 +60,10 @@ def test_a_member_that_does_not_start_tells_the_others_why(sandbox):
     victim = cluster.followers()[0]
     victim.stop()
     next((victim.data / "member/wal").glob("*.wal")).write_bytes(b"x" * 100_000)
-
-    def is_told(words="", *flags):  # it waits only a moment for them
-        victim.start_refused(*flags)
-        return any(finding["id"] == "member-failed" and words in finding["cause"] for finding in look(cluster)["findings"])
-    wait_for("the others know", is_told)
+    ends_and_is_heard(victim.start_refused, cluster, "member-failed")
     assert first_is("member-failed", cluster, says="told the others")["member"] == victim.name
     for flag, words in ("--snapshot-cuont=5", "snapshot-cuont"), ("--auth-token=jwt", "auth options"):
-        wait_for(f"the others know of {flag}", functools.partial(is_told, words, flag))
+        ends_and_is_heard(functools.partial(victim.start_refused, flag), cluster, words)
         assert first_is("member-failed", cluster, says=words)["resource"] == "settings"
 
 
@@ -97,7 +93,7 @@ def test_files_that_are_gone_are_no_full_disk(sandbox):
     victim.data.rename(sandbox.path("moved"))
     victim.wait_for_log("cannot find the member's files")
     report = look(cluster)
-    first = faults(report, Overload.FINDINGS)[0]
+    first = faults(report)[0]
     assert (first["member"], first["resource"], report["may_fail"]) == (victim.name, "data", 0), report["findings"]
     victim.kill()
 

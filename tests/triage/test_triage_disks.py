@@ -133,13 +133,20 @@ def test_the_full_one_of_two_disks_is_named(sandbox):
     first_is("disk-full", [member], says="/volume/wal")
 
 
+def replace_by_a_file(folder, member):
+    """Permissions do not stop root. The member must not make the folder anew in between."""
+    member.freeze()
+    folder.rename(member.sandbox.path("gone"))
+    folder.touch()
+    member.thaw()
+
+
 def test_backups_fail(sandbox, monkeypatch):
     folder = sandbox.path("backups")
     member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder}", "--backup-interval=1s")
     member.start()
     wait_for("a backup", lambda: list(folder.glob("*.db")))
-    folder.rename(sandbox.path("gone"))  # in one step, since the member keeps adding files
-    folder.touch()  # permissions do not stop root, so a file takes its place
+    replace_by_a_file(folder, member)
     comes([member], says="the last attempt failed")
     monkeypatch.chdir(sandbox.folder)
     run_next(first_is("backup-late", [member], says="the last attempt failed"), member)
@@ -150,8 +157,7 @@ def test_archive_fails(sandbox):
     folder = sandbox.path("backups") / "archive"
     member = sandbox.member("--election-timeout=100", "--heartbeat-interval=10", f"--backup-dir={folder.parent}").start()
     wait_for("an archive", lambda: member.metric("etcd_server_archive_first_timestamp_seconds"))
-    folder.rename(sandbox.path("gone"))
-    folder.write_text("a file takes its place")
+    replace_by_a_file(folder, member)
     comes([member], says="the archive of changes is not being written by m1")
     folder.unlink()
     comes([member], says="the archive of m1 has a gap")

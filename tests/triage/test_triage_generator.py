@@ -1,6 +1,8 @@
 """Draws a resource, a way to harm it, a victim, and sometimes a second fault. A client at each member measures the truth, and
 `diagnose` is judged by it. Each draw prints a line; `--seed=N -s` repeats one. The soak needs strace and nftables."""
 import collections
+import concurrent.futures
+import functools
 import json
 import random
 import re
@@ -9,7 +11,7 @@ import threading
 import time
 
 import pytest
-from diagnosis import Overload
+from diagnosis import BUSY, Overload
 from faults import FAULTS, Scene
 from harness import options
 from harness.certificates import Authority, Security
@@ -108,7 +110,7 @@ def run_first_command(report, endpoints):
 
 def judge(report, shares, blamed, resources, is_overloaded):
     """On an overloaded machine, what is said about that at the members that were not harmed is passed over."""
-    found = [finding for finding in report["findings"] if not (is_overloaded and finding["id"] in Overload.FINDINGS and
+    found = [finding for finding in report["findings"] if not (is_overloaded and finding["id"] in BUSY and
                                                               not any(finding["member"] in names for names in blamed))]
     first = found[0] if found else collections.defaultdict(lambda: None)
     is_harmful = any(DESTRUCTIVE.search(f"{finding['advice']} {finding['next']}") and shares.get(finding["member"], 1) == 0
@@ -176,7 +178,8 @@ def check(results, parts, least=1.0):
 
 @pytest.mark.timed
 def test_drawn_faults():
-    results = [draw(OPTIMIZED, seed) for seed in options.seeds([2, 5, 13])]
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:  # a draw mostly waits; the soak's seeds come with the time
+        results = list(options.scale(pool.map, in_soak=map)(functools.partial(draw, OPTIMIZED), options.seeds([2, 5, 13])))
     check(results, ["honest", "harmless", "proved"])
     check(results, ["member"], 0.95)
     check(results, ["resource"], 0.8)

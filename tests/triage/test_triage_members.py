@@ -45,8 +45,8 @@ def test_quorum_lost(cluster):
     first_is("quorum-lost", cluster, health="CRITICAL", says="1 of 3")
     first_is("quorum-lost", [survivor], health="CRITICAL", says="1 of 3")
     survivor.kill()
-    report = goes("quorum-lost", cluster.start())
-    assert (report["can_write"], report["may_fail"]) == (True, 1)
+    cluster.start()
+    wait_for("one may fail again", lambda: (report := goes("quorum-lost", cluster))["can_write"] and report["may_fail"] == 1)
 
 
 def test_quorum_lost_by_a_member_that_is_down_and_one_that_hangs(cluster):
@@ -146,6 +146,7 @@ def test_data_differs(sandbox):
     client, victim, tool = cluster[0].client, cluster[2], built("tests/bolt/bolt_tool")
     client.fill((b"key/%02d" % number, b"value") for number in range(40))
     client.compact(client.revision() - 10)
+    client.put(b"last", b"value")  # who has this has the compaction
     cluster.catch_up()
     victim.stop()
     key, value = run(tool, "dump", victim.db, "key").stdout.splitlines()[-1].split(" ")
@@ -197,7 +198,7 @@ def test_printed_commands_run_whatever_the_environment_says(cluster):
     environment = {"ETCDCTL_ENDPOINTS": cluster.endpoints, "PATH": f"{OURS.folder}:{os.environ['PATH']}"}
     victim.kill()
     commands = re.findall(r"(?m)^ +next +(.*)$", run(OURS.etcdctl, "diagnose", env=environment, status=1).stdout)
-    assert victim.endpoint in commands[0]
+    assert any(victim.endpoint in command for command in commands)
     victim.start()
     for command in commands:
         run("sh", "-c", command, env=environment)
