@@ -19,6 +19,7 @@ def first_rows(top, count):
 def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster):
     crowd = Crowd(cluster.members)
     top = etcdtop(on=cluster[0].address, width=120, height=40)
+    top.settle_limit = 0.3  # these members never rest, and a message would be gone after the usual wait for that
     top.wait("★ leader")
     top.send("W")
     top.wait("(app-")
@@ -42,6 +43,7 @@ def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster)
 def test_connections_of_one_name_that_stand_out_get_rows_of_their_own(etcdtop, member):
     crowd = Crowd([member], same_agent=True)
     top = etcdtop(on=member.address)
+    top.settle_limit = 0.3
     top.wait("★ leader")
     top.send("W")
     crowd.misbehave()

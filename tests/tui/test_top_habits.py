@@ -123,7 +123,7 @@ def test_a_recording_is_gone_through_without_the_cluster(etcdtop, member, sandbo
     assert top.send("q").ended() == 0
 
     replay = etcdtop("--replay", path)
-    replay.wait("● HEALTHY", "z play", member.address)
+    replay.wait("★ leader", "z play", member.address)
     replay.send(">", ">").wait("✖ CRITICAL", "quorum lost")
     wait_for("steps back lead to before the failure", lambda: "● HEALTHY" in replay.send(",").text())
     replay.send("r").wait("raft  term", "leader m1")

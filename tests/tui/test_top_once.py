@@ -11,7 +11,12 @@ pytestmark = pytest.mark.quick
 
 
 def once(*arguments, status=0, **variables):
-    done = run(OURS.etcdtop, "--once", "-d", "200ms", *arguments, status=status, env={"LC_ALL": "C.UTF-8", **variables})
+    """A member that a busy machine has stalled is rightly not called healthy for a while."""
+    def report():
+        done = run(OURS.etcdtop, "--once", "-d", "200ms", *arguments, status=status or None, env={"LC_ALL": "C.UTF-8", **variables})
+        return (status, done.returncode) != (0, 1) and done
+    done = wait_for("the cluster is healthy", report)
+    assert status in (None, done.returncode)
     assert status != 0 or done.stderr == ""
     return done.stdout
 

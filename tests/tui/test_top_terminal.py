@@ -41,6 +41,7 @@ def test_it_can_be_suspended_and_takes_keys_again(terminal, server):
         shell.send("q").wait("findings")
 
 
+@pytest.mark.timed
 def test_its_own_stop_is_not_blamed_on_the_members(etcdtop, member):
     top = etcdtop("-d", "100ms", on=member.address)
     top.settle_limit = 0.1
@@ -136,11 +137,11 @@ def test_tab_completes_what_exists(top, server):
     top.send(":put k v --lease=", TAB).wait(f"--lease={lease:016x}")
 
 
-def test_users_and_roles_are_made_in_their_view(etcdtop, member):
-    top = etcdtop(on=member.address)
+def test_users_and_roles_are_made_in_their_view(etcdtop, sandbox):
+    top = etcdtop(on=sandbox.member("--bcrypt-cost=4").start().address)
     top.send("u").wait("authentication is disabled")
-    top.send("a", "ann b", ENTER).wait("Password of ann b")
-    top.send("secret", ENTER).wait("again")
+    top.send("a", "ann b", ENTER).wait(like(r"Password of ann b:.*\Z"))  # keys are an answer once it is in the bottom line
+    top.send("secret", ENTER).wait(like(r"again for confirmation:.*\Z"))
     top.send("secret", ENTER).wait("User ann b created")
     top.send("q", "A", "readers", ENTER).wait("Role readers created")
     top.send("q").wait("ann b", "readers")
