@@ -138,7 +138,7 @@ def test_tab_completes_what_exists(top, server):
 
 
 def test_users_and_roles_are_made_in_their_view(etcdtop, sandbox):
-    top = etcdtop(on=sandbox.member("--bcrypt-cost=4").start().address)
+    top = etcdtop("-d", "10s", on=sandbox.member("--bcrypt-cost=4").start().address)  # what is made shows without a refresh
     top.send("u").wait("authentication is disabled")
     top.send("a", "ann b", ENTER).wait(like(r"Password of ann b:.*\Z"))  # keys are an answer once it is in the bottom line
     top.send("secret", ENTER).wait(like(r"again for confirmation:.*\Z"))

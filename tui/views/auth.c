@@ -1,5 +1,5 @@
-/* Users, roles and their permissions. They are requested when the view is opened, and again every few
- * refreshes. */
+/* Users, roles and their permissions. They are requested when the view is opened, after a command, and
+ * every few refreshes. */
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/memory.h"
@@ -438,6 +438,7 @@ const struct view_type view_auth = {
     VIEW_FILTER,
     .deinit = deinit,
     .enter = enter,
+    .reload = enter,
     .tick = tick,
     .layout = layout,
     .draw = draw,
