@@ -10,6 +10,7 @@ import threading
 import pytest
 from harness.certificates import Security
 from harness.options import scale
+from harness.waiting import wait_for
 
 USER, PASSWORD = b"etcd", b"a:b@c"
 LOGIN = b"Basic " + base64.b64encode(USER + b":" + PASSWORD)
@@ -138,5 +139,5 @@ def test_members_replicate_through_a_proxy_alone(sandbox, certificates, kind, pe
     for member in cluster:
         assert cluster.change(lambda client: client.get(b"by"), on=member).kvs[0].value == value
     way = b"SOCKS" if kind == "socks5" else b"CONNECT" if peers == "tls" else b"URL"
-    assert proxy.seen == {(way, member.peer_host.encode()) for member in cluster}
+    wait_for(lambda: f"each is dialed: {proxy.seen}", lambda: proxy.seen == {(way, member.peer_host.encode()) for member in cluster})
     cluster.stop()

@@ -44,7 +44,8 @@ def take_first_steps(sandbox, folder):
     assert member.ctl("get", "greeting", release=release).stdout == "greeting\nhello\n"
     member.ctl("snapshot", "save", "backup.db", release=release, cwd=sandbox.folder)
     run(release.etcdutl, "snapshot", "restore", "backup.db", "--data-dir=restored", cwd=sandbox.folder)
-    assert member.name in run(release.etcdtop, f"--endpoints={member.endpoint}", "--once", cwd=sandbox.folder).stdout
+    report = run(release.etcdtop, f"--endpoints={member.endpoint}", "--once", cwd=sandbox.folder, status=None)
+    assert report.returncode in (0, 1) and f"leader {member}" in report.stdout  # a busy disk is rightly a finding
     run(release.etcdtop, "lab", "--lesson=1", "--check", cwd=sandbox.folder)
 
 

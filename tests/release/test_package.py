@@ -1,6 +1,7 @@
 """The package has one name and one version, its notices fit what is linked, and its tarball is complete."""
 import os
 import re
+import shutil
 
 import pytest
 from harness.programs import BUILD, SOURCE, built, run
@@ -46,33 +47,25 @@ def test_terms_of_a_program_name_the_copyleft_of_its_libraries(program):
     assert ("GNU Lesser General Public" in terms) == ("LGPL" in licences)
 
 
-def test_tarball_has_every_file_of_the_repository(sandbox):
-    """In a tarball, MANIFEST is what git listed when the tarball was made."""
-    if not (SOURCE / ".git").exists() and not (SOURCE / "MANIFEST").exists():
+def test_tarball_has_the_files_of_the_repository_and_of_autoreconf_and_no_others(sandbox):
+    """With an index of the test's own, git does not know two files: one in a distributed folder, one that a pattern finds.
+    In a tarball, MANIFEST is what git listed when the tarball was made."""
+    strays, index, folder = [], {"GIT_INDEX_FILE": str(sandbox.path("index"))}, sandbox.path("dist")
+    if (SOURCE / ".git").exists():
+        strays = ["packaging/debian/not-installed", "tests/conftest.py"]
+        shutil.copy(SOURCE / run("git", "rev-parse", "--git-path", "index", cwd=SOURCE).stdout.strip(), sandbox.path("index"))
+        run("git", "update-index", "--force-remove", *strays, cwd=SOURCE, env=index)
+    elif not (SOURCE / "MANIFEST").exists():
         pytest.skip("this is neither a clone nor a tarball of `make dist`")
-    folder = sandbox.path("dist")
-    make("distdir", f"distdir={folder}")
-    tracked = (folder / "MANIFEST").read_text().splitlines()
-    assert "configure.ac" in tracked
-    missing = [name for name in tracked if not (folder / name).exists()]
-    assert not missing, f"add these to a module.am: {' '.join(missing)}"
-
-
-def test_tarball_has_only_files_of_the_repository_and_of_autoreconf(sandbox):
-    """With an index of the test's own, git does not know two files: one in a distributed folder, one that a pattern finds."""
-    if not (SOURCE / ".git").exists():
-        pytest.skip("this is no clone")
-    strays = ["packaging/debian/not-installed", "tests/conftest.py"]
-    index = {"GIT_INDEX_FILE": str(sandbox.path("index"))}
-    run("git", "read-tree", "HEAD", cwd=SOURCE, env=index)
-    run("git", "update-index", "--force-remove", *strays, cwd=SOURCE, env=index)
-    folder = sandbox.path("dist")
     said = run("make", "-s", "distdir", f"distdir={folder}", cwd=BUILD, env=OWN_MAKE | index, timeout=3600).stderr
     for name in strays:
         assert not (folder / name).exists()
         assert f"{name} is left out" in said
-    needed = "configure", "Makefile.in", "aclocal.m4", "config.h.in", "build-aux/install-sh", "MANIFEST"
-    assert [name for name in needed if not (folder / name).exists()] == []
+    tracked = (folder / "MANIFEST").read_text().splitlines()
+    assert "configure.ac" in tracked
+    generated = "configure", "Makefile.in", "aclocal.m4", "config.h.in", "build-aux/install-sh"
+    missing = [name for name in (*tracked, *generated) if not (folder / name).exists()]
+    assert not missing, f"add these to a module.am: {' '.join(missing)}"
 
 
 @pytest.mark.soak

@@ -2,6 +2,7 @@
 import base64
 import json
 import re
+import time
 
 import pytest
 from harness import users
@@ -151,9 +152,14 @@ def test_clients_add_up_over_the_members_and_are_killed_on_all(cluster):
 
 def test_the_slow_log_names_caller_keys_and_steps(cluster):
     leader, followers = cluster.leader(), cluster.followers()
+    leader.client.revision()  # connects, since without followers it leads for only a second
     for follower in followers:
         follower.freeze()
-    leader.client.later("put_", 0.5, key=b"/stuck/\x1b[2J", value=b"SECRET").exception()
+    put = leader.client.later("put_", key=b"/stuck/\x1b[2J", value=b"SECRET")
+    wait_for("it waits", lambda: leader.metric("etcd_server_proposals_pending") or put.done())
+    time.sleep(0.5)
+    put.cancel()
+    wait_for("it has ended", lambda: b"/stuck/" in leader.client.raw("/cetcdpb.Clients/SlowLog", b""))
     for follower in followers:
         follower.thaw()
     slow = wait_for("it is logged", lambda: [request for request in listed(followers[0], "slowlog")["requests"] if request["method"] == "Put"])[0]
@@ -204,6 +210,7 @@ def test_a_proxy_passes_the_question_on_unless_it_has_a_namespace(sandbox, membe
 
 def test_history_says_who_has_made_each_change(sandbox):
     cluster = sandbox.cluster(3, "--bcrypt-cost=4").start()
+    cluster.move_leader(cluster[0])  # so that no login meets an election
     root = users.enable(cluster[1])
     root.add_user("alice", "pw", "root")
     alice = users.as_user(cluster[2], "alice", "pw")

@@ -93,7 +93,7 @@ def test_the_editor_of_transactions_sends_only_after_a_typed_answer(shell, serve
     shell.enter("del a \u2014prefix").expect("did you mean --prefix")
     shell.paste("put a $v\n\n\n\ny\n").expect(r"(?s)ahead is ignored.*send\? ")
     for no_answer in "yet", "":
-        shell.enter(no_answer).expect(r"(?s)y sends it.*m1: send\? ")
+        shell.enter(no_answer).expect(rf"(?s)y sends it.*(m1|{server.address}): send\? ")
     assert keys(server) == []
     assert "SUCCESS" in shell.run("y")
     assert shell.run("get a --raw") == "1\n"

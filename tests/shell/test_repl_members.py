@@ -5,48 +5,49 @@ import pytest
 from harness import users
 from harness.client import rpc
 from harness.programs import OURS, run
+from harness.sandbox import Sandbox
 from harness.waiting import wait_for
 
 
-@pytest.fixture(scope="module")
-def three(module_sandbox):
-    """Its leader changes only when it is told to."""
-    return module_sandbox.cluster(3, "--election-timeout=3000").start()
+@pytest.fixture(scope="class")
+def three():
+    """Its leader changes only when it is told to. It ends early, because every terminal would wait for it to rest."""
+    with Sandbox() as made:
+        yield made.cluster(3, "--election-timeout=3000").start()
 
 
 def etcdctl(cluster, *words, **options):
     return run(OURS.etcdctl, f"--endpoints={cluster.endpoints}", "--dial-timeout=30s", "--command-timeout=30s", *words, **options)
 
 
-def test_members_go_by_name_and_the_prompt_by_where_commands_go(start_shell, three):
-    old, new = three.leader(), three.followers()[0]
-    shell = start_shell(on=three.endpoints)
-    shell.enter("").expect("m1,m2,m3> ")
-    alone = start_shell(on=new.address)
-    alone.wait_for_prompt(f"{new}> ")
-    alone.enter("defrag").expect(rf"{new}: Defragment {new.address}\? ")
-    assert "Leadership transferred from" in shell.run(f"move-leader {new}")
-    assert "there is no member m7; there are" in shell.run("member remove m7")
-    shell.enter(f"member remove {new}").expect(rf"Remove member {new} \({new.id():x}\) from the cluster\? \[y/N\] ")
-    shell.run("n")
-    # One-shot commands expect ids, unless --by-name is given.
-    assert "Leadership transferred" in etcdctl(three, "move-leader", old, "--by-name").stdout
-    etcdctl(three, "move-leader", new, status=128)
+class TestThreeMembers:
+    def test_members_go_by_name_and_the_prompt_by_where_commands_go(self, start_shell, three):
+        old, new = three.leader(), three.followers()[0]
+        # A member that does not answer at once goes by its address for half a minute.
+        shell = wait_for("all are named", lambda: b"m1,m2,m3> " in (shell := start_shell(on=three.endpoints)).raw and shell)
+        alone = start_shell(on=new.address)
+        alone.wait_for_prompt(f"{new}> ")
+        alone.enter("defrag").expect(rf"{new}: Defragment {new.address}\? ")
+        assert "Leadership transferred from" in shell.run(f"move-leader {new}")
+        assert "there is no member m7; there are" in shell.run("member remove m7")
+        shell.enter(f"member remove {new}").expect(rf"Remove member {new} \({new.id():x}\) from the cluster\? \[y/N\] ")
+        shell.run("n")
+        # One-shot commands expect ids, unless --by-name is given.
+        assert "Leadership transferred" in etcdctl(three, "move-leader", old, "--by-name").stdout
+        etcdctl(three, "move-leader", new, status=128)
 
+    def test_a_snapshot_of_several_members_is_that_of_one(self, start_shell, three, sandbox):
+        path = sandbox.path("snapshot")
+        shown = start_shell(on=three.endpoints).run(f"snapshot save {path}")
+        assert re.search(rf"saving the snapshot of (http://)?127.0.0.1:\d+\nSnapshot saved at {path}", shown)
+        etcdctl(three, "snapshot", "save", path, status=5)
+        etcdctl(three, "snapshot", "save", path, "--any-endpoint")
 
-def test_a_snapshot_of_several_members_is_that_of_one(start_shell, three, sandbox):
-    path = sandbox.path("snapshot")
-    shown = start_shell(on=three.endpoints).run(f"snapshot save {path}")
-    assert re.search(rf"saving the snapshot of (http://)?127.0.0.1:\d+\nSnapshot saved at {path}", shown)
-    etcdctl(three, "snapshot", "save", path, status=5)
-    etcdctl(three, "snapshot", "save", path, "--any-endpoint")
-
-
-def test_endpoints_change_although_the_variable_is_set(start_shell, three):
-    shell = start_shell(on="", ETCDCTL_ENDPOINTS=three[0].address)
-    assert shell.run("\\endpoints").strip() == three[0].address
-    assert shell.run(f"\\endpoints {three[1].address}").strip() == three[1].address
-    assert shell.run("put k v") == "OK\n"
+    def test_endpoints_change_although_the_variable_is_set(self, start_shell, three):
+        shell = start_shell(on="", ETCDCTL_ENDPOINTS=three[0].address)
+        assert shell.run("\\endpoints").strip() == three[0].address
+        assert shell.run(f"\\endpoints {three[1].address}").strip() == three[1].address
+        assert shell.run("put k v") == "OK\n"
 
 
 def test_an_alarm_shows_in_the_prompt(start_shell, member):

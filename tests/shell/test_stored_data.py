@@ -2,6 +2,7 @@
 import functools
 import hashlib
 import json
+import os
 import random
 import shutil
 import time
@@ -116,7 +117,10 @@ def test_entries_that_never_reached_a_majority_are_left_out_and_mentioned(cluste
     leader.client.put(b"other")  # its write to the log notes that the first is committed
     for follower in cluster.followers():
         follower.kill()
-    leader.ctl("put", "key", "not committed", "--command-timeout=500ms", status=1)
+    put = leader.client.later("put_", key=b"key", value=b"not committed")  # at once, since it soon gives up leading
+    with open(next(leader.data.glob("member/wal/*.wal")), "rb", buffering=0) as log:
+        wait_for("the log has it", lambda: b"not committed" in os.pread(log.fileno(), 1 << 16, 0))
+    put.cancel()
     leader.kill()
     done = stored(leader.data, "get", "key")
     assert done.stdout == "key\ncommitted\n" and "left out" in done.stderr

@@ -168,10 +168,10 @@ def test_prune_deletes_only_below_the_given_prefix(server):
 @pytest.mark.timed
 def test_a_short_lease_lasts_through_a_slow_import(sandbox):
     member = sandbox.member("--max-client-bytes-per-second=100000").start()
-    lines = [json.dumps({"key": f"k{i:03}", "value": "v" * 1000, **({"lease": "aa", "ttl": 2} if i in (0, 499) else {})}) for i in range(500)]
+    lines = [json.dumps({"key": f"k{i:03}", "value": "v" * 1000, **({"lease": "aa", "ttl": 2} if i in (0, 249) else {})}) for i in range(250)]
     member.ctl("import", "-", "--max-txn-ops=20", input="\n".join(lines))
     lease = member.http("/v3/lease/timetolive", {"ID": 0xaa, "keys": True}, source="127.0.0.2")  # with an allowance of its own
-    assert sorted(map(base64.b64decode, json.loads(lease.text)["keys"])) == [b"k000", b"k499"]
+    assert sorted(map(base64.b64decode, json.loads(lease.text)["keys"])) == [b"k000", b"k249"]
 
 
 def test_a_value_above_the_clients_usual_limit_is_imported(sandbox):

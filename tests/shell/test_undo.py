@@ -59,7 +59,7 @@ def test_undo_shows_asks_and_leaves_the_changes_of_others(shell, server):
     server.client.put(b"/u/2", b"theirs")
     server.client.compact(server.client.revision())
     for answer in "n", "y":
-        shown = shell.enter("\\undo").expect(r"m1: Undo `txn then .*`\? \[y/N\] ")
+        shown = shell.enter("\\undo").expect(rf"(m1|{server.address}): Undo `txn then .*`\? \[y/N\] ")
         assert re.search(r"(?s)! /u/2 was changed by somebody else.*~ /u/1.*- mine.*\+ one.*- /u/3", shown)
         assert contents(server)["/u/1"] == b"mine"
         outcome = shell.run(answer)

@@ -154,7 +154,7 @@ def test_the_shell_masks_secrets_in_every_format_until_it_is_told(server, shell)
     assert tells(shell.run("\\set"))
     assert tells(shell.run(f"\\history {DB}"))
     shell.run("\\secrets off")
-    shell.run("watch --prefix / --prev-kv &")
+    shell.run(f"watch --prefix / --prev-kv --rev={server.client.revision() + 1} &")
     put(server, DB, secret())
     shell.expect(r"data.password \(masked, 15 bytes\) (→|->) \(masked, 15 bytes\)")
 
