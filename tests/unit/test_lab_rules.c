@@ -171,6 +171,15 @@ static void a_joint_change_needs_both_majorities_even_after_a_restart(void **sta
     session_free(session);
 }
 
+static void a_joint_change_is_left_before_the_next_even_without_the_rule(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("members 5", "log plain", "rule one-change off", "timeout S1",
+                                    "until settled", "run 6s", "joint S1,S2,S3", "remove S4", "run 1s");
+    assert_true(holds(session, "not down and voters 3 and not joint"));
+    session_free(session);
+}
+
 int main(int count, char **arguments)
 {
     (void)arguments;
@@ -180,6 +189,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_member_with_an_empty_disk_stays_out),
         cmocka_unit_test(a_majority_with_empty_disks_founds_a_second_cluster),
         cmocka_unit_test(a_joint_change_needs_both_majorities_even_after_a_restart),
+        cmocka_unit_test(a_joint_change_is_left_before_the_next_even_without_the_rule),
         cmocka_unit_test(two_removals_at_once_are_safe_only_with_the_rule),
         cmocka_unit_test(five_rules_are_shown_to_be_needed_in_three_moves),
     };

@@ -170,6 +170,14 @@ uint64_t hook_raft_joint_committed(const struct raft_conf_state *config, raft_ac
 
 /* ---- reads and changes of members: raft has settings for these ---- */
 
+/* Even without the rule, a joint configuration can only be left: raft cannot apply another change to it. */
+static bool may_overlap(const struct raft *raft, const struct raft_message *message)
+{
+    if (!is_off(LAB_RULE_ONE_CHANGE) || message->type != RAFT_PROP) return false;
+    bool leaves = message->entries.count == 1 && message->entries.items[0].type == RAFT_ENTRY_CONF_CHANGE_V2;
+    return joint_is_ahead(raft) == leaves;
+}
+
 enum raft_result hook_raft_step_leader(struct raft *raft, const struct raft_message *message)
 {
     if (hooks == NULL) return real_raft_step_leader(raft, message);
@@ -177,7 +185,7 @@ enum raft_result hook_raft_step_leader(struct raft *raft, const struct raft_mess
     size_t waiting = raft->pending_reads.count;
     if (message->type == RAFT_PROP && message->entries.count == 1) joint_fill_in(&message->entries.items[0]);
     raft->config.read_only_option = trusts_itself ? RAFT_READ_ONLY_LEASE_BASED : RAFT_READ_ONLY_SAFE;
-    raft->config.disable_conf_change_validation = is_off(LAB_RULE_ONE_CHANGE);
+    raft->config.disable_conf_change_validation = may_overlap(raft, message);
     enum raft_result result = real_raft_step_leader(raft, message);
     if (trusts_itself && raft->pending_reads.count == waiting) miss(LAB_RULE_CONFIRM_READ);
     return result;

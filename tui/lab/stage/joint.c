@@ -37,6 +37,17 @@ void joint_fill_in(struct raft_entry *entry)
     buf_deinit(&data);
 }
 
+bool joint_is_ahead(const struct raft *raft)
+{
+    struct raft_entries entries = {0};
+    bool is_joint = raft_members_is_joint(&raft->members);
+    if (raft_log_entries_from(&raft->log, raft->log.applied + 1, UINT64_MAX, &entries) == RAFT_OK)
+        for (size_t i = 0; i < entries.count; i++)
+            is_joint ^= entries.items[i].type == RAFT_ENTRY_CONF_CHANGE_V2;
+    raft_entries_deinit(&entries);
+    return is_joint;
+}
+
 struct error *joint_apply(struct raft *raft, const struct raft_entry *entry)
 {
     struct raft_conf_change_v2 change = {0};

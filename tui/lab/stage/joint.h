@@ -23,6 +23,8 @@ enum raft_result joint_propose(struct raft *leader, const struct raft_ids *voter
 /* raft proposes to leave a joint configuration by an entry without data, which the write-ahead log would take for
  * damage. This gives such an entry data of the same meaning. */
 void joint_fill_in(struct raft_entry *entry);
+/* Whether the configuration is joint once the member has applied all its entries. */
+bool joint_is_ahead(const struct raft *raft);
 struct error *joint_apply(struct raft *raft, const struct raft_entry *entry)
     __attribute__((warn_unused_result));
 /* Call this after a member has applied any change of members. */
