@@ -28,7 +28,7 @@ def test_who_has_read_the_help_gets_along(lab):
     lesson.send("c").wait("╳ network cut", "S1 | S2 S3 S4")
     lesson.send("h").wait(absent="╳")
     lesson.send(LEFT, LEFT, LEFT).wait("event 0")
-    assert lesson.send("q").ended() == 0
+    assert lesson.send("qq").ended() == 0
 
 
 def test_a_page_tells_the_result_after_its_scene(lab):

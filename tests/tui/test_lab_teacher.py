@@ -53,6 +53,7 @@ answer: Wait and see.
 page:
 ask: Sure?
 choice: yes
+choice: no
 right: 1
 answer: Good.
 page:
@@ -113,7 +114,8 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     pupil = lab("--lesson", "24")
     pupil.send("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER).wait("To hand it in")
     pupil.send(f":save {tmp_path}/ada", ENTER).wait("saved")
-    pupil.send("\x7f", "w").wait("no longer counts")
+    pupil.send("\x7f", "w").wait("w again shows it")
+    pupil.send("w").wait("This run no longer counts")
     pupil.send(f":save {tmp_path}/peeked", ENTER).wait("saved, but it does not count")
     good = (tmp_path / "ada").read_text()
     (tmp_path / "played-on").write_bytes((good + "crash S1\nheal\nheal\nrun 1s\n").replace("\n", "\r\n").encode("utf-16"))
@@ -155,11 +157,19 @@ def test_unfinished_homework_is_saved_with_a_warning_and_resumed(lab, terminal, 
     assert re.search(r"passed +2 +\S+ +1/1", run_lab("--grade", tmp_path).stdout)
 
 
-def test_a_run_saved_in_a_lesson_is_said_to_be_without_its_page(lab, terminal, tmp_path):
+def test_a_run_saved_in_a_lesson_opens_at_its_page(lab, terminal, tmp_path):
     saved = tmp_path / "lecture"
-    lab("--lesson", "3").send(f":crash S2{ENTER}:save {saved}{ENTER}").wait("saved: the run, without the lesson")
-    terminal(OURS.etcdtop, "lab", "--lesson", "3", saved).wait("open the file without --lesson", absent="homework")
-    lab(saved).wait("crash S2")
+    lab("--lesson", "3").send(f":page 5{ENTER}:crash S2{ENTER}:save {saved}{ENTER}").wait("saved")
+    lab(saved).wait("One put 5/5", "Select a follower")
+    terminal(OURS.etcdtop, "lab", "--lesson", "4", saved).wait("has no page of this lesson")
+
+
+def test_a_changed_copy_of_installed_homework_is_not_graded_by_the_original(lab, tmp_path):
+    original, copy = SOURCE / "tui/lab/lessons/24-lose-an-entry.lesson", tmp_path / "24-lose-an-entry.lesson"
+    copy.write_text(original.read_text(encoding="utf-8").replace("actions <= 4", "actions <= 2"), encoding="utf-8")
+    lab(copy).send("2", ENTER, "3t", f":save {tmp_path}/ada", ENTER).wait("saved")
+    assert "saved from a changed copy" in run_lab("--grade", tmp_path / "ada").stdout
+    assert "write --lesson 24" in run_lab("24", "--export", "film", cwd=tmp_path, status=2).stderr
 
 
 def test_a_pupil_who_rewinds_into_the_setup_is_shown_the_way_to_their_work(lab):
@@ -175,7 +185,7 @@ def test_another_run_is_replaced_only_at_the_second_try(lab, tmp_path):
     pupil = lab("--lesson", "24")
     pupil.send("2", ENTER, "3t:until leader S3", ENTER, "h:until not logged x=1", ENTER, save).wait("saved")
     solved = saved.read_text()
-    for elsewhere in (":back", ":back 3\r:crash S5\r:run 1s", ":lesson 25"):
+    for elsewhere in (":back", ":back 3\r:crash S5\r:run 1s", ":lesson 25\r:lesson 25"):
         pupil.send(elsewhere, ENTER).wait(absent="holds another run")
         pupil.send(save).wait("holds another run")
         assert saved.read_text() == solved
@@ -285,7 +295,7 @@ def test_erasing_a_command_keeps_the_solution(lab):
 def test_a_limit_that_is_passed_is_said_in_plain_words(lab):
     pupil = lab("--lesson", "23", width=120)
     pupil.send("2", ENTER, "g").wait("asks that only these actions are used: timeout,put.")
-    pupil.send(":lesson 26", ENTER, "3", ENTER, "W").wait("asks that no action (rule,wipe) is used.")
+    pupil.send(ENTER, ":lesson 26", ENTER, "3", ENTER, "W").wait("asks that no action (rule,wipe) is used.")
 
 
 def test_homework_names_the_actions_that_its_limits_name():
@@ -500,7 +510,7 @@ def test_pasted_text_is_not_taken_for_keys(lab, before):
     whole = paste(":put\tk=名 S2\r")
     pupil.send(whole[:9], whole[9:]).wait(":put k=名 S2", absent="waits")
     pupil.send(ENTER).wait("put k=名", "waits")
-    assert pupil.send("q").ended() == 0
+    assert pupil.send("qq").ended() == 0
     assert re.findall(rb"\x1b\[\?2004(.)", pupil.raw) == [b"h", b"l"]
 
 

@@ -454,7 +454,7 @@ static void check_text(const char *text, const char *mistake)
 static void a_lesson_that_does_not_work_is_detected(void **state)
 {
     (void)state;
-    check_text("title: T\npage:\ntask: Crash one.\ncheck: down\nshow: heal\n",
+    check_text("title: T\npage:\ntask: Crash one.\ncheck: down\nshow: cut S1\n",
                "page 1: what it shows does not do the task");
     check_text("title: T\npage:\ntask: Have one up.\ncheck: up S1\nshow: heal\n",
                "page 1: the task is done before");

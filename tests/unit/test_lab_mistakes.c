@@ -3,6 +3,7 @@
 #include "tests/unit/lab_fixture.h"
 #include "tui/app/plain_text.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/grade.h"
 #include "tui/lab/lesson_check.h"
 #include "tui/lab/options.h"
 #include "tui/lab/session/command.h"
@@ -12,6 +13,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define LESSONS      SOURCE_FOLDER "/tui/lab/lessons/"
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static void must_say(struct error *error, const char *given, const char *text)
@@ -44,6 +46,7 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         {"cut S1 S1", "no link"},
         {"cut S1,S2,S3", "no link"},
         {"cut S3", "cut already"},
+        {"heal S1 S2", "not cut"},
         {"freeze S2", "S2 is frozen"},
         {"transfer S1", "leads already"},
         {"promote S1", "a voter already"},
@@ -61,6 +64,7 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         {"until actions step > 1", "never counted"},
         {"task split-five", "for saved runs"},
         {"again", "no page"},
+        {"page 2", "no page"},
         {"find majority majority majority majority majority majority majority majority x", "no rule \"x\""},
     };
     (void)state;
@@ -95,6 +99,11 @@ static void a_session_opens_but_names_the_line_that_it_has_not_obeyed(void **sta
 {
     static const char *const files[][2] = {
         {"# two\ncrash S1 S2\n", "line 2, \"crash S1 S2\": \"S2\" is too much"},
+        {"slow 1s S1\nheal\nheal\n", "line 3, \"heal\": there is nothing to repair"},
+        {"Ada Lovelace\nto Dr. Li\nmembers 3\nseed 1\nformat 2\n",
+         "line 1, \"Ada Lovelace\": it is not part"},
+        {"members 3\nseed 1\nformat 2\nheal\n# saved at page 1.1 of 0 x\nBye\n",
+         "line 6, \"Bye\": it is not part"},
         {"pre-vote off\nmembers 5\n",
          "line 2, \"members 5\": \"members\" starts the cluster again, which undoes line 1"},
     };
@@ -183,7 +192,7 @@ static void a_lesson_may_be_laid_out_in_other_ways(void **state)
     (void)state;
     struct lesson *lesson = NULL;
     must(lesson_parse(
-        "    Title : T\n    do: members 5 # five\n    page: 1\n      text：one\n# a\n        # b\n\n"
+        "    Title : T\n    do: members 5 # five\n    page: 1\n      text：one\n# a\n      # b\n\n"
         "        #2 # c\n      ask: Why?\n",
         &lesson));
     assert_null(lesson->slip);
@@ -209,6 +218,9 @@ static void a_slip_in_a_lesson_is_named_with_its_line(void **state)
          "different numbers"},
         {"homework: yes\npage:\ntext: x\nlimit: actions < 2\npage:\ntask: x\ncheck: down",
          "line 3: page 1: only the limits"},
+        {"page:\ntext: The\n  # of votes\n  counts.", "line 4: it begins with #"},
+        {"page:\nask: x\nchoice: a, b\nright: 1", "only one choice"},
+        {"page:\ntext: x\ndo: heal", "line 4: page 1: \"heal\": there is nothing to repair"},
         {"page:\ntext:", "line 3: nothing follows"},
         {"page:\ntext: { leader }", "line 3: { leader } would be shown"},
         {"page:\ntxet: x", "line 3: there is no key \"txet\""},
@@ -306,11 +318,137 @@ static void a_run_that_is_not_saved_survives_the_first_command_that_starts_again
     must(controller_do(controller, "rule majority off"));
     must(controller_do(controller, "members 5"));
     must(controller_do(controller, "crash S1"));
-    must_say(controller_do(controller, "timers off"), "the first time", "starts the cluster again");
+    must_say(controller_do(controller, "timers off"), "the first time", "is not saved");
     assert_true(holds(session, "down S1"));
     must(controller_do(controller, "timers off"));
     assert_false(holds(session, "down S1"));
     must(controller_do(controller, "extensions off"));
+    controller_free(controller);
+    session_free(session);
+}
+
+static void a_run_that_is_not_saved_survives_whatever_would_drop_it(void **state)
+{
+    static const char *const leaving[] = {"quit", "reset", "lesson " LESSONS "02-split-vote.lesson", "again",
+                                          "page 2"};
+    (void)state;
+    struct session *session = BEGIN("seed 1");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_do(controller, "cut S2"));
+    must_say(controller_do(controller, leaving[2]), "a free run", "is not saved");
+    must(controller_do(controller, "go")); /* it lists the lessons */
+    controller_handle(controller, &(const struct input){.key = INPUT_ESCAPE});
+    must(controller_do(controller, leaving[2]));
+    must(controller_do(controller, "cut S3"));
+    for (size_t i = 0; i < COUNT(leaving); i++)
+        must_say(controller_do(controller, leaving[i]), leaving[i], "is not saved");
+    assert_true(holds(session, "alone S3"));
+    must_say(controller_do(controller, "page 5"), "page 5", "pages 1 to 4");
+    must(controller_do(controller, "page 4"));
+    assert_true(shows(controller, "A new cluster") && holds(session, "leader S1 and not cut"));
+    controller_handle(controller, &(const struct input){.key = INPUT_PAGE_UP});
+    assert_true(shows(controller, "After a failed election"));
+    controller_free(controller);
+    session_free(session);
+}
+
+/* Returns the text of the file. */
+static void save(struct controller *controller, struct buf *text)
+{
+    char path[] = "/tmp/test-lab-XXXXXX", line[64];
+    write_file(path, "");
+    snprintf(line, sizeof(line), "save %s", path);
+    must(controller_do(controller, line));
+    must(controller_do(controller, line)); /* it is the same run */
+    buf_clear(text);
+    must(plain_text_read(path, text));
+    unlink(path);
+}
+
+static void a_run_that_is_saved_in_its_past_is_not_saved_whole(void **state)
+{
+    (void)state;
+    struct buf text = {0};
+    struct session *session = BEGIN("run 1s");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_do(controller, "crash S2"));
+    must(controller_do(controller, "to 3"));
+    save(controller, &text);
+    assert_true(shows(controller, "press End and save again"));
+    must_say(controller_do(controller, "quit"), "quit", "is not saved");
+    buf_deinit(&text);
+    controller_free(controller);
+    session_free(session);
+}
+
+static void a_lecture_goes_on_wherever_it_was_saved(void **state)
+{
+    static const char name[] = LESSONS "02-split-vote.lesson";
+    (void)state;
+    struct buf file = {0}, before = {0}, after = {0};
+    struct session *session = BEGIN("seed 1"), *later = BEGIN("seed 1");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_open_lesson(controller, name));
+    for (enum controller_lesson now; (now = controller_lesson(controller)) != CONTROLLER_LESSON_OVER;) {
+        struct bookmark bookmark;
+        struct controller *resumed = controller_new(later, glyphs_get(false));
+        save(controller, &file);
+        assert_non_null(bookmark_read(buf_string(&file), &bookmark));
+        must(session_read(later, buf_string(&file)));
+        must(controller_resume(resumed, name, &bookmark));
+        controller_page_text(controller, &before);
+        controller_page_text(resumed, &after);
+        assert_string_equal(buf_string(&before), buf_string(&after));
+        assert_true(session_frame(later)->trace == session_frame(session)->trace);
+        controller_free(resumed);
+        must(controller_do(controller, now == CONTROLLER_WAITS_FOR_TASK ? "show" : "go"));
+    }
+    buf_deinit(&file);
+    buf_deinit(&before);
+    buf_deinit(&after);
+    controller_free(controller);
+    session_free(session);
+    session_free(later);
+}
+
+static void assert_graded(const char *run, const char *homework, const char *text)
+{
+    char path[] = "/tmp/test-lab-XXXXXX", *table = NULL, *names[] = {path};
+    size_t size;
+    struct arena *arena = arena_new();
+    FILE *out = open_memstream(&table, &size);
+    write_file(path, run);
+    const struct words paths = words_from(arena, 1, names);
+    must(grade_runs(&paths, homework, out));
+    fclose(out);
+    unlink(path);
+    if (strstr(table, text) == NULL) fail_msg("%s lacks \"%s\"", table, text);
+    free(table);
+    arena_free(arena);
+}
+
+static void grading_agrees_with_the_screen(void **state)
+{
+    (void)state;
+    char exam[] = "/tmp/test-lab-XXXXXX", changed[] = "/tmp/test-lab-XXXXXX";
+    write_file(exam, "title: T\nhomework: yes\npage:\ntask: x\ncheck: leader\nlost: down\n");
+    write_file(changed, "title: T\nhomework: yes\npage:\ntask: x\ncheck: leader\n");
+    struct buf run = {0}, signed_run = {0};
+    struct session *session = BEGIN("seed 1");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_open_lesson(controller, exam));
+    must(controller_do(controller, "crash S1"));
+    must(controller_do(controller, "until leader"));
+    assert_int_equal(controller_lesson(controller), CONTROLLER_ASTRAY);
+    save(controller, &run);
+    assert_graded(buf_string(&run), exam, "the task is lost, because a member is down");
+    assert_graded(buf_string(&run), changed, "with other rules");
+    buf_printf(&signed_run, "Name: 李明\n\n%s\nRegards\n", buf_string(&run));
+    assert_graded(buf_string(&signed_run), changed, "1 of 1 passed");
+    unlink(exam);
+    unlink(changed);
+    buf_deinit(&run);
+    buf_deinit(&signed_run);
     controller_free(controller);
     session_free(session);
 }
@@ -401,6 +539,10 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_question_needs_no_answer_line),
         cmocka_unit_test(a_solution_that_is_not_saved_is_never_lost_at_the_first_try),
         cmocka_unit_test(a_run_that_is_not_saved_survives_the_first_command_that_starts_again),
+        cmocka_unit_test(a_run_that_is_not_saved_survives_whatever_would_drop_it),
+        cmocka_unit_test(a_run_that_is_saved_in_its_past_is_not_saved_whole),
+        cmocka_unit_test(a_lecture_goes_on_wherever_it_was_saved),
+        cmocka_unit_test(grading_agrees_with_the_screen),
         cmocka_unit_test(homework_is_solved_where_a_jump_in_time_has_passed_its_goal),
         cmocka_unit_test(the_pager_cuts_no_line_of_the_help),
         cmocka_unit_test(an_option_without_effect_is_refused),

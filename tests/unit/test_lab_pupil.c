@@ -218,7 +218,9 @@ static void who_steps_too_far_is_told_so_and_led_back(void **state)
     sit_down(&pupil, LESSONS "06-old-terms.lesson");
     type(&pupil, "1\n\n3\n");
     assert_true(sees(&pupil, "Step until S3 has entry 2"));
-    type(&pupil, ":run 1s\n");
+    type(&pupil, ":run 1s\n"); /* it stops at the goal, which lasts for a moment */
+    assert_true(sees(&pupil, "(c) Three of five"));
+    type(&pupil, ":again\n:step 200\n");
     assert_true(sees(&pupil, "can no longer be solved") && sees(&pupil, "S1 leads term 4; S5 is down"));
     type(&pupil, "\n");
     /* As the page says. */

@@ -202,13 +202,18 @@ static void expand_name(const char *typed, char path[PATH_MAX])
              typed + (home != NULL));
 }
 
+struct error *controller_confirm(struct controller *controller, enum lab_text warning)
+{
+    if (controller->warned == controller->command) return NULL;
+    controller->warned = controller->command;
+    return lab_error(ERROR_INVALID, warning);
+}
+
 struct error *controller_check_saved(struct controller *controller)
 {
     bool counts = session_history(controller->session)->task[0] != 0;
-    if (!counts || !controller->has_unsaved_solution || controller->warned == controller->command)
-        return NULL;
-    controller->warned = controller->command;
-    return lab_error(ERROR_INVALID, SAY_NOT_SAVED);
+    if (counts && controller->has_unsaved_solution) return controller_confirm(controller, SAY_NOT_SAVED);
+    return controller->has_unsaved_run ? controller_confirm(controller, SAY_RUN_NOT_SAVED) : NULL;
 }
 
 static struct error *run_lesson(struct controller *controller, const struct lab_words *words)
@@ -249,6 +254,13 @@ static struct error *run_again(struct controller *controller, const struct lab_w
     return controller_lead_back(controller);
 }
 
+static struct error *run_page(struct controller *controller, const struct lab_words *words)
+{
+    uint64_t page;
+    TRY(lab_parse_number(lab_word(words, 0), controller->page > 0 ? controller->page : 1, &page));
+    return controller_turn_to(controller, page);
+}
+
 static struct error *run_rules(struct controller *controller, const struct lab_words *words)
 {
     const struct lab_frame *frame = session_frame(controller->session);
@@ -274,7 +286,9 @@ static struct error *check_replacement(struct controller *controller, const char
     bool is_free = unread != NULL ? error_is(unread, ERROR_NOT_FOUND) : text.size == 0;
     bool is_repeated = strcmp(path, controller->refused_path) == 0;
     controller->refused_path[0] = 0;
-    if (!is_free && (unread != NULL || !bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("members ")))) {
+    bool is_run = unread == NULL && (bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("members ")) ||
+                                     history_start_in(buf_string(&text)) != NULL);
+    if (!is_free && !is_run) {
         error = lab_error(ERROR_EXISTS, SAY_NOT_A_SESSION, typed);
     } else if (!is_free && !is_repeated &&
                !history_continues(session_history(controller->session),
@@ -285,6 +299,26 @@ static struct error *check_replacement(struct controller *controller, const char
     error_free(unread);
     buf_deinit(&text);
     return error;
+}
+
+/* Says what the file lacks: it has the present branch up to the present moment. */
+static void note_saved(struct controller *controller)
+{
+    const struct history *history = session_history(controller->session);
+    const struct journal *journal = &history->journal;
+    bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
+    bool has_later_actions = journal->count > 0 && journal->actions[journal->count - 1].event >
+                                                       session_frame(controller->session)->event;
+    controller->has_unsaved_run &= has_later_actions;
+    if (controller->solved.is_set) controller->has_unsaved_work = controller->has_unsaved_solution = false;
+    if (is_homework && history->task[0] == 0)
+        controller_warn(controller, lab_text(SAY_SAVED_SHOWN));
+    else if (is_homework && !controller->solved.is_set)
+        controller_warn(controller, lab_text(SAY_SAVED_UNSOLVED));
+    else
+        controller_tell(controller, has_later_actions           ? SAY_SAVED_SO_FAR
+                                    : history->branch_count > 1 ? SAY_SAVED_BRANCH
+                                                                : SAY_SAVED);
 }
 
 static struct error *run_save(struct controller *controller, const struct lab_words *words)
@@ -300,19 +334,11 @@ static struct error *run_save(struct controller *controller, const struct lab_wo
     TRY(session_do(controller->session, line));
     struct buf text = {0};
     history_write(session_history(controller->session), session_frame(controller->session)->event, &text);
+    controller_write_bookmark(controller, &text);
     struct error *error = replacement_write(path, 0, buf_bytes(&text));
     buf_deinit(&text);
     if (error != NULL) return error;
-    controller->has_unsaved_run = false;
-    if (controller->solved.is_set) controller->has_unsaved_work = controller->has_unsaved_solution = false;
-    bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
-    if (is_homework && session_history(controller->session)->task[0] == 0)
-        controller_warn(controller, lab_text(SAY_SAVED_SHOWN));
-    else if (is_homework && !controller->solved.is_set)
-        controller_warn(controller, lab_text(SAY_SAVED_UNSOLVED));
-    else
-        controller_tell(controller,
-                        controller->lesson == NULL || is_homework ? SAY_SAVED : SAY_SAVED_IN_LESSON);
+    note_saved(controller);
     return NULL;
 }
 
@@ -344,7 +370,7 @@ static const struct screen_command {
     {"picture", run_picture}, {"heartbeats", run_heartbeats},
     {"hint", run_hint},       {"again", run_again},
     {"rules", run_rules},     {"help", run_help},
-    {"quit", run_quit},
+    {"quit", run_quit},       {"page", run_page},
 };
 
 /* ---- any command ---- */
@@ -373,7 +399,8 @@ static struct error *run_on_cluster(struct controller *controller, const char *l
 {
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
-    if (controller->is_strict && command->kind == LAB_CHANGE)
+    /* A lesson may make sure that no message is left. */
+    if (controller->is_strict && command->kind == LAB_CHANGE && strcmp(line, "drop all") != 0)
         TRY(grammar_check_command(line, session_frame(controller->session)));
     if (strcmp(command->name, "find") == 0) show_searching(controller);
     struct error *error = run(controller->session, line);
@@ -432,17 +459,6 @@ static bool is_one_of(const struct lab_command *command, const char *const *name
     return *names != NULL;
 }
 
-/* A command such as "timers off" does not sound as if it threw the run away. A lesson can lead back to its own. */
-static struct error *check_new_start(struct controller *controller, const struct lab_command *command)
-{
-    TRY(controller_check_saved(controller));
-    if (controller->lesson != NULL || !controller->has_unsaved_run || controller->warned == command ||
-        session_frame(controller->session)->is_live || strcmp(command->name, "reset") == 0)
-        return NULL;
-    controller->warned = command;
-    return lab_error(ERROR_INVALID, SAY_RUN_NOT_SAVED);
-}
-
 static struct error *check_line(struct controller *controller, const struct lab_command *command,
                                 const char *line)
 {
@@ -452,7 +468,7 @@ static struct error *check_line(struct controller *controller, const struct lab_
     if (frame->is_live && is_one_of(command, LAB_LIST("lesson", "go", "rules", "save")))
         return lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, command->name);
     TRY(grammar_check_command(line, frame));
-    return command->kind == LAB_SETUP ? check_new_start(controller, command) : NULL;
+    return command->kind == LAB_SETUP ? controller_check_saved(controller) : NULL;
 }
 
 static struct error *do_line(struct controller *controller, char *line)
@@ -461,7 +477,9 @@ static struct error *do_line(struct controller *controller, char *line)
     grammar_narrow(line);
     TRY(lab_command_find(line, &command));
     controller->command = command;
-    if (command != controller->warned) controller->warned = NULL;
+    /* Without a lesson, Enter only opens the list, from which the refused one is chosen again. */
+    bool opens_list = controller->lesson == NULL && strcmp(command->name, "go") == 0;
+    if (command != controller->warned && !opens_list) controller->warned = NULL;
     if (command->kind != LAB_SCREEN) grammar_strip_comment(line);
     TRY(check_line(controller, command, line));
     if (strcmp(command->name, "save") != 0) controller->refused_path[0] = 0;
@@ -472,7 +490,8 @@ static struct error *do_line(struct controller *controller, char *line)
     controller->is_own_way = false;
     if (error == NULL && command->kind == LAB_SETUP)
         controller->has_unsaved_solution = controller->has_unsaved_run = false;
-    if (error == NULL && command->kind == LAB_CHANGE && strcmp(command->name, "rule") != 0)
+    if (error == NULL && command->kind == LAB_CHANGE && strcmp(command->name, "rule") != 0 &&
+        !session_frame(controller->session)->is_live)
         controller->has_unsaved_run = true;
     if (error == NULL && command->kind != LAB_TIME && strcmp(command->name, "branch") != 0) {
         size_t number = command->kind == LAB_CHANGE ? session_journal(controller->session)->count : 0;
@@ -482,7 +501,11 @@ static struct error *do_line(struct controller *controller, char *line)
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
     /* Even while a command has waited in vain, the task may have been fulfilled. */
     controller_look_at_lesson(controller, true);
-    if (command->kind == LAB_TIME) controller_return_to_goal(controller, before);
+    /* A class that steps sees what it passes. Homework is graded by its first moment of success, however it got past. */
+    bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
+    if (command->kind == LAB_TIME &&
+        (is_homework || !is_one_of(command, LAB_LIST("step", "next", "message"))))
+        controller_return_to_goal(controller, before);
     return error;
 }
 

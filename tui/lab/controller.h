@@ -28,9 +28,10 @@ struct error *controller_do(struct controller *controller, const char *line)
 /* Opens a lesson (lesson_open) at its first page. */
 struct error *controller_open_lesson(struct controller *controller, const char *name)
     __attribute__((warn_unused_result));
-/* Opens a lesson after a file was read. Homework goes on where a saved run of it ends. */
-struct error *controller_resume(struct controller *controller, const char *name)
-    __attribute__((warn_unused_result));
+/* Opens a lesson after a file was read, and goes on where that run of it was saved. Without a name, it is the
+ * installed lesson of the bookmark, if there is one; homework is only looked at then. */
+struct error *controller_resume(struct controller *controller, const char *name,
+                                const struct bookmark *bookmark) __attribute__((warn_unused_result));
 void controller_handle(struct controller *controller, const struct input *input);
 /* Tells the controller how much real time has passed. */
 void controller_advance(struct controller *controller, int64_t nanoseconds);

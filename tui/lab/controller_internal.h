@@ -57,6 +57,7 @@ struct controller {
     const char *play_until; /* end condition of the scene that is being played; NULL: none */
     bool shows;             /* the page's own solution is being shown */
     size_t shown;           /* number of its commands that were run */
+    uint64_t opened;        /* the event at which the page's text has appeared */
     size_t hints;           /* number of those that were asked for */
     size_t choice;          /* the prediction, from 1; 0: none */
     bool was_asked_to_choose;
@@ -100,7 +101,10 @@ void controller_tell_list(struct controller *controller, enum lab_text text, con
 /* Passes a command to the session, without regard to the lesson. */
 struct error *controller_run(struct controller *controller, const char *line)
     __attribute__((warn_unused_result));
-/* Called before homework is left or begun again. Fails once if its solution is not saved. */
+/* Fails with the warning, unless the same command has just been refused with one. */
+struct error *controller_confirm(struct controller *controller, enum lab_text warning)
+    __attribute__((warn_unused_result));
+/* Called before the run is thrown away. Fails once if it has work that is not saved. */
 struct error *controller_check_saved(struct controller *controller) __attribute__((warn_unused_result));
 /* `after` is the state right after the action. The other arguments are those of struct pupil_action. */
 void controller_remember_action(struct controller *controller, const char *line, size_t number,
@@ -115,7 +119,7 @@ const struct lab_message *controller_explained(const struct controller *controll
 /* Called after every command: checks whether the task is fulfilled or the scene has ended. `may_derail`: the
  * command was not the mere passing of time in a scene. */
 void controller_look_at_lesson(struct controller *controller, bool may_derail);
-/* Time has jumped ahead from that event. If the goal of homework was reached on the way but does not count now, it
+/* Time has jumped ahead from that event. If the goal of the task was reached on the way but does not count now, it
  * goes back to that moment, which is the one that grading counts. */
 void controller_return_to_goal(struct controller *controller, uint64_t from);
 struct detour controller_detour(const struct controller *controller);
@@ -127,6 +131,11 @@ int controller_candidate(const struct controller *controller);
 struct error *controller_go_on(struct controller *controller) __attribute__((warn_unused_result));
 /* Opens the page again, as the lesson's own solutions lead to it. */
 struct error *controller_lead_back(struct controller *controller) __attribute__((warn_unused_result));
+/* The same for another page, counted from 1. */
+struct error *controller_turn_to(struct controller *controller, uint64_t page)
+    __attribute__((warn_unused_result));
+/* Appends the line by which controller_resume finds the present page; nothing without a lesson. */
+void controller_write_bookmark(const struct controller *controller, struct buf *out);
 /* Carries out the page's own solution. */
 struct error *controller_show_task(struct controller *controller) __attribute__((warn_unused_result));
 void controller_hint(struct controller *controller);

@@ -117,8 +117,8 @@ struct detour controller_detour(const struct controller *controller)
             return (struct detour){SAY_DETOUR_EARLIER_LIMIT, action->broken_limit};
     }
     if (controller->is_spent) return (struct detour){SAY_DETOUR_SPENT, page->check};
-    bool is_lost = page->lost != NULL && holds(controller, page->lost);
-    return (struct detour){is_lost ? SAY_DETOUR_LOST : SAY_NOTHING, is_lost ? page->lost : NULL};
+    const char *lost = lesson_lost(page, frame);
+    return (struct detour){lost != NULL ? SAY_DETOUR_LOST : SAY_NOTHING, lost};
 }
 
 const char *controller_unmet(const struct controller *controller)
@@ -207,6 +207,7 @@ static void show_on(struct controller *controller)
 static void present(struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
+    controller->opened = session_frame(controller->session)->event;
     const char *unmet =
         controller->state != PAGE_TASK ? NULL : unmet_premise(controller, &page->text, &page->must);
     if (unmet != NULL) give_up(controller, SAY_DETOUR_PREMISE, unmet);
@@ -285,24 +286,34 @@ static struct error *replay_to_goal(const struct controller *controller, uint64_
     return error != NULL ? error : session_go_until(replay, end, controller_page_open(controller)->check);
 }
 
+static bool is_within_limits(const struct controller *controller, const struct lab_frame *frame)
+{
+    const struct lesson_page *page = controller_page_open(controller);
+    return lesson_unmet(&page->limits, frame) == NULL &&
+           lesson_unmet(&controller->lesson->must, frame) == NULL && lesson_lost(page, frame) == NULL;
+}
+
 void controller_return_to_goal(struct controller *controller, uint64_t from)
 {
     const struct lesson_page *page = controller_page_open(controller);
     const struct journal_action *start = beginning(controller);
-    if (page == NULL || !controller->lesson->is_homework || controller->state != PAGE_TASK || start == NULL)
-        return;
-    if (from < start->event) from = start->event;
-    if (controller->shows || session_frame(controller->session)->event <= from + 1) return;
+    if (page == NULL || controller->state != PAGE_TASK || controller->dead_end.reason != SAY_NOTHING) return;
+    if (controller->lesson->is_homework && start == NULL) return;
+    uint64_t earliest = controller->lesson->is_homework ? start->event : controller->opened;
+    if (from < earliest) from = earliest;
+    if (controller->play_until != NULL || session_frame(controller->session)->event <= from + 1) return;
     struct session *replay = NULL;
     bool is_reached = false;
     struct error *error = session_new(NULL, &replay);
     if (error == NULL) error = replay_to_goal(controller, from, replay);
     if (error == NULL) error = condition_test(page->check, session_frame(replay), &is_reached);
-    if (is_reached && lesson_broken_limit(controller->lesson, session_frame(replay)) == NULL) {
+    if (is_reached && is_within_limits(controller, session_frame(replay))) {
         char line[32];
         snprintf(line, sizeof(line), "to %s", LAB_NUMBER(session_frame(replay)->event));
         error = controller_run(controller, line);
         controller_look_at_lesson(controller, true);
+        if (controller->state == PAGE_DONE && controller->said[0] == 0)
+            controller_tell(controller, SAY_BACK_AT_GOAL);
     }
     error_free(error);
     session_free(replay);
@@ -317,18 +328,39 @@ static void set_picture(struct controller *controller, size_t picture)
     controller->shows_heartbeats = picture == LESSON_HEARTBEATS;
 }
 
-static void open_page(struct controller *controller, size_t number)
+/* The picture that the pages before this one leave behind. */
+static void set_picture_before(struct controller *controller, size_t number)
+{
+    set_picture(controller, LESSON_DETAILED);
+    set_picture(controller, controller->lesson->picture);
+    for (size_t i = 0; i < number; i++) set_picture(controller, controller->lesson->pages[i].picture);
+}
+
+/* Leaves the cluster as it is. Returns NULL at the end of the lesson. */
+static const struct lesson_page *enter_page(struct controller *controller, size_t number)
 {
     controller->page = number;
     controller->state = PAGE_READ;
     controller->dead_end = (struct detour){SAY_NOTHING, NULL};
     controller->shows = controller->was_asked_to_choose = controller->is_spent = false;
     controller->hints = controller->choice = 0;
+    controller->opened = session_frame(controller->session)->event;
     end_scene(controller);
     const struct lesson_page *page = controller_page_open(controller);
-    if (page == NULL) return;
+    if (page == NULL) return NULL;
     if (page->check != NULL && lesson_say(&page->ask) == NULL) controller->state = PAGE_TASK;
     set_picture(controller, page->picture);
+    return page;
+}
+
+static void open_page(struct controller *controller, size_t number)
+{
+    const struct lesson_page *page = enter_page(controller, number);
+    if (page == NULL) {
+        /* What was done in a lesson has served its purpose. Homework is still to be handed in. */
+        if (!controller->lesson->is_homework) controller->has_unsaved_run = false;
+        return;
+    }
     for (size_t i = 0; i < page->start.count; i++)
         if (!run(controller, page->start.lines[i])) return;
     if (page->play != NULL) play_until(controller, page->play);
@@ -361,6 +393,7 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
     const struct lesson *lesson = controller->lesson;
     controller->is_own_way = true;
     controller->solved.is_set = controller->has_unsaved_solution = false;
+    if (resets) controller->has_unsaved_run = false;
     controller->warned = NULL;
     controller->action_count = 0;
     if (resets) TRY(controller_run(controller, "reset"));
@@ -386,8 +419,8 @@ static void take_lesson(struct controller *controller, struct lesson *lesson)
     controller->action_count = 0;
     controller->solved.is_set = controller->has_unsaved_solution = false;
     if (lesson->slip != NULL) controller_warn(controller, lesson->slip->text);
-    open_page(controller, lesson->page_count); /* none is open yet */
-    set_picture(controller, lesson->picture == LESSON_SAME_PICTURE ? LESSON_DETAILED : lesson->picture);
+    enter_page(controller, lesson->page_count); /* none is open yet */
+    set_picture_before(controller, 0);
 }
 
 /* Takes ownership. */
@@ -403,7 +436,8 @@ struct error *controller_open_lesson(struct controller *controller, const char *
 {
     struct lesson *lesson = NULL;
     TRY(lesson_open(name, &lesson));
-    struct error *error = controller_check_saved(controller);
+    bool keeps_run = !lesson_sets_up(lesson) && session_history(controller->session)->task[0] == 0;
+    struct error *error = keeps_run ? NULL : controller_check_saved(controller);
     if (error == NULL) return begin_lesson(controller, lesson);
     lesson_free(lesson);
     return error;
@@ -426,21 +460,21 @@ static struct error *recall_actions(struct controller *controller, struct sessio
     return NULL;
 }
 
-static struct error *resume(struct controller *controller, const char *name, struct session *replay)
+/* Takes ownership. */
+static struct error *resume_homework(struct controller *controller, struct lesson *lesson,
+                                     const struct bookmark *bookmark, struct session *replay)
 {
     const struct history *history = session_history(controller->session);
     const struct lab_frame *frame = session_frame(controller->session);
-    struct lesson *lesson = NULL;
-    TRY(lesson_open(name, &lesson));
     struct error *unfit = lesson_begin_run(lesson, replay, history->task, &history->journal, frame->event);
     if (unfit != NULL) {
         error_free(unfit);
-        if (lesson_sets_up(lesson))
-            controller_warn(controller,
-                            lab_text(lesson->is_homework ? SAY_RUN_NOT_USED : SAY_LESSON_NOT_RESUMED));
+        controller_warn(controller, lab_text(SAY_RUN_NOT_USED));
         return begin_lesson(controller, lesson);
     }
-    if (strcmp(lesson->name, history->task) != 0)
+    if (bookmark->page != 0 && bookmark->checksum != lesson->checksum)
+        controller_warn(controller, lab_text(SAY_RUN_HAS_OTHER_RULES));
+    else if (strcmp(lesson->name, history->task) != 0)
         controller_warn(controller, lab_text(SAY_RUN_HAS_OTHER_NAME));
     take_lesson(controller, lesson);
     controller->is_own_way = false;
@@ -455,11 +489,67 @@ static struct error *resume(struct controller *controller, const char *name, str
     return NULL;
 }
 
-struct error *controller_resume(struct controller *controller, const char *name)
+/* The parts of a page in a bookmark: its scene, and then its states. */
+enum { PART_SCENE, PART_READ };
+
+void controller_write_bookmark(const struct controller *controller, struct buf *out)
 {
+    if (controller->lesson == NULL) return;
+    bool is_in_scene = controller->play_until != NULL && !controller->shows;
+    struct bookmark bookmark = {.page = (unsigned)controller->page + 1,
+                                .part = is_in_scene ? PART_SCENE : PART_READ + controller->state,
+                                .checksum = controller->lesson->checksum};
+    snprintf(bookmark.lesson, sizeof(bookmark.lesson), "%s", controller->lesson->name);
+    bookmark_write(&bookmark, out);
+}
+
+/* Takes ownership. The lesson may have been edited or renamed since; its premises are checked as ever. */
+static struct error *resume_lecture(struct controller *controller, struct lesson *lesson,
+                                    const struct bookmark *bookmark)
+{
+    bool is_same = strcmp(lesson->name, bookmark->lesson) == 0 || lesson->checksum == bookmark->checksum;
+    if (bookmark->page == 0 || bookmark->page > lesson->page_count + 1 || !is_same) {
+        if (lesson_sets_up(lesson)) controller_warn(controller, lab_text(SAY_LESSON_NOT_RESUMED));
+        return begin_lesson(controller, lesson);
+    }
+    take_lesson(controller, lesson);
+    controller->is_own_way = false;
+    set_picture_before(controller, bookmark->page - 1);
+    const struct lesson_page *page = enter_page(controller, bookmark->page - 1);
+    if (page == NULL) return NULL;
+    if (bookmark->part == PART_SCENE && page->play != NULL) play_until(controller, page->play);
+    if (bookmark->part == PART_READ + PAGE_ANSWERED && lesson_has_answer(page))
+        controller->state = PAGE_ANSWERED;
+    if (bookmark->part == PART_READ + PAGE_TASK && page->check != NULL) controller->state = PAGE_TASK;
+    if (bookmark->part == PART_READ + PAGE_DONE && page->check != NULL) controller->state = PAGE_DONE;
+    controller_look_at_lesson(controller, false);
+    return NULL;
+}
+
+static struct error *resume_installed(struct controller *controller, const struct bookmark *bookmark)
+{
+    struct lesson *lesson = NULL;
+    error_free(lesson_open_installed(bookmark->lesson, &lesson));
+    if (lesson != NULL && !lesson->is_homework && lesson->checksum == bookmark->checksum)
+        return resume_lecture(controller, lesson, bookmark);
+    lesson_free(lesson);
+    controller_tell(controller, SAY_RUN_OF_LESSON, bookmark->lesson);
+    return NULL;
+}
+
+struct error *controller_resume(struct controller *controller, const char *name,
+                                const struct bookmark *bookmark)
+{
+    struct lesson *lesson = NULL;
     struct session *replay = NULL;
-    TRY(session_new(NULL, &replay));
-    struct error *error = resume(controller, name, replay);
+    if (*name == 0) return bookmark->page == 0 ? NULL : resume_installed(controller, bookmark);
+    TRY(lesson_open(name, &lesson));
+    if (!lesson->is_homework) return resume_lecture(controller, lesson, bookmark);
+    struct error *error = session_new(NULL, &replay);
+    if (error == NULL)
+        error = resume_homework(controller, lesson, bookmark, replay);
+    else
+        lesson_free(lesson);
     session_free(replay);
     return error;
 }
@@ -467,9 +557,24 @@ struct error *controller_resume(struct controller *controller, const char *name)
 struct error *controller_lead_back(struct controller *controller)
 {
     if (controller->lesson == NULL) return lab_error(ERROR_INVALID, SAY_NO_PAGE_OPEN);
+    /* The screen itself offers to give up a run that has gone astray. */
+    enum lab_text detour = controller_detour(controller).reason;
+    if (detour != SAY_NOTHING && detour != SAY_DETOUR_BEFORE_START) controller->has_unsaved_run = false;
     TRY(controller_check_saved(controller));
     /* After the end of the lesson, it is the last page. */
     return go_own_way(controller, controller->page - (controller_page_open(controller) == NULL), true);
+}
+
+struct error *controller_turn_to(struct controller *controller, uint64_t page)
+{
+    const struct lesson *lesson = controller->lesson;
+    if (lesson == NULL) return lab_error(ERROR_INVALID, SAY_NO_PAGE_OPEN);
+    if (lesson->is_homework) return lab_error(ERROR_INVALID, SAY_PAGES_IN_ORDER);
+    if (page < 1 || page > lesson->page_count)
+        return lab_error(ERROR_INVALID, SAY_NO_SUCH_PAGE, LAB_NUMBER(lesson->page_count));
+    TRY(controller_check_saved(controller));
+    set_picture_before(controller, (size_t)page - 1);
+    return go_own_way(controller, (size_t)page - 1, true);
 }
 
 /* Called at the end of a lesson. */
@@ -543,7 +648,10 @@ struct error *controller_show_task(struct controller *controller)
         controller_tell(controller, SAY_NO_TASK);
         return NULL;
     }
-    if (page->show.count > 0) TRY(controller_check_saved(controller));
+    bool counts = session_history(controller->session)->task[0] != 0;
+    /* Only a pupil is asked: exports and checks have no screen. */
+    if (page->show.count > 0 && counts && controller->draw != NULL)
+        TRY(controller_confirm(controller, SAY_SHOWING_FORFEITS));
     struct buf lines = {0};
     for (size_t i = 0; i < page->show.count; i++)
         buf_printf(&lines, "%s:%s", i > 0 ? "  " : "", page->show.lines[i]);

@@ -90,6 +90,7 @@ static void tell_news(struct film *film)
     /* The number has decreased because a page started the cluster anew. */
     if (frame->notes_in_all < film->noted) film->noted = 0;
     uint64_t news = frame->notes_in_all - film->noted;
+    if (news > frame->note_count) buf_printf(&film->story, "%9s  [...]\n", "");
     for (size_t i = news < frame->note_count ? (size_t)news : frame->note_count; i-- > 0;) {
         buf_clear(&film->line);
         lab_note_text(frame, &frame->notes[i], &film->line);

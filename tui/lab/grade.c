@@ -27,6 +27,7 @@ struct run {
     char task[JOURNAL_LINE_MAX];
     uint8_t predictions[JOURNAL_PAGES_MAX];
     uint64_t end; /* its last event */
+    struct bookmark bookmark;
 };
 
 /* ---- one run ---- */
@@ -54,6 +55,7 @@ static struct error *read_run(struct session *session, const char *path, struct 
         return lab_error(ERROR_INVALID, S_ISDIR(status.st_mode) ? SAY_GRADE_EMPTY_FOLDER : SAY_GRADE_NO_FILE);
     TRY(read_text(path, text));
     TRY(session_read(session, buf_string(text)));
+    bookmark_read(buf_string(text), &run->bookmark);
     run->journal = history->journal;
     memcpy(run->task, history->task, sizeof(run->task));
     memcpy(run->predictions, history->predictions, sizeof(run->predictions));
@@ -74,9 +76,16 @@ static struct error *missing(enum lab_text why, const char *condition, const str
 /* Judges the present moment. */
 static struct error *judge(const struct lesson *lesson, const struct lab_frame *frame)
 {
-    const struct lesson_lines goal = {.lines = {lesson->pages[lesson->page_count - 1].check}, .count = 1};
+    const struct lesson_page *page = &lesson->pages[lesson->page_count - 1];
+    const struct lesson_lines goal = {.lines = {page->check}, .count = 1};
     TRY(missing(SAY_GRADE_GOAL, lesson_unmet(&goal, frame), frame));
-    return missing(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame);
+    TRY(missing(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame));
+    if (lesson_lost(page, frame) == NULL) return NULL;
+    struct buf reason = {0};
+    condition_say(page->lost, frame, &reason);
+    struct error *error = lab_error(ERROR_OTHER, SAY_GRADE_LOST, buf_string(&reason));
+    buf_deinit(&reason);
+    return error;
 }
 
 static void write_effort(const struct lab_frame *frame, struct row *row)
@@ -118,11 +127,16 @@ static struct error *replay(struct session *session, const struct lesson *lesson
     return judge(lesson, frame);
 }
 
-/* A pupil's file must not make the teacher open other files. */
-static struct error *open_installed(const char *name, struct lesson **lesson)
+static bool has_other_rules(const struct run *run, const struct lesson *lesson)
 {
-    if (strpbrk(name, "/.") != NULL) return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK);
-    struct error *error = lesson_open(name, lesson);
+    return run->bookmark.page != 0 && run->bookmark.checksum != lesson->checksum;
+}
+
+static struct error *open_installed(const struct run *run, struct lesson **lesson)
+{
+    struct error *error = lesson_open_installed(run->task, lesson);
+    if (error == NULL && has_other_rules(run, *lesson))
+        return lab_error(ERROR_INVALID, SAY_GRADE_CHANGED_COPY);
     if (!error_is(error, ERROR_NOT_FOUND)) return error;
     error_free(error);
     return lab_error(ERROR_NOT_FOUND, SAY_GRADE_UNKNOWN_TASK);
@@ -147,13 +161,16 @@ static bool grade_file(const char *path, const struct lesson *given, struct row 
     struct session *session = NULL;
     struct error *error = session_new(NULL, &session);
     if (error == NULL) error = read_run(session, path, &text, run);
-    if (error == NULL && given == NULL) error = open_installed(run->task, &named);
+    if (error == NULL && given == NULL) error = open_installed(run, &named);
     const struct lesson *lesson = given != NULL ? given : named;
     if (error == NULL && lesson != NULL) {
         error = lesson_begin_run(lesson, session, run->task, &run->journal, run->end);
         bool has_name = strcmp(lesson->name, run->task) == 0;
         if (error == NULL || has_name) write_predictions(lesson, run, &row->cells[PREDICTIONS]);
-        if (error == NULL && !has_name) lab_say(&row->cells[REMARK], SAY_RUN_HAS_OTHER_NAME);
+        if ((error == NULL || has_name) && has_other_rules(run, lesson))
+            lab_say(&row->cells[REMARK], SAY_RUN_HAS_OTHER_RULES);
+        else if (error == NULL && !has_name)
+            lab_say(&row->cells[REMARK], SAY_RUN_HAS_OTHER_NAME);
     }
     if (error == NULL && lesson != NULL) {
         error = replay(session, lesson, run);

@@ -47,11 +47,16 @@ static bool is_lesson(const char *name)
     return opens;
 }
 
-static struct error *open_file(struct session *session, const char *path, struct error **warning)
+static struct error *open_file(struct session *session, const char *path, struct bookmark *bookmark,
+                               struct error **warning)
 {
     struct buf text = {0};
-    struct error *error = plain_text_read(path, &text);
+    struct stat status;
+    bool is_folder = stat(path, &status) == 0 && S_ISDIR(status.st_mode);
+    struct error *error =
+        is_folder ? lab_error(ERROR_INVALID, SAY_IS_A_FOLDER, path) : plain_text_read(path, &text);
     if (error == NULL) {
+        bookmark_read(buf_string(&text), bookmark);
         error = session_read_with_slip(session, buf_string(&text), warning);
         if (error != NULL) error = error_wrap(error, "%s", path);
         if (text.size == 0) *warning = lab_error(ERROR_INVALID, SAY_EMPTY_FILE);
@@ -65,7 +70,7 @@ static struct error *open_file(struct session *session, const char *path, struct
 
 /* Brings the cluster to where a lesson would take it over. *warning is to be freed, also after an error. */
 static struct error *begin_run(struct session *session, const struct lab_options *options,
-                               struct error **warning)
+                               struct bookmark *bookmark, struct error **warning)
 {
     /* A foreign run is played to its end, where a failure would be. */
     bool is_guest = session_journal(session)->options.guest != NULL;
@@ -74,7 +79,7 @@ static struct error *begin_run(struct session *session, const struct lab_options
         TRY(do_with_number(session, "members", options->members));
         TRY(do_with_number(session, "seed", options->seed));
     }
-    struct error *error = options->file[0] != 0     ? open_file(session, options->file, warning)
+    struct error *error = options->file[0] != 0     ? open_file(session, options->file, bookmark, warning)
                           : is_guest                ? session_do(session, "run 60s")
                           : options->lesson[0] == 0 ? session_do(session, "log plain")
                                                     : NULL;
@@ -106,12 +111,15 @@ static struct error *check_effect(const struct session *session, const struct co
 static struct error *begin(struct session *session, struct controller *controller,
                            const struct lab_options *options)
 {
-    struct error *warning = NULL, *error = begin_run(session, options, &warning);
+    struct bookmark bookmark = {.page = 0};
+    struct error *warning = NULL, *error = begin_run(session, options, &bookmark, &warning);
+    if (!lab_options_have_screen(options)) bookmark.page = 0; /* an export begins at the beginning */
     if (session_frame(session)->log != LAB_LOG_FULL) error_free(controller_do(controller, "picture plain"));
-    if (error == NULL)
-        error = options->lesson[0] == 0 ? controller_do(controller, "time 0")
-                : options->file[0] != 0 ? controller_resume(controller, options->lesson)
-                                        : controller_open_lesson(controller, options->lesson);
+    if (error == NULL && options->lesson[0] == 0) error = controller_do(controller, "time 0");
+    if (error == NULL && options->file[0] != 0)
+        error = controller_resume(controller, options->lesson, &bookmark);
+    else if (error == NULL && options->lesson[0] != 0)
+        error = controller_open_lesson(controller, options->lesson);
     if (warning != NULL) controller_warn(controller, warning->text);
     error_free(warning);
     return error != NULL ? error : check_effect(session, controller, options);
@@ -122,8 +130,12 @@ static struct error *try_lesson(const struct lab_options *options)
 {
     struct session *session = NULL;
     struct error *warning = NULL;
+    struct bookmark bookmark = {.page = 0};
     TRY(session_new(NULL, &session));
-    struct error *error = begin_run(session, options, &warning);
+    struct error *error = begin_run(session, options, &bookmark, &warning);
+    /* A run that was saved in the lesson is not the one that it begins with. */
+    if (error == NULL && bookmark.page != 0 && lab_options_have_screen(options))
+        error = session_do(session, "reset");
     if (error == NULL)
         error = options->check ? lesson_check(session, options->lesson, NULL)
                                : lesson_rehearse(session, options->lesson);

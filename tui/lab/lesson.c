@@ -2,6 +2,7 @@
 
 #include "tui/lab/lesson.h"
 
+#include "base/crc32c.h"
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -286,6 +287,16 @@ static struct error *begin_page(struct lesson *lesson, unsigned line, const char
     return NULL;
 }
 
+/* An exam is handed out without its solution, and texts may be translated. */
+static void add_to_checksum(struct lesson *lesson, const struct line_key *key, const char *value)
+{
+    static const char *const names[] = {"do", "play", "must", "right", "check", "limit", "lost"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(key->name, names[i]) == 0)
+            lesson->checksum =
+                crc32c(crc32c(lesson->checksum, names[i], strlen(names[i])), value, strlen(value));
+}
+
 static struct error *take_line(struct lesson *lesson, unsigned line, char *name, char *value)
 {
     enum lab_language language;
@@ -303,6 +314,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     char *owner = has_page ? (char *)&lesson->pages[lesson->page_count - 1] : (char *)lesson;
     note_slip(lesson, line, find_slip(lesson, key, owner + key->offset, language, value));
     TRY(take_value(key->kind, owner + key->offset, language, value));
+    add_to_checksum(lesson, key, value);
     lesson->sources = mem_realloc(lesson->sources, (lesson->source_count + 1) * sizeof(*lesson->sources));
     lesson->sources[lesson->source_count++] = (struct lesson_source){value, line};
     return lesson->format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
@@ -326,6 +338,8 @@ struct reader {
     struct bytes text; /* without its indentation; empty: the file has ended */
     size_t indent;
     unsigned line;
+    size_t comment_indent; /* of the most indented comment right before the line */
+    unsigned comment_line;
 };
 
 /* The bytes of the blanks with which the text begins, Chinese ones included. */
@@ -342,6 +356,7 @@ static size_t count_blanks(const char *text)
 static void next_line(struct reader *reader)
 {
     reader->text = BYTES_EMPTY;
+    reader->comment_indent = 0;
     while (*reader->rest != 0 && reader->text.size == 0) {
         reader->indent = count_blanks(reader->rest);
         const char *text = reader->rest + reader->indent;
@@ -350,6 +365,9 @@ static void next_line(struct reader *reader)
         reader->rest = text + strcspn(text, "\n");
         reader->rest += *reader->rest == '\n';
         reader->line++;
+        if (!is_comment || reader->indent <= reader->comment_indent) continue;
+        reader->comment_indent = reader->indent;
+        reader->comment_line = reader->line;
     }
 }
 
@@ -383,6 +401,12 @@ static const char *indented_key(struct lesson *lesson, struct bytes line)
     return is_key ? name : NULL;
 }
 
+static bool names_text(struct lesson *lesson, const char *name)
+{
+    const char *key = arena_string(lesson->arena, bytes_of(name, strcspn(name, ".")));
+    return is_phrase(find_key(lesson->page_count > 0 ? page_keys : lesson_keys, key));
+}
+
 /* Reads a key and its value with the continuation lines. `page` has none, so the keys of a page may be indented. */
 static struct error *read_line(struct lesson *lesson, struct reader *reader)
 {
@@ -393,7 +417,11 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
         return lab_error(ERROR_INVALID, SAY_NO_KEY_AND_VALUE, arena_string(lesson->arena, first.text));
     struct buf value = {0};
     buf_append_string(&value, start);
-    for (next_line(reader); reader->text.size > 0 && reader->indent > first.indent; next_line(reader)) {
+    for (;;) {
+        next_line(reader);
+        if (reader->comment_indent > first.indent && names_text(lesson, name))
+            note_slip(lesson, reader->comment_line, lab_error(ERROR_INVALID, SAY_COMMENT_IN_TEXT));
+        if (reader->text.size == 0 || reader->indent <= first.indent) break;
         const char *key = indented_key(lesson, reader->text);
         if (key != NULL && strcasecmp(name, "page") == 0) break;
         if (key != NULL) note_slip(lesson, first.line, lab_error(ERROR_INVALID, SAY_KEY_INDENTED, key));
@@ -425,8 +453,9 @@ static struct error *find_slip_of_page(const struct lesson *lesson, const struct
     if (!has_task && !has_question && lesson_say(&page->text) == NULL && page->play == NULL &&
         page->start.count == 0)
         return lab_error(ERROR_INVALID, SAY_EMPTY_PAGE);
-    if (!has_task && lesson->is_homework && page->limits.count > 0)
+    if (!has_task && lesson->is_homework && (page->limits.count > 0 || page->lost != NULL))
         return lab_error(ERROR_INVALID, SAY_LIMIT_NOT_GRADED);
+    if (page->choices.count == 1) return lab_error(ERROR_INVALID, SAY_ONE_CHOICE);
     if (lacks_translation(&page->choices) || lacks_translation(&page->hints))
         return lab_error(ERROR_INVALID, SAY_TRANSLATIONS_DIFFER);
     for (size_t i = 0; i < page->choices.count; i++) {
@@ -535,6 +564,13 @@ const char *lesson_broken_limit(const struct lesson *homework, const struct lab_
     return limit != NULL ? limit : lesson_unmet(&homework->must, frame);
 }
 
+const char *lesson_lost(const struct lesson_page *page, const struct lab_frame *frame)
+{
+    bool holds = false;
+    if (page->lost != NULL) error_free(condition_test(page->lost, frame, &holds));
+    return holds ? page->lost : NULL;
+}
+
 struct error *lesson_begin_run(const struct lesson *homework, struct session *session, const char *task,
                                const struct journal *journal, uint64_t end)
 {
@@ -622,6 +658,8 @@ static struct error *open_file(const char *path, struct lesson **lesson)
 {
     struct buf text = {0};
     struct error *error = plain_text_read(path, &text);
+    if (error == NULL && history_start_in(buf_string(&text)) != NULL)
+        error = lab_error(ERROR_INVALID, SAY_IS_A_RUN, path);
     if (error == NULL) error = parse(buf_string(&text), path, lesson);
     if (error == NULL)
         (*lesson)->name = arena_string((*lesson)->arena,
@@ -654,6 +692,12 @@ struct error *lesson_open(const char *name, struct lesson **lesson)
     }
     free(path);
     return error;
+}
+
+struct error *lesson_open_installed(const char *name, struct lesson **lesson)
+{
+    return strpbrk(name, "/.") != NULL ? lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK)
+                                       : lesson_open(name, lesson);
 }
 
 void lesson_list(struct buf *out)

@@ -65,6 +65,7 @@ struct lesson {
     struct error *slip;   /* the first line that is probably not read as it was meant; NULL: none */
     const char *name;     /* of its file, without number and ending */
     const char *path;     /* "": it is from no file */
+    uint32_t checksum;    /* of the lines that set the cluster up and judge a run */
     struct lesson_source {
         const char *value;
         unsigned line;
@@ -92,6 +93,8 @@ bool lesson_has_answer(const struct lesson_page *page);
 const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame);
 /* The first limit of the homework that is not kept now; NULL: none. A run must keep them after each action. */
 const char *lesson_broken_limit(const struct lesson *homework, const struct lab_frame *frame);
+/* The page's `lost` condition if it holds now; otherwise NULL. */
+const char *lesson_lost(const struct lesson_page *page, const struct lab_frame *frame);
 /* Starts the homework anew in the session. Fails unless a saved run begins in the same way: that of the homework
  * `task`, with this journal, up to the event `end`. A teacher's own file may have had another name for the pupil. */
 struct error *lesson_begin_run(const struct lesson *homework, struct session *session, const char *task,
@@ -104,6 +107,9 @@ const char *lesson_say(const struct lab_phrase *phrase);
 
 /* Opens a lesson by its name or number ("election", "1"), or by the path of a file. */
 struct error *lesson_open(const char *name, struct lesson **lesson) __attribute__((warn_unused_result));
+/* The same for a name from a saved run, which must not make the program open other files. */
+struct error *lesson_open_installed(const char *name, struct lesson **lesson)
+    __attribute__((warn_unused_result));
 /* Writes "1 election Leader election" for each lesson, and then for each piece of homework. */
 void lesson_list(struct buf *out);
 

@@ -169,6 +169,7 @@ struct lab_frame {
     size_t members;
     struct lab_member member[LAB_MEMBERS_MAX];
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* from, to */
+    bool has_slow_link;
     bool pre_vote, check_quorum;
     bool holds_timers; /* elections begin only on command */
     bool is_joint;

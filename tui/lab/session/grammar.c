@@ -119,16 +119,27 @@ static struct error *check_words(const struct lab_command *command, struct lab_w
 static struct error *check_links(const struct lab_command *command, const struct lab_words *words,
                                  const struct lab_frame *frame)
 {
-    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX], has_link = false, has_whole_link = false;
+    bool one[LAB_MEMBERS_MAX], other[LAB_MEMBERS_MAX], has_link = false, has_whole_link = false,
+                                                       has_cut_link = false;
     TRY(lab_parse_groups(frame, words, is_called(command, "slow"), one, other));
     for (size_t a = 0; a < frame->members; a++)
         for (size_t b = 0; b < frame->members; b++) {
             if (a == b || !one[a] || !other[b]) continue;
             has_link = true;
             has_whole_link |= !frame->cut[a][b] || !frame->cut[b][a];
+            has_cut_link |= frame->cut[a][b] || frame->cut[b][a];
         }
     if (!has_link) return lab_error(ERROR_INVALID, SAY_NO_LINK);
-    return is_called(command, "cut") && !has_whole_link ? lab_error(ERROR_INVALID, SAY_CUT_ALREADY) : NULL;
+    if (is_called(command, "heal") && !has_cut_link) return lab_error(ERROR_EXISTS, SAY_NOT_CUT);
+    return is_called(command, "cut") && !has_whole_link ? lab_error(ERROR_EXISTS, SAY_CUT_ALREADY) : NULL;
+}
+
+static struct error *check_damage(const struct lab_frame *frame)
+{
+    bool is_cut = false;
+    TRY(condition_test("cut", frame, &is_cut));
+    return is_cut || frame->has_slow_link || frame->is_live ? NULL
+                                                            : lab_error(ERROR_EXISTS, SAY_NOTHING_TO_HEAL);
 }
 
 /* A frame has only the first keys of each member, and the last calls. */
@@ -196,7 +207,10 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     lab_words_split(line, &words);
     TRY(check_words(command, &words));
     if (is_called(command, "until")) return grammar_check_condition(words.rest, count_members(frame));
-    if (frame == NULL || words.count == 0) return NULL;
+    if (frame == NULL) return NULL;
+    if (words.count == 0) return is_called(command, "heal") ? check_damage(frame) : NULL;
+    if (is_called(command, "drop") && frame->message_count == 0 && !frame->is_live)
+        return lab_error(ERROR_EXISTS, SAY_NO_MESSAGE_UNDER_WAY);
     if (strcmp(command->arguments, "MEMBER") == 0) return check_member(command, words.items[0], frame);
     if (is_called(command, "get") && words.count == 1) return check_key(words.items[0], frame);
     return is_about_links(command) ? check_links(command, &words, frame) : NULL;

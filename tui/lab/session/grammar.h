@@ -17,7 +17,7 @@ void grammar_narrow(char *line);
 /* Ends the line before a word that begins with #. A key or a text may begin so, as the second word. */
 void grammar_strip_comment(char *line);
 /* Fails if a word of the command is missing or would be ignored, or if the command makes no sense in this frame.
- * `frame` may be NULL. */
+ * That is ERROR_EXISTS if the network is as the command would leave it. `frame` may be NULL. */
 struct error *grammar_check_command(const char *line, const struct lab_frame *frame)
     __attribute__((warn_unused_result));
 /* Fails if a part of the condition can never change in a cluster of so many members. */

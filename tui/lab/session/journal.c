@@ -2,7 +2,10 @@
 
 #include <inttypes.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+#define BOOKMARK_START "# saved at page "
 
 const char *const journal_logs[] = {
     [LAB_LOG_FULL] = "full", [LAB_LOG_PLAIN] = "plain", [LAB_LOG_PAPER] = "paper", NULL};
@@ -117,7 +120,42 @@ bool history_continues(const struct history *history, uint64_t event, const char
         end = strtoull(at + strlen(to), NULL, 10);
     struct buf own = {0};
     history_write(history, end, &own);
-    bool continues = end <= event && bytes_starts_with(buf_bytes(&own), bytes_from_string(text));
+    const char *mark = strstr(text, BOOKMARK_START);
+    bool ends_with_mark = mark != NULL && strcspn(mark, "\n") + 1 >= strlen(mark);
+    struct bytes run = bytes_of(text, ends_with_mark ? (size_t)(mark - text) : strlen(text));
+    bool continues = end <= event && bytes_starts_with(buf_bytes(&own), run);
     buf_deinit(&own);
     return continues;
+}
+
+const char *history_start_in(const char *text)
+{
+    for (const char *at = strstr(text, "members "); at != NULL; at = strstr(at + 1, "members ")) {
+        char head[64];
+        int size = 0;
+        snprintf(head, sizeof(head), "%.*s", (int)sizeof(head) - 1, at);
+        sscanf(head, "members %*[0-9] seed %*[0-9] format%n", &size);
+        if (size > 0 && (at == text || at[-1] == '\n')) return at;
+    }
+    return NULL;
+}
+
+void bookmark_write(const struct bookmark *bookmark, struct buf *out)
+{
+    buf_printf(out, BOOKMARK_START "%u.%u of %08x %s\n", bookmark->page, bookmark->part, bookmark->checksum,
+               bookmark->lesson);
+}
+
+const char *bookmark_read(const char *text, struct bookmark *bookmark)
+{
+    const char *line = strstr(text, BOOKMARK_START);
+    int size = 0;
+    if (line != NULL && sscanf(line, BOOKMARK_START "%3u.%1u of %8x %n", &bookmark->page, &bookmark->part,
+                               &bookmark->checksum, &size) == 3) {
+        snprintf(bookmark->lesson, sizeof(bookmark->lesson), "%.*s", (int)strcspn(line + size, "\n"),
+                 line + size);
+        return line;
+    }
+    *bookmark = (struct bookmark){.page = 0};
+    return NULL;
 }

@@ -77,5 +77,18 @@ void history_switch(struct history *history, size_t branch);
 void history_write(const struct history *history, uint64_t event, struct buf *out);
 /* Whether the present course up to `event` has all of a text that history_write has made. */
 bool history_continues(const struct history *history, uint64_t event, const char *text);
+/* The line at which the text of history_write begins; NULL: the file was written by hand. */
+const char *history_start_in(const char *text);
+
+/* Where in a lesson a run was saved. It is a comment at the end of the file, so earlier releases pass over it. */
+struct bookmark {
+    unsigned page;     /* from 1; 0: there is no bookmark */
+    unsigned part;     /* of the page */
+    unsigned checksum; /* of the lesson */
+    char lesson[JOURNAL_LINE_MAX];
+};
+void bookmark_write(const struct bookmark *bookmark, struct buf *out);
+/* Returns its line; NULL: the text has none. */
+const char *bookmark_read(const char *text, struct bookmark *bookmark);
 
 #endif

@@ -413,8 +413,19 @@ static struct error *read_line(struct session *session, struct reading *reading,
     return error;
 }
 
+/* People write their name above a saved run, or a greeting below it. */
+static bool is_remark(const char *line, bool is_above, bool is_below)
+{
+    const struct lab_command *command = NULL;
+    error_free(lab_command_find(line, &command));
+    if (command == NULL) return is_above || is_below;
+    return is_above && command->kind != LAB_SETUP && strcmp(command->name, "rule") != 0;
+}
+
 struct error *session_read_with_slip(struct session *session, const char *text, struct error **first_slip)
 {
+    struct bookmark bookmark;
+    const char *first = history_start_in(text), *last = bookmark_read(text, &bookmark);
     struct reading reading = {.has_rules = false};
     struct error *error = NULL;
     *first_slip = NULL;
@@ -424,9 +435,14 @@ struct error *session_read_with_slip(struct session *session, const char *text, 
         struct error *slip = NULL;
         grammar_narrow(line);
         if (strncmp(line, "task ", strlen("task ")) != 0) grammar_strip_comment(line); /* that names a file */
-        if (*line != 0) error = read_line(session, &reading, line, number, &slip);
+        if (*line != 0 && is_remark(line, first != NULL && text < first, last != NULL && text > last))
+            slip = lab_error(ERROR_INVALID, SAY_OUTSIDE_RUN);
+        else if (*line != 0)
+            error = read_line(session, &reading, line, number, &slip);
         if (error != NULL) error = lab_error_in(error, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);
-        if (slip != NULL && *first_slip == NULL)
+        /* Lessons and earlier releases have saved such lines, which is no mistake of the user. */
+        bool is_harmless = first != NULL && error_is(slip, ERROR_EXISTS);
+        if (slip != NULL && *first_slip == NULL && !is_harmless)
             *first_slip = lab_error_in(slip, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);
         else
             error_free(slip);

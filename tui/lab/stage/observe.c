@@ -253,6 +253,7 @@ static void observe_links(const struct stage *stage, struct lab_frame *frame)
         for (size_t to = 0; to < LAB_MEMBERS_MAX; to++) {
             if (from == to) continue;
             frame->cut[from][to] = sim_network_link(network, from, to)->cut;
+            frame->has_slow_link |= sim_network_link(network, from, to)->delay != STAGE_USUAL_DELAY;
         }
 }
 

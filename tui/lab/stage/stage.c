@@ -8,8 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Slow enough to see messages in flight, fast enough for elections to succeed. */
-#define USUAL_DELAY  (20 * MILLISECOND)
 #define USUAL_JITTER (10 * MILLISECOND)
 #define PATIENCE     (60000 * MILLISECOND)
 #define SIGHT_TIME   (4 * MILLISECOND) /* enough to write a message to the disk and answer it */
@@ -123,7 +121,7 @@ struct error *stage_new(const struct stage_options *options, struct stage **made
     stage->cluster = sim_cluster_new(&(const struct sim_cluster_options){
         .seed = options->seed,
         .members = options->members,
-        .link = {.delay = USUAL_DELAY, .jitter = USUAL_JITTER},
+        .link = {.delay = STAGE_USUAL_DELAY, .jitter = USUAL_JITTER},
         .snapshot_count = options->snapshot_count,
         .catch_up_entries = options->snapshot_count,
         .wal_segment_size = LOG_SEGMENT,
@@ -471,7 +469,7 @@ void stage_heal(struct stage *stage)
 {
     static const bool all[LAB_MEMBERS_MAX] = {true, true, true, true, true, true, true};
     bool cut = false;
-    int64_t delay = USUAL_DELAY;
+    int64_t delay = STAGE_USUAL_DELAY;
     for_links(stage, all, all, &cut, &delay);
 }
 

@@ -3,12 +3,16 @@
 #define TUI_LAB_STAGE_STAGE_INTERNAL_H
 
 #include "base/arena.h"
+#include "base/duration.h"
 #include "sim/sim_cluster.h"
 #include "tui/lab/frame/notes.h"
 #include "tui/lab/stage/hooks.h"
 #include "tui/lab/stage/joint.h"
 #include "tui/lab/stage/safety.h"
 #include "tui/lab/stage/stage.h"
+
+/* Slow enough to see messages in flight, fast enough for elections to succeed. */
+#define STAGE_USUAL_DELAY (20 * MILLISECOND)
 
 enum { STAGE_FLIGHTS_MAX = 512, STAGE_ROWS_MAX = 32, STAGE_ANSWERS_MAX = 16 };
 
