@@ -210,11 +210,14 @@ def test_random_moments_are_restored_after_kills_cuts_compactions_and_a_replaced
         work(cluster.others(victim), is_loaded=True)
         cluster.heal()
         writer.finish()
+        for member in cluster.running():
+            member.wait_until_ready()  # so writes that the cut has held up have arrived
         work(cluster.others(victim), is_loaded=False)
         if fault == "replace":
             cluster.remove(victim, member_id=victim_id)
             victim = equip(cluster.admit())
-        victim.wait_until_ready() if fault == "cut" else victim.start()
+        if fault != "cut":
+            victim.start()
     for member in cluster:
         wait_until_archived(member)
     cluster.stop()

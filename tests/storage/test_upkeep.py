@@ -125,10 +125,10 @@ def test_while_a_member_is_missing_another_makes_the_backups_and_none_defragment
         wait_until_small(cluster.members)
     check_one_at_a_time(cluster, exempt=1)  # one that applies the writes together with their compaction never grows
     cluster.catch_up()
+    wait_for("old backups are removed", lambda: all(len(backups(member)) <= 3 for member in cluster))  # a stop would cancel that
     cluster.stop()
     for member in cluster:
         names, folder = backups(member), backup_folder(member)
-        assert len(names) <= 3
         assert len(list(folder.iterdir())) <= 2 * len(names) + 3  # an unfinished backup, and the archive
         for name in names:
             run("sha256sum", "--quiet", "-c", f"{name}.sha256", cwd=folder)
