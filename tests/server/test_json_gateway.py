@@ -159,7 +159,7 @@ def test_unread_watches_cost_little_and_lose_nothing(server):
     before = server.memory()
     watches = [Post(server, "watch", {"create_request": {"key": b64("big")}}).read_until(b'"created":true') for _ in range(20)]
     for value in values:
-        ask(server, "kv/put", key=b64("big"), value=b64(value))
+        server.client.put(b"big", value.encode())
     assert server.memory() - before < 150e6
     watches[0].read_until(f'"value":"{b64(values[-1])}"'.encode())
     for watch in watches:
