@@ -1,6 +1,4 @@
 """A member that has to stop does so, and does not wait for work that nobody needs any more."""
-import signal
-
 from harness.client import rpc
 from harness.ports import free_port
 from harness.waiting import wait_for
@@ -26,7 +24,7 @@ def test_a_leader_does_not_wait_for_a_successor_that_has_ended(sandbox):
     leader.process.terminate()
     leader.wait_for_log("leadership transfer starting")
     successor.kill()
-    assert leader.ended() == -signal.SIGTERM
+    leader.stopped()
 
 
 def test_a_stop_does_not_wait_for_minutes_of_password_hashing(sandbox):

@@ -56,7 +56,7 @@ class Cluster:
         for member in self.members:
             member.process.terminate()
         for member in self.members:
-            member.stop()
+            member.stopped()
 
     def agreed_leader(self, among=None):
         """The member that all running members follow now; None if there is none."""

@@ -69,6 +69,10 @@ class Process:
 
     def stop(self, limit=LIMIT):
         self.process.terminate()
+        self.stopped(limit)
+
+    def stopped(self, limit=LIMIT):
+        """After a SIGTERM. A second one could end it while it closes its files, or before it has looked for leaks."""
         assert self.ended(limit) in (0, -signal.SIGTERM), f"{self} did not stop cleanly"
 
     def kill(self):

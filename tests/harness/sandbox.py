@@ -103,7 +103,7 @@ class Sandbox:
         for server in ours:
             server.process.terminate()
         for server in ours:
-            server.stop()
+            server.stopped()
 
     def __enter__(self):
         return self
