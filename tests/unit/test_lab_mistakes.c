@@ -221,6 +221,8 @@ static void a_slip_in_a_lesson_is_named_with_its_line(void **state)
         {"page:\ntext: The\n  # of votes\n  counts.", "line 4: it begins with #"},
         {"page:\nask: x\nchoice: a, b\nright: 1", "only one choice"},
         {"page:\ntext: x\ndo: heal", "line 4: page 1: \"heal\": there is nothing to repair"},
+        {"do: until settled\npage:\ndo: put x=1\nplay: settled",
+         "line 5: page 1: the condition holds at once"},
         {"page:\ntext:", "line 3: nothing follows"},
         {"page:\ntext: { leader }", "line 3: { leader } would be shown"},
         {"page:\ntxet: x", "line 3: there is no key \"txet\""},

@@ -324,6 +324,18 @@ static void a_task_that_is_lost_says_so(void **state)
     }
 }
 
+static void a_wrong_key_in_homework_is_taken_back(void **state)
+{
+    (void)state;
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "24-lose-an-entry.lesson");
+    type(&pupil, "2\n3t:until leader S3\n:run 1s\nk");
+    assert_true(sees(&pupil, "← goes back"));
+    type(&pupil, "bh:until not logged x=1\n");
+    assert_true(sees(&pupil, "To hand it in"));
+    leave(&pupil);
+}
+
 static void hints_come_one_by_one_and_a_prediction_before_the_answer(void **state)
 {
     (void)state;
@@ -402,6 +414,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(the_actions_that_are_named_include_the_cause_and_none_that_was_undone),
         cmocka_unit_test(a_digit_that_is_no_choice_selects_a_member),
         cmocka_unit_test(a_task_that_is_lost_says_so),
+        cmocka_unit_test(a_wrong_key_in_homework_is_taken_back),
         cmocka_unit_test(hints_come_one_by_one_and_a_prediction_before_the_answer),
         cmocka_unit_test(homework_is_handed_in_only_where_it_is_solved),
         cmocka_unit_test(a_sentence_is_not_said_beside_its_way),

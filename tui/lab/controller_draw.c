@@ -132,8 +132,12 @@ static void describe_detour(const struct panel *panel, struct detour detour)
     out = add_paragraph(panel, STYLE_NORMAL);
     lab_say(out, SAY_DETOUR_NOW, buf_string(&situation));
     if (actions.size > 0) lab_say(out, SAY_DETOUR_ACTIONS, buf_string(&actions));
-    lab_say(add_paragraph(panel, STYLE_ACCENT),
-            controller->is_own_way ? SAY_DETOUR_GOES_ON : SAY_DETOUR_LEADS_BACK);
+    out = add_paragraph(panel, STYLE_ACCENT);
+    lab_say(out, controller->is_own_way ? SAY_DETOUR_GOES_ON : SAY_DETOUR_LEADS_BACK);
+    /* One wrong key need not cost all the work on a task. */
+    bool is_in_task = controller->state == PAGE_TASK && controller->dead_end.reason == SAY_NOTHING;
+    if (is_in_task && actions.size > 0 && panel->frame->event > controller->opened)
+        lab_say(out, SAY_DETOUR_OR_BACK);
     buf_deinit(&wanted);
     buf_deinit(&situation);
     buf_deinit(&actions);

@@ -113,6 +113,8 @@ static struct error *play_page(struct trial *trial, const struct lesson_page *pa
         enum controller_lesson state = controller_lesson(controller);
         if (step == STEPS_MAX) return lab_error(ERROR_LIMIT, SAY_ENDLESS);
         TRY(check_premises(trial));
+        if (trial->is_strict && step == 0 && page->play != NULL && state != CONTROLLER_PLAYS_SCENE)
+            return blame(trial, page->play, lab_error(ERROR_INVALID, SAY_NOTHING_PLAYED));
         TRY(look(trial, trial->out));
         if (trial->is_strict && state == CONTROLLER_WAITS_FOR_ENTER && (has_waited || page->check == NULL))
             TRY(check_members(trial, page));
