@@ -67,7 +67,12 @@ AC_ARG_ENABLE([sanitizers],
 AS_IF([test -n "$SANITIZERS"], [
   SANITIZER_CFLAGS="-fsanitize=$SANITIZERS -fno-omit-frame-pointer -fno-sanitize-recover=all"
 ])
+dnl The tests start thousands of processes. Without the relocation of the sanitizers' tables, a start takes a third less time.
+AS_CASE([$SANITIZERS], [*address*], [
+  AX_APPEND_LINK_FLAGS([-no-pie -static-libasan -static-libubsan], [SANITIZER_LDFLAGS], [$SANITIZER_CFLAGS])
+])
 AC_SUBST([SANITIZER_CFLAGS])
+AC_SUBST([SANITIZER_LDFLAGS])
 
 dnl server/process/allocator.h gives the reason for jemalloc. Sanitizers bring their own allocator.
 AC_ARG_WITH([jemalloc], [AS_HELP_STRING([--without-jemalloc], [let the server use the malloc of glibc, which is slower])])
