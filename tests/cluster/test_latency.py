@@ -48,6 +48,7 @@ def test_a_far_follower_answers_late_but_correctly_and_causes_no_election(cluste
     assert terms(cluster) == before
 
 
+@pytest.mark.timed
 def test_the_leader_commits_many_rounds_within_one_round_trip_of_a_far_follower(cluster):
     leader, far = cluster.leader(), cluster.followers()[0]
     far.place.delay(FAR)

@@ -1,4 +1,6 @@
 """A member that has to stop does so, and does not wait for work that nobody needs any more."""
+import os
+
 from harness.client import rpc
 from harness.ports import free_port
 from harness.waiting import wait_for
@@ -27,12 +29,16 @@ def test_a_leader_does_not_wait_for_a_successor_that_has_ended(sandbox):
     leader.stopped()
 
 
-def test_a_stop_does_not_wait_for_minutes_of_password_hashing(sandbox):
-    member = sandbox.member("--bcrypt-cost=13").start()
+def test_a_stop_does_not_wait_for_the_passwords_that_are_still_to_be_hashed(sandbox):
+    member = sandbox.member("--bcrypt-cost=10").start()
     add = member.connect().channel.unary_unary("/etcdserverpb.Auth/UserAdd", rpc.AuthUserAddRequest.SerializeToString)
     calls = [add.future(rpc.AuthUserAddRequest(name=f"user{number}", password="secret")) for number in range(900)]
     wait_for("the hashing has begun", lambda: any(call.done() for call in calls), pause=0.1)
-    member.stop()
+    before = member.processor_time()
+    member.process.terminate()
+    wait_for("it ends", lambda: os.waitid(os.P_PID, member.pid, os.WEXITED | os.WNOWAIT | os.WNOHANG))
+    assert member.processor_time() - before < 15  # all of them take about a minute
+    member.stopped()
 
 
 def test_a_stop_does_not_wait_for_the_disarming_of_an_alarm_without_a_quorum(sandbox):
