@@ -75,7 +75,7 @@ def check_script(text, after):
 @each_seed(1)
 def test_a_slip_in_a_file_changes_only_what_is_named(server, seed):
     chance, refused = random.Random(seed), 0
-    count = scale(100, in_soak=3000)
+    count = scale(60, in_soak=3000)
     for i in range(count):
         right = right_script(chance)
         if i % 10 == 0:

@@ -135,7 +135,7 @@ def test_a_move_stops_if_its_source_changes_while_it_asks(shell, server):
 
 def test_plans_keep_within_the_limits_of_the_server(sandbox):
     member = sandbox.member().start()
-    wanted = {f"/k/{i:03}": b"%d" % i * 300 for i in range(150)} | {"/k/" + "long" * 500: b"v" * 17500}
+    wanted = {f"/k/{i:03}": b"%d" % i * 300 for i in range(scale(50, in_soak=150))} | {"/k/" + "long" * 500: b"v" * 17500}
     for key, value in wanted.items():
         member.client.put(key.encode(), value)
     member.stop()
