@@ -138,6 +138,10 @@ class Cluster:
             revision = self[0].client.revision()
             return all(member.client.get(b"\0", serializable=True).header.revision == revision for member in self) and revision
         revision = wait_for("all members have everything", look, limit)
-        hashes = {member: (answer.hash, answer.compact_revision) for member in self for answer in [member.client.hash_kv(revision)]}
+
+        def equally_compacted():
+            answers = {member: member.client.hash_kv(revision) for member in self}
+            return len({answer.compact_revision for answer in answers.values()}) == 1 and answers
+        hashes = {member: answer.hash for member, answer in wait_for("all have the last compaction", equally_compacted, limit).items()}
         assert len(set(hashes.values())) == 1, f"HashKV at {revision} differs: {hashes}"
         return revision
