@@ -324,6 +324,16 @@ static void a_task_that_is_lost_says_so(void **state)
     }
 }
 
+static void running_on_stops_where_the_next_page_begins(void **state)
+{
+    (void)state;
+    struct pupil pupil = {.seed = 0};
+    sit_down(&pupil, LESSONS "03-replication.lesson");
+    type(&pupil, "1p:run 1s\n\n");
+    assert_true(sees(&pupil, "but it is not committed"));
+    leave(&pupil);
+}
+
 static void a_wrong_key_in_homework_is_taken_back(void **state)
 {
     (void)state;
@@ -414,6 +424,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(the_actions_that_are_named_include_the_cause_and_none_that_was_undone),
         cmocka_unit_test(a_digit_that_is_no_choice_selects_a_member),
         cmocka_unit_test(a_task_that_is_lost_says_so),
+        cmocka_unit_test(running_on_stops_where_the_next_page_begins),
         cmocka_unit_test(a_wrong_key_in_homework_is_taken_back),
         cmocka_unit_test(hints_come_one_by_one_and_a_prediction_before_the_answer),
         cmocka_unit_test(homework_is_handed_in_only_where_it_is_solved),

@@ -499,11 +499,14 @@ static struct error *do_line(struct controller *controller, char *line)
         controller->has_unsaved_work |= !controller->solved.is_set;
     }
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
+    /* These stop at the goal, as playing does: the next page may rely on that moment. */
+    bool runs = is_one_of(command, LAB_LIST("run", "until"));
+    if (runs) controller_return_to_goal(controller, before);
     /* Even while a command has waited in vain, the task may have been fulfilled. */
     controller_look_at_lesson(controller, true);
     /* A class that steps sees what it passes. Homework is graded by its first moment of success, however it got past. */
     bool is_homework = controller->lesson != NULL && controller->lesson->is_homework;
-    if (command->kind == LAB_TIME &&
+    if (command->kind == LAB_TIME && !runs &&
         (is_homework || !is_one_of(command, LAB_LIST("step", "next", "message"))))
         controller_return_to_goal(controller, before);
     return error;

@@ -119,7 +119,7 @@ const struct lab_message *controller_explained(const struct controller *controll
 /* Called after every command: checks whether the task is fulfilled or the scene has ended. `may_derail`: the
  * command was not the mere passing of time in a scene. */
 void controller_look_at_lesson(struct controller *controller, bool may_derail);
-/* Time has jumped ahead from that event. If the goal of the task was reached on the way but does not count now, it
+/* Time has jumped ahead from that event. If the goal of the task was reached on the way, and it is still open, it
  * goes back to that moment, which is the one that grading counts. */
 void controller_return_to_goal(struct controller *controller, uint64_t from);
 struct detour controller_detour(const struct controller *controller);

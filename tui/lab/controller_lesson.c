@@ -307,7 +307,8 @@ void controller_return_to_goal(struct controller *controller, uint64_t from)
     struct error *error = session_new(NULL, &replay);
     if (error == NULL) error = replay_to_goal(controller, from, replay);
     if (error == NULL) error = condition_test(page->check, session_frame(replay), &is_reached);
-    if (is_reached && is_within_limits(controller, session_frame(replay))) {
+    if (is_reached && session_frame(replay)->event < session_frame(controller->session)->event &&
+        is_within_limits(controller, session_frame(replay))) {
         char line[32];
         snprintf(line, sizeof(line), "to %s", LAB_NUMBER(session_frame(replay)->event));
         error = controller_run(controller, line);
