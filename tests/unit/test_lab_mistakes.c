@@ -331,16 +331,16 @@ static void a_run_that_is_not_saved_survives_the_first_command_that_starts_again
 
 static void a_run_that_is_not_saved_survives_whatever_would_drop_it(void **state)
 {
-    static const char *const leaving[] = {"quit", "reset", "lesson " LESSONS "02-split-vote.lesson", "again",
-                                          "page 2"};
+    static const char lesson[] = "lesson " LESSONS "02-split-vote.lesson";
+    static const char *const leaving[] = {"quit", "reset", lesson, "again", "page 2"};
     (void)state;
     struct session *session = BEGIN("seed 1");
     struct controller *controller = controller_new(session, glyphs_get(false));
     must(controller_do(controller, "cut S2"));
-    must_say(controller_do(controller, leaving[2]), "a free run", "is not saved");
+    must_say(controller_do(controller, lesson), "a free run", "is not saved");
     must(controller_do(controller, "go")); /* it lists the lessons */
     controller_handle(controller, &(const struct input){.key = INPUT_ESCAPE});
-    must(controller_do(controller, leaving[2]));
+    must(controller_do(controller, lesson));
     must(controller_do(controller, "cut S3"));
     for (size_t i = 0; i < COUNT(leaving); i++)
         must_say(controller_do(controller, leaving[i]), leaving[i], "is not saved");
