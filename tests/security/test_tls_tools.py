@@ -7,12 +7,18 @@ import pytest
 from harness.certificates import Authority, Pair, Security
 from harness.programs import ETCD34, ETCD35, OURS, run
 from harness.users import BAD_TOKEN, DENIED, OK, READ, READWRITE, USER_EMPTY, USER_NOT_FOUND, User, enable
-from tls_clients import GIVE_UP, HEALTHY, WRONG_ADDRESS, logged, rejection, s_client
+from tls_clients import HEALTHY, WRONG_ADDRESS, logged, rejection, s_client
 
 
 def get(endpoint, *flags, status=1):
     """etcdctl with these flags for TLS and no others."""
     return run(OURS.etcdctl, f"--endpoints={endpoint}", "--dial-timeout=30s", *flags, "get", "x", status=status)
+
+
+def get_in_vain(endpoint, *flags):
+    """etcdctl tries until its timeout, which must not come before the end of its first handshake."""
+    timeouts = (get(endpoint, f"--command-timeout={seconds}s", *flags) for seconds in (1, 4, 16))
+    return next(done for done in timeouts if not done.stderr.endswith("Error: context deadline exceeded\n"))
 
 
 def assert_names_the_cause(done, *causes):
@@ -38,24 +44,24 @@ def test_etcdtop_reads_the_metrics_over_tls(sandbox, pki):
 
 def test_etcdctl_without_tls_fails_on_a_tls_port(secure):
     with logged(secure, "tls: first record does not look like a TLS handshake"):
-        get(f"http://{secure.address}", GIVE_UP)
+        get_in_vain(f"http://{secure.address}")
 
 
 def test_etcdctl_says_that_the_port_has_no_tls(member):
-    assert_names_the_cause(get(f"https://{member.address}", GIVE_UP, "--insecure-skip-tls-verify"),
+    assert_names_the_cause(get_in_vain(f"https://{member.address}", "--insecure-skip-tls-verify"),
                            "authentication handshake failed: ")
 
 
 def test_etcdctl_says_that_its_certificate_is_refused(secure, pki):
     with logged(secure, "unknown authority"):
-        done = get(secure.endpoint, GIVE_UP, *secure.security.tool_flags(pki.mallory))
+        done = get_in_vain(secure.endpoint, *secure.security.tool_flags(pki.mallory))
     assert_names_the_cause(done, "remote error: tls: unknown certificate authority", "remote error: tls: bad certificate")
 
 
 def test_etcdctl_says_that_it_does_not_trust_the_member(secure, pki):
     # OpenSSL's clients send this alert of TLS 1.3 unencrypted, which Go does not understand.
     with logged(secure, "remote error: tls: bad certificate" if secure.release.ours else "bad record MAC"):
-        done = get(secure.endpoint, GIVE_UP, f"--cacert={pki.other.certificate}")
+        done = get_in_vain(secure.endpoint, f"--cacert={pki.other.certificate}")
     assert_names_the_cause(done, "x509: certificate signed by unknown authority")
 
 
@@ -64,7 +70,7 @@ def test_etcdctl_says_that_it_does_not_trust_the_member(secure, pki):
 def test_etcdctl_names_the_fault_of_a_members_certificate(sandbox, pki, name, cause):
     member = sandbox.member(security=Security(pki.authority, getattr(pki, name))).spawn()
     member.wait_for_log("ready to serve client requests")
-    assert_names_the_cause(member.ctl(GIVE_UP, "get", "x", status=1), cause)
+    assert_names_the_cause(get_in_vain(member.endpoint, *member.security.tool_flags()), cause)
 
 
 @pytest.mark.quick
@@ -102,7 +108,7 @@ def test_only_the_signer_and_the_extended_usage_of_a_certificate_count(sandbox, 
         shown.replace(pair)
         assert member.ctl("put", "usage", "1").stdout == "OK\n"
     shown.replace(for_mail)
-    member.ctl(GIVE_UP, "put", "usage", "1", status=1)
+    get_in_vain(member.endpoint, *member.security.tool_flags())
 
 
 def with_alice(sandbox, pki, permission, release=OURS):

@@ -8,7 +8,6 @@ from harness.waiting import LIMIT, wait_for
 HEALTHY = '"health":"true"'
 ON_PEER_PORT = "rejected connection on peer endpoint"
 WRONG_ADDRESS = "x509: certificate is valid for 10.9.8.7, not 127.0.0.1"
-GIVE_UP = "--command-timeout=2500ms"  # for calls that must fail, but only after a handshake has shown why
 
 
 class Pki:
