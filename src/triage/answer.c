@@ -43,8 +43,7 @@ static void apply_failure(const struct answer *answer, struct model *model)
         model_fail_advertised(model, answer->serial, answer->failure);
         break;
     case ANSWER_ALIAS:
-        model_apply_alias(model, answer->serial,
-                          &(Etcdserverpb__MemberListResponse)ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT);
+        model_fail_alias(model, answer->serial, answer->failure);
         break;
     case ANSWER_LOCAL:
         model_apply_local(model, answer->serial, answer->failure.why);

@@ -31,9 +31,8 @@ enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 /* Members need a moment to write their metrics, and we to read them. That must not count as the round trip of
  * a status or a read, so metrics are requested when all of those have arrived, or after this time. */
 #define METRICS_PATIENCE (50 * MILLISECOND)
-/* A connection keeps the certificate that it began with. While that one is about to expire, new connections
- * show whether it was renewed. */
-#define RENEWAL_DAYS   30
+/* An open connection keeps its certificate, and passes a firewall that stops new ones. So that for the metrics is
+ * opened anew this often: it shows what a client finds that comes now. */
 #define RENEWAL_PERIOD (10 * SECOND)
 
 /* One request in flight. */
@@ -61,8 +60,7 @@ struct scraper {
     struct http1_client
         *probe;    /* to the same port, with TLS if `http` has none and the reverse; NULL: none was needed */
     int64_t begun; /* monotonic */
-    int64_t certificate_end; /* seconds since 1970; 0: no TLS */
-    int64_t asked;           /* monotonic; when the metrics were last requested */
+    int64_t asked; /* monotonic; when the metrics were last requested */
     LIST_ENTRY(scraper) all;
 };
 
@@ -427,11 +425,12 @@ static void ask_aliases(struct collector *collector)
 static void ask_advertised(struct collector *collector)
 {
     struct model *model = collector->model;
-    if (model->member_list.answered == 0 || !is_due(&collector->advertised_asked, ADVERTISED_PERIOD)) return;
-    ask_aliases(collector);
+    if (model->member_list.answered == 0) return;
+    bool is_time = is_due(&collector->advertised_asked, ADVERTISED_PERIOD);
+    if (is_time) ask_aliases(collector);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!(model_member_is_ours(model, member) || model_member_may_have_moved(member)) ||
+        if (!((is_time && model_member_is_ours(model, member)) || model_member_may_have_moved(member)) ||
             member->client_url[0] == 0 || strncasecmp(member->client_url, "unix", 4) == 0 ||
             model_same_endpoint(member->endpoint, member->client_url) ||
             is_asked(collector, ANSWER_ADVERTISED, member->serial))
@@ -697,8 +696,6 @@ static void on_metrics_response(struct http1_client_request *request, int status
     double half_way = ((double)clock_monotonic() - (double)question->started) / 2e9;
     double here = (double)clock_wall() / 1e9 - half_way;
     int64_t certificate_end = http1_client_certificate_end(request);
-    struct scraper *scraper = find_scraper(question->collector, question->serial);
-    if (scraper != NULL) scraper->certificate_end = certificate_end;
     if (certificate_end != 0)
         buf_printf(&question->connection, "\n" SCRAPE_CERTIFICATE_ENDS " %lld\n", (long long)certificate_end);
     for (size_t i = 0; i < count; i++) {
@@ -783,9 +780,7 @@ static void on_metrics_timer(struct loop *loop, struct loop_timer *timer)
 
 static bool waits_for_renewal(const struct collector *collector, const struct scraper *scraper)
 {
-    int64_t left = scraper->certificate_end - clock_wall() / SECOND;
-    return scraper->certificate_end != 0 && left < RENEWAL_DAYS * 86400 &&
-           clock_monotonic() - scraper->begun >= RENEWAL_PERIOD &&
+    return clock_monotonic() - scraper->begun >= RENEWAL_PERIOD &&
            !is_asked(collector, ANSWER_METRICS, scraper->serial);
 }
 

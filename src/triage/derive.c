@@ -8,6 +8,8 @@
 #include <math.h>
 #include <string.h>
 
+#define TRAFFIC_KEPT (30 * SECOND) /* the collector looks twice in that time, while there are writes */
+
 /* An answer counts as fresh for two intervals plus the time that a slow answer may take. */
 enum { FRESH_SLACK_SECONDS = 2 };
 /* The first members to answer name the others, which answer one refresh later, and rates need one more. */
@@ -150,6 +152,9 @@ static void derive_report(const struct model *model, struct model_member *member
     bool is_current = member->last_report != NULL && model->now - member->reported <= limit &&
                       member->last_report->last_words[0] == 0 && !member->is_foreign;
     member->report = is_current ? member->last_report : NULL;
+    /* An old one only serves to explain a silence. */
+    if (!is_current && member->is_up && member->status.answered > member->reported + limit)
+        model_drop_report(member);
 }
 
 static void derive_experience(const struct model *model, struct model_member *member)
@@ -378,6 +383,9 @@ void model_refresh(struct model *model, int64_t now, int64_t wall)
     model->now = now;
     model->wall = wall;
     if (model->generation++ == 0) model->watched_since = now;
+    model_follow_endpoints(model);
+    if (model->traffic.ended != 0 && now - model->traffic.ended > TRAFFIC_KEPT)
+        model->traffic = (struct traffic){0};
     ring_push(&model->wall_history, (double)wall / 1e9);
     for (size_t i = 0; i < model->member_count; i++) {
         struct model_member *member = model->members[i];

@@ -169,6 +169,7 @@ static void answered(struct model_fetch *fetch, int64_t now)
     fetch->asked = true;
     fetch->good = true;
     fetch->answered = now;
+    fetch->failures = 0;
     fetch->why[0] = 0;
 }
 
@@ -176,6 +177,7 @@ void model_fail(struct model_fetch *fetch, struct model_failure failure)
 {
     fetch->asked = true;
     fetch->good = false;
+    fetch->failures++;
     fetch->trouble = failure.trouble;
     set_text(fetch->why, sizeof(fetch->why), failure.why);
 }
@@ -208,15 +210,102 @@ bool model_member_is_foreign(const struct model *model, const struct model_membe
     return member->cluster_id != 0 && member->cluster_id != model->cluster_id;
 }
 
+/* Gives an endpoint a row that knows nothing. The serial goes with the endpoint, as the open questions do. */
+static struct model_member *add_given(struct model *model, const char *endpoint, uint64_t serial)
+{
+    struct model_member *row = add_member(model);
+    if (row == NULL) return NULL;
+    row->serial = serial;
+    row->from_user = true;
+    set_text(row->endpoint, sizeof(row->endpoint), endpoint);
+    return row;
+}
+
+/* The given endpoint no longer leads to this member, which is now asked where it advertises, or is forgotten if
+ * it is not in the list. Returns the endpoint's new row; `member` itself if there is no room for one. */
+static struct model_member *release_endpoint(struct model *model, struct model_member *member)
+{
+    struct model_member *row = add_given(model, member->endpoint, member->serial);
+    if (row == NULL) return member;
+    row->was_ours = member->was_ours;
+    if (!member->status.good) row->status = member->status;
+    row->status.answered = 0;
+    if (!member->listed) {
+        remove_member(model, member);
+        return row;
+    }
+    member->serial = model->next_serial;
+    member->from_user = false;
+    member->status.good = member->metrics.good = false;
+    member->advertised = (struct model_fetch){.asked = false};
+    set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
+    return row;
+}
+
+/* Rows that answer for this cluster. Silent ones count, too, unless another cluster has taken an address over. */
+static size_t count_rows(const struct model *model, uint64_t cluster_id, bool with_silent)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        count +=
+            model->members[i]->cluster_id == cluster_id && (with_silent || model->members[i]->status.good);
+    return count;
+}
+
+static bool is_replaced(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *row = model->members[i];
+        if (row->from_user && row->status.good && model_member_is_foreign(model, row) &&
+            count_rows(model, row->cluster_id, false) > count_rows(model, model->cluster_id, !row->was_ours))
+            return true;
+    }
+    return false;
+}
+
+/* Only what is copied here is kept. */
+void model_follow_endpoints(struct model *model)
+{
+    if (model->is_glance || model->member_list.answered == 0 || !is_replaced(model)) return;
+    struct model *old = mem_zalloc(1, sizeof(*old)), *blank = model_new(model->interval);
+    *old = *model;
+    *model = *blank;
+    free(blank);
+    model->program = old->program;
+    model->now = old->now;
+    model->wall = model->renewed = old->wall;
+    model->generation = old->generation;
+    model->watched_since = old->now;
+    model->next_serial = old->next_serial;
+    model->first_cluster_id = old->first_cluster_id != 0 ? old->first_cluster_id : old->cluster_id;
+    memcpy(model->events, old->events, sizeof(model->events));
+    model->event_count = old->event_count;
+    model->event_next = old->event_next;
+    for (size_t i = 0; i < old->member_count; i++)
+        if (old->members[i]->from_user) add_given(model, old->members[i]->endpoint, old->members[i]->serial);
+    for (size_t i = 0; i < old->alias_count; i++)
+        add_given(model, old->aliases[i].endpoint, old->aliases[i].serial);
+    model_add_event(model, MODEL_ALERT, "another cluster answers in place of %" PRIx64, old->cluster_id);
+    model_free(old);
+}
+
+bool model_is_successor(const struct model *model)
+{
+    return model->first_cluster_id != 0 && model->first_cluster_id != model->cluster_id;
+}
+
 /* `member` has reported its id. If another row already has that id, merges the two: the other row stays if it
  * came from the command line, else this one does. Returns the row that remains. */
 static struct model_member *identify(struct model *model, struct model_member *member, uint64_t id)
 {
+    if (member->has_id && member->id != id) member = release_endpoint(model, member);
     struct model_member *other = model_find(model, id);
     if (other == member) return member;
+    if (other != NULL && other->from_user && !other->status.good) {
+        release_endpoint(model, other);
+        other = model_find(model, id);
+    }
     if (other == NULL) {
-        /* Another member now answers at this address, so the old name and peer URL do not apply. */
-        if (member->has_id) member->name[0] = member->peer_url[0] = 0;
         member->has_id = true;
         member->id = id;
         return member;
@@ -234,6 +323,7 @@ static struct model_member *identify(struct model *model, struct model_member *m
     member->id = id;
     set_text(member->name, sizeof(member->name), other->name);
     set_text(member->peer_url, sizeof(member->peer_url), other->peer_url);
+    set_text(member->client_url, sizeof(member->client_url), other->client_url);
     member->listed = other->listed;
     member->is_learner = other->is_learner;
     remove_member(model, other);
@@ -275,6 +365,13 @@ static void take_errors(struct model_member *member, const Etcdserverpb__StatusR
     }
 }
 
+/* Where the endpoint is the advertised URL, each result of the status replaces what was known about that URL. */
+static void forget_advertised(struct model_member *member)
+{
+    if (!member->from_user || model_same_endpoint(member->endpoint, member->client_url))
+        member->advertised = (struct model_fetch){.asked = false};
+}
+
 /* Whether a different member answers at the address that the member list gives for this one. */
 static bool is_impostor(const struct model_member *member, uint64_t id)
 {
@@ -296,7 +393,10 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
         model_apply_advertised(model, serial, status, now);
         return;
     }
+    member->was_ours |= member->listed;
     member = identify(model, member, status->header->member_id);
+    forget_advertised(member);
+    member->answers_elsewhere = 0;
     answered(&member->status, now);
     member->local[0] = 0;
     member->cluster_id = status->header->cluster_id;
@@ -327,7 +427,15 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
     if (strncmp(failure.why, member->endpoint, size) == 0 && strncmp(failure.why + size, ": ", 2) == 0)
         failure.why += size + 2;
     model_fail(&member->status, failure);
+    forget_advertised(member);
+    member->hash = (struct model_hash){0};
     if (failure.trouble == MODEL_REFUSED) experience_forget(&member->experience);
+    if (!model_member_is_foreign(model, member)) return;
+    /* That it was a stranger says nothing about who answers there next. */
+    if (member->listed)
+        member->cluster_id = 0;
+    else
+        release_endpoint(model, member);
 }
 
 void model_apply_local(struct model *model, uint64_t serial, const char *account)
@@ -377,16 +485,18 @@ void model_fail_metrics(struct model *model, uint64_t serial, struct model_failu
     member->scrape_count = 0;
 }
 
-/* The row of a listed member: the one with its id, else one without an id whose endpoint is among its client
- * URLs. */
+/* The row of a listed member: the one with its id, else a silent one that is nobody's and whose endpoint is among
+ * its client URLs. */
 static struct model_member *row_of(struct model *model, const Etcdserverpb__Member *listed)
 {
     struct model_member *member = model_find(model, listed->id);
-    for (size_t i = 0; member == NULL && i < model->member_count; i++)
-        for (size_t k = 0; k < listed->n_clienturls; k++)
-            if (!model->members[i]->has_id &&
-                model_same_endpoint(model->members[i]->endpoint, listed->clienturls[k]))
-                member = model->members[i];
+    for (size_t i = 0; member == NULL && i < model->member_count; i++) {
+        struct model_member *row = model->members[i];
+        for (size_t k = 0; member == NULL && !row->listed && !row->status.good && k < listed->n_clienturls;
+             k++)
+            if (model_same_endpoint(row->endpoint, listed->clienturls[k]))
+                member = row->has_id ? release_endpoint(model, row) : row;
+    }
     return member;
 }
 
@@ -444,7 +554,8 @@ static void take_listed(struct model *model, const Etcdserverpb__MemberListRespo
     make_harmless(member->name);
     if (listed->n_peerurls > 0) set_text(member->peer_url, sizeof(member->peer_url), listed->peerurls[0]);
     const char *url = listed->n_clienturls > 0 ? listed->clienturls[0] : "";
-    member->has_moved |= member->client_url[0] != 0 && !model_same_endpoint(member->client_url, url);
+    if (strncmp(member->client_url, url, sizeof(member->client_url) - 1) != 0)
+        member->advertised = (struct model_fetch){.asked = false};
     set_text(member->client_url, sizeof(member->client_url), url);
     if (!member->from_user) {
         set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
@@ -483,6 +594,9 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
 {
     bool is_first = model->member_list.answered == 0;
     model->wall = wall;
+    if (list->header != NULL && list->header->cluster_id != 0 && model->has_cluster_id &&
+        list->header->cluster_id != model->cluster_id)
+        return;
     if (is_listed(list, 0)) { /* no member has that id */
         model_fail(&model->member_list,
                    (struct model_failure){MODEL_OTHER_TROUBLE, "a gRPC proxy lists only itself"});
@@ -507,22 +621,8 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
 
 bool model_member_may_have_moved(const struct model_member *member)
 {
-    return member->from_user && member->listed && member->has_moved && !member->status.good &&
+    return member->from_user && member->listed && member->status.asked && !member->status.good &&
            !model_same_endpoint(member->endpoint, member->client_url);
-}
-
-/* The given endpoint gets a row of its own, as if the tool had been started now. */
-static void follow_move(struct model *model, struct model_member *member)
-{
-    struct model_member *left = add_member(model);
-    if (left == NULL) return;
-    left->from_user = true;
-    set_text(left->endpoint, sizeof(left->endpoint), member->endpoint);
-    model_fail(&left->status, (struct model_failure){member->status.trouble, member->status.why});
-    member->from_user = false;
-    set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
-    model_add_event(model, MODEL_NOTE, "%s has moved to %s", model_member_label(member).text,
-                    member->endpoint);
 }
 
 void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
@@ -532,8 +632,14 @@ void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserv
     if (member == NULL || status->header == NULL) return;
     answered(&member->advertised, now);
     member->advertised_id = status->header->member_id;
-    if (member->advertised_id == member->id && model_member_may_have_moved(member))
-        follow_move(model, member);
+    /* After a restart, the first answer may come from either address. */
+    if (member->advertised_id != member->id || !model_member_may_have_moved(member) ||
+        ++member->answers_elsewhere < 3)
+        return;
+    release_endpoint(model, member);
+    model_apply_status(model, member->serial, status, member->round_trip, now);
+    model_add_event(model, MODEL_NOTE, "%s is now asked at %s", model_member_label(member).text,
+                    member->endpoint);
 }
 
 void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure)
@@ -553,15 +659,40 @@ static bool is_twin_of(const struct model_member *member, const Etcdserverpb__Me
            strncmp(listed->clienturls[0], member->client_url, sizeof(member->client_url) - 1) != 0;
 }
 
+static struct model_alias *find_alias(struct model *model, uint64_t serial)
+{
+    for (size_t i = 0; i < model->alias_count; i++)
+        if (model->aliases[i].serial == serial) return &model->aliases[i];
+    return NULL;
+}
+
+static void release_alias(struct model *model, struct model_alias *alias)
+{
+    add_given(model, alias->endpoint, alias->serial);
+    *alias = model->aliases[--model->alias_count];
+}
+
 void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list)
 {
-    for (struct model_alias *alias = model->aliases; alias < model->aliases + model->alias_count; alias++) {
-        const struct model_member *member = model_find(model, alias->id);
-        if (alias->serial != serial) continue;
-        alias->is_twin = false;
-        for (size_t i = 0; i < list->n_members && member != NULL && member->status.good; i++)
-            alias->is_twin |= list->members[i]->id == alias->id && is_twin_of(member, list->members[i]);
-    }
+    struct model_alias *alias = find_alias(model, serial);
+    if (alias == NULL) return;
+    const struct model_member *member = model_find(model, alias->id);
+    alias->is_twin = false;
+    for (size_t i = 0; i < list->n_members && member != NULL && member->status.good; i++)
+        alias->is_twin |= list->members[i]->id == alias->id && is_twin_of(member, list->members[i]);
+    if (member == NULL || !member->status.good ||
+        (list->header != NULL && list->header->cluster_id != member->cluster_id))
+        release_alias(model, alias);
+}
+
+void model_fail_alias(struct model *model, uint64_t serial, struct model_failure failure)
+{
+    struct model_alias *alias = find_alias(model, serial);
+    if (alias == NULL) return;
+    alias->is_twin = false;
+    /* A learner refuses the question. */
+    if (failure_is_of_connection(failure.trouble) || failure.trouble == MODEL_HANGS)
+        release_alias(model, alias);
 }
 
 static struct model_share share_of(struct bytes path, bool is_rest, struct usage usage)
@@ -609,12 +740,23 @@ void model_apply_read(struct model *model, uint64_t serial, struct model_failure
     bool has_failed = failure.why != NULL;
     /* A member checks permissions once the cluster has agreed to the read. */
     bool is_denied = has_failed && (failure.trouble == MODEL_FORBIDDEN || failure.trouble == MODEL_LOGIN);
+    if (has_failed && !is_denied)
+        model_fail(&member->read, failure);
+    else
+        answered(&member->read, now);
     /* These reads have not reached the member, and its status says why. */
     if (has_failed && (failure_is_of_connection(failure.trouble) || failure.trouble == MODEL_LOGIN_REFUSED ||
                        failure.trouble == MODEL_LOGIN_SLOW))
         return;
     member->experience.refused += has_failed;
     experience_add_read(&member->experience, now, took, is_denied ? NULL : failure.why);
+}
+
+void model_drop_report(struct model_member *member)
+{
+    arena_free(member->report_arena);
+    member->report_arena = NULL;
+    member->report = member->last_report = NULL;
 }
 
 static void take_report(struct model *model, const Cetcdpb__Report *report, int64_t now)

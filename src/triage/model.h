@@ -8,6 +8,10 @@
  * The verdict follows from what clients experience at each member (experience.h) and from who reaches whom
  * (links.h). Findings then look for causes (findings.h).
  *
+ * A model that has been watching must come to say what a new one says. So what is known of a member goes when
+ * another answers at its address, an endpoint gets its own row back when it no longer leads to its member, and
+ * the whole model begins anew when another cluster has taken the place of this one.
+ *
  * Unknown numbers are NAN (or their has_... flag is false); views show them as "?" with the age of the last
  * answer.
  */
@@ -68,11 +72,12 @@ struct model_failure {
 
 /* The state of one kind of question. */
 struct model_fetch {
-    bool asked;       /* an answer or a failure has arrived */
-    bool good;        /* the last result was an answer */
-    int64_t answered; /* time of the last answer; 0: never */
-    int64_t period;   /* time between questions; 0: the model's interval */
-    /* The last failure: its kind, which the rules use, and its text for people. */
+    bool asked;        /* an answer or a failure has arrived */
+    bool good;         /* the last result was an answer */
+    int64_t answered;  /* time of the last answer; 0: never */
+    int64_t period;    /* time between questions; 0: the model's interval */
+    unsigned failures; /* in a row */
+                       /* The last failure: its kind, which the rules use, and its text for people. */
     enum model_trouble trouble;
     char why[MODEL_TEXT];
 };
@@ -97,7 +102,7 @@ struct model_member {
     char client_url[MODEL_TEXT]; /* the first advertised client URL; "": none */
     char peer_url[MODEL_TEXT];
     bool from_user; /* the endpoint was given on the command line */
-    bool has_moved; /* its client URL has changed while it was watched */
+    bool was_ours;  /* the endpoint has led to this cluster earlier */
     bool listed;    /* in the member list */
     bool is_learner;
     uint64_t cluster_id; /* as the member reported it; 0: not yet */
@@ -114,7 +119,8 @@ struct model_member {
 
     /* Whether client_url leads to this member; asked only where `endpoint` differs from it. */
     struct model_fetch advertised;
-    uint64_t advertised_id; /* the id of the member that answers there */
+    uint64_t advertised_id;     /* the id of the member that answers there */
+    unsigned answers_elsewhere; /* at client_url, since the last one at `endpoint` */
     struct model_hash hash;
 
     struct model_fetch metrics;
@@ -136,6 +142,7 @@ struct model_member {
     struct arena *clients_arena;
     char local[MODEL_TEXT * 16]; /* why it does not answer, if it is on this host (host/postmortem.h) */
 
+    struct model_fetch read; /* our linearizable reads */
     struct experience experience;
 
     /* Derived by model_refresh; NAN: unknown. */
@@ -266,6 +273,8 @@ struct model {
 
     bool has_cluster_id;
     uint64_t cluster_id;
+    uint64_t first_cluster_id; /* the one that was watched before the model began anew; 0: it has not */
+    int64_t renewed;           /* wall; when it last did */
     int64_t revision;
     uint64_t term;
     uint64_t leader;            /* 0: none, or no member tells */
@@ -338,6 +347,7 @@ void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserv
 void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure);
 /* Takes the member list as it is told at an alias. */
 void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list);
+void model_fail_alias(struct model *model, uint64_t serial, struct model_failure failure);
 void model_apply_usage(struct model *model, const Cetcdpb__UsageResponse *response);
 void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash);
 /* The result of a linearizable read at the member. failure.why is NULL if it succeeded. */
@@ -375,7 +385,9 @@ bool model_same_endpoint(const char *a, const char *b);
 bool model_member_is_ours(const struct model *model, const struct model_member *member);
 /* Whether the member has named another cluster. Unlike is_foreign, this does not wait for a refresh. */
 bool model_member_is_foreign(const struct model *model, const struct model_member *member);
-/* It is silent at the endpoint that the user gave, and has advertised another one meanwhile. */
+/* Whether this is no longer the cluster that the user has started the tool for. */
+bool model_is_successor(const struct model *model);
+/* It is silent at the endpoint that the user gave, and advertises another one. */
 bool model_member_may_have_moved(const struct model_member *member);
 /* Whether an endpoint from the command line has neither answered nor failed yet. Until all have, the member
  * list cannot be matched with them. */

@@ -1,9 +1,13 @@
 /* Rules about why this client is not let in: another cluster, a login, certificates. */
+#include "base/duration.h"
 #include "triage/error_signs.h"
 #include "triage/silent.h"
+#include "triage/units.h"
 
 #include <inttypes.h>
 #include <string.h>
+
+#define SUCCESSOR_NEWS (10 * MINUTE)
 
 /* If the stranger answers at the URL of one of our members, the endpoints are right. */
 static void blame_data_directory(struct triage *triage, struct model_finding *finding,
@@ -26,35 +30,23 @@ static void blame_data_directory(struct triage *triage, struct model_finding *fi
     }
 }
 
-/* The cluster has gone while it was watched, and another answers at a member's address. It is not adopted, since
- * commands that are meant for the one must not reach the other. */
+/* The other findings are about the new cluster, which may look well and yet lack all data. */
 static void report_successor(struct triage *triage)
 {
     const struct model *model = triage->model;
-    const struct model_member *successor = NULL;
-    if (model->members_up > 0) return;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *row = model->members[i];
-        if (row->listed && row->is_foreign && row->status.good) successor = row;
-    }
-    if (successor == NULL) return;
-    struct model_finding *finding = triage_add(triage, MODEL_ALERT, successor->cluster_id,
-                                               "another cluster now answers at %.80s", successor->endpoint);
-    triage_show(finding, "it was cluster %" PRIx64 ", and is %" PRIx64 " now", model->cluster_id,
-                successor->cluster_id);
-    SAY(finding, brief, "another cluster answers");
+    if (!model_is_successor(model) || !model->has_cluster_id || model->wall - model->renewed > SUCCESSOR_NEWS)
+        return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_NOTE, 0, "another cluster answers at the endpoints since %s",
+                   units_clock(model->renewed).text);
+    triage_show(finding, "it was cluster %" PRIx64 ", and is %" PRIx64 " now, at revision %s",
+                model->first_cluster_id, model->cluster_id, units_grouped(model->revision).text);
     SAY(finding, cause,
         "a restore, a start on an empty data directory, or an address that leads elsewhere now");
     SAY(finding, advice,
-        "if that is intended, quit and start again to see the new cluster; until then no command is sent "
-        "there. Otherwise stop it, since its clients see other data");
-    SAY(finding, check, "the members of one cluster answer");
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *row = model->members[i];
-        bool is_taken =
-            row->trouble == MODEL_OTHER_TROUBLE && row->advertised.good && row->advertised_id != row->id;
-        if (is_taken || row->cluster_id == successor->cluster_id) triage_explain(triage, i);
-    }
+        "if that is not intended, stop it, since its clients see other data. Until etcdtop is started again, "
+        "it sends no change or command there");
+    SAY(finding, check, "this finding disappears after ten minutes");
 }
 
 void rule_two_clusters(struct triage *triage)

@@ -103,6 +103,9 @@ void rule_member_failed(struct triage *triage)
         const struct model_member *member = model->members[i];
         const Cetcdpb__Report *report = member->last_report;
         if (member->is_up || member->is_foreign || report == NULL || report->last_words[0] == 0) continue;
+        /* It listens again, and nobody is there to pass on what it says now. */
+        if (model->members_up == 0 && member->trouble == MODEL_HANGS) continue;
+        if (!member->listed && model->member_list.answered != 0) continue; /* it is not to be started */
         bool has_run = report->started != 0;
         const struct known_end *known = known_end_of(report->last_words);
         struct model_finding *finding =

@@ -475,6 +475,27 @@ static struct model_finding *report_silent(struct triage *triage, const struct m
     return finding;
 }
 
+/* It still answers on the connection that is open, so a tool that is started now would find it silent. */
+static void report_closed(struct triage *triage, size_t index)
+{
+    const struct model_member *member = triage->model->members[index];
+    enum model_trouble trouble = member->metrics.trouble;
+    if (!member->is_up || member->metrics.failures < 2 || triage_is_explained(triage, index) ||
+        (trouble != MODEL_REFUSED && trouble != MODEL_UNREACHABLE))
+        return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, member->serial,
+                   "%s answers on an open connection, but takes no new one from here", LABEL(member));
+    triage_show(finding, "%s: %s", LABEL(member), member->metrics.why);
+    SAY(finding, cause,
+        "one of: a firewall that stops new connections, a full table of connections on the way, a name that "
+        "has changed, a member that is stopping");
+    SAY(finding, advice, "run endpoint health on its own host: if it answers there, it is the network");
+    triage_command_to(finding, member, "endpoint health");
+    SAY(finding, check, "a new client gets an answer there");
+    triage_explain(triage, index);
+}
+
 /* The member works with the others, so the fault lies on the way to its clients. */
 void rule_client_path(struct triage *triage)
 {
@@ -483,6 +504,7 @@ void rule_client_path(struct triage *triage)
                      silent_members(triage, MODEL_HANGS);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
+        report_closed(triage, i);
         bool is_told = member->report != NULL || member->trouble != MODEL_HANGS;
         bool is_stuck = member->trouble == MODEL_HANGS && member->metrics.good;
         if (!is_told || is_stuck || is_waiting(member) || !runs(model, member)) which &= ~(UINT64_C(1) << i);

@@ -348,7 +348,8 @@ void rule_metrics_unread(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!member->is_up || !member->metrics.asked || member->metrics.good) continue;
-        if (triage_is_explained(triage, i) ||
+        /* A member that ends between two questions fails only the second. */
+        if (triage_is_explained(triage, i) || member->metrics.trouble == MODEL_REFUSED ||
             (member->metrics.trouble == MODEL_HANGS && member->experience.is_bad))
             continue;
         triage_name(&names, member);
@@ -373,7 +374,7 @@ void rule_metrics_unread(struct triage *triage)
     }
     if (first->metrics.trouble != MODEL_HANGS) return;
     /* A proxy would refuse the request. */
-    if (first->metrics.answered == 0) finding->severity = MODEL_WARNING;
+    if (first->metrics.answered == 0 || first->metrics.failures > 1) finding->severity = MODEL_WARNING;
     finding->member = first->serial;
     SAY(finding, cause,
         "%s answers on an open connection, but not on another: it has no file descriptors left, or is "

@@ -178,7 +178,8 @@ def test_a_cluster_that_was_founded_anew_is_not_called_down(etcdtop, sandbox):
     for member in cluster:
         member.flags = [*member.flags, "--initial-cluster-token=anew"]
     cluster.start()
-    top.wait("another cluster now answers", "quit and start again", "findings (1)")
+    top.wait("another cluster answers at the endpoints", "1 may fail")
+    top.send(":put key value", ENTER).wait("start etcdtop again")
 
 
 def test_a_member_is_followed_to_its_new_client_url(etcdtop, sandbox):

@@ -39,7 +39,9 @@ struct route route_choose(const struct model *model)
     }
     /* A user who may not ask for the status may still read keys. */
     if (route.serving == 0) route.serving = route.count;
-    if (route.count == 0) route.refusal = "another cluster answers at the endpoints now: start etcdtop again";
+    /* What is meant for one cluster must not reach another. */
+    if (route.count == 0 || model_is_successor(model))
+        route.refusal = "another cluster answers at the endpoints now: start etcdtop again";
     return route;
 }
 
