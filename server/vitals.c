@@ -22,6 +22,8 @@
 #define MEASURE_INTERVAL SECOND
 #define WARN_INTERVAL    (30 * SECOND)
 #define SPACE_LOW        (4 * WAL_SEGMENT_SIZE)
+#define INODES_LOW       10000 /* if that is also less than a twentieth of all */
+#define INODES_LAST      10
 
 /* The number behind `name` at the start of a line of a file in /proc; 0: there is none. */
 static long long read_named_number(const char *path, const char *name)
@@ -38,12 +40,14 @@ static long long read_named_number(const char *path, const char *name)
 
 /* ---- Disks ---- */
 
-static void count_inodes(const char *path, struct vitals_inodes *fewest)
+/* Returns whether the volume of this path has the fewest so far. */
+static bool count_inodes(const char *path, struct vitals_inodes *fewest)
 {
     struct statvfs disk;
-    if (statvfs(path, &disk) != 0 || disk.f_files == 0) return;
-    if (fewest->total == 0 || disk.f_favail < fewest->available)
-        *fewest = (struct vitals_inodes){disk.f_favail, disk.f_files};
+    if (statvfs(path, &disk) != 0 || disk.f_files == 0) return false;
+    if (fewest->total != 0 && disk.f_favail >= fewest->available) return false;
+    *fewest = (struct vitals_inodes){disk.f_favail, disk.f_files};
+    return true;
 }
 
 /* 0: it cannot be found. */
@@ -100,12 +104,12 @@ static void look_at_disks(uv_work_t *work)
     const struct datadir *directory = &server->member.directory;
     const char *const paths[] = {directory->snap, directory->wal, directory->database};
     uint64_t least = INT64_MAX;
-    const char *fullest = NULL;
+    const char *fullest = NULL, *most_crowded = NULL;
     int64_t now = clock_monotonic();
     bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
     server->vitals.inodes_seen = (struct vitals_inodes){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-        count_inodes(paths[i], &server->vitals.inodes_seen);
+        if (count_inodes(paths[i], &server->vitals.inodes_seen)) most_crowded = paths[i];
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
         if (error == NULL && paths[i] == directory->snap)
@@ -124,6 +128,15 @@ static void look_at_disks(uv_work_t *work)
         fullest = paths[i];
     }
     metric_set(&server->metrics.disk_space, (int64_t)least);
+    const struct vitals_inodes inodes = server->vitals.inodes_seen;
+    if (may_warn && most_crowded != NULL &&
+        (inodes.available < INODES_LAST ||
+         (inodes.available < INODES_LOW && inodes.available < inodes.total / 20))) {
+        log_warn(server->logger,
+                 "the disk has few inodes left; the member stops when it cannot create a file",
+                 LOG_STRING("path", most_crowded), LOG_UINT("available-inodes", inodes.available));
+        server->vitals.warned_at = now;
+    }
     if (least >= SPACE_LOW || !may_warn) return;
     log_warn(server->logger, "the disk is nearly full; the member stops when a write fails",
              LOG_STRING("path", fullest), LOG_UINT("available-bytes", least));

@@ -87,7 +87,7 @@ static const struct warning {
 #undef NO_CONDITION
 };
 
-static const struct warning unlisted_error = {.text = "", .resource = CETCDPB__RESOURCE__UNSPECIFIED};
+static const struct warning unlisted_cause = {.text = "", .resource = CETCDPB__RESOURCE__UNSPECIFIED};
 
 static const struct log_field *find_field(const struct log_record *record, const char *const *keys)
 {
@@ -143,10 +143,11 @@ static void raise_condition(const struct log_record *record)
     const struct warning *warning = warnings;
     while (strstr(record->message, warning->text) == NULL) warning++;
     if (warning->is_ignored) return;
-    if (warning->text[0] == 0 && record->level >= LOG_ERROR) warning = &unlisted_error;
     const struct log_field *took = find_field(record, times);
     uint64_t peer = peer_of(record);
     pthread_mutex_lock(&state.mutex);
+    bool is_serving = state.vitals.arena != NULL && state.vitals.report->is_serving;
+    if (warning->text[0] == 0 && (record->level >= LOG_ERROR || is_serving)) warning = &unlisted_cause;
     struct condition *condition = condition_of(record, peer);
     condition->warning = warning;
     snprintf(condition->message, sizeof(condition->message), "%s", record->message);

@@ -53,6 +53,11 @@ static void any_warning_raises_a_condition_though_the_log_is_off(void **state)
     assert_false(conditions_report(arena)->conditions[2]->is_effect);
     log_warn(logger, "failed auto periodic compaction");
     assert_false(conditions_report(arena)->conditions[3]->is_effect);
+    Cetcdpb__Report vitals = CETCDPB__REPORT__INIT;
+    vitals.is_serving = true;
+    conditions_set_vitals(&vitals);
+    log_warn(logger, "nobody has listed this, and the start is over");
+    assert_false(conditions_report(arena)->conditions[4]->is_effect);
 }
 
 static void a_report_stays_small_and_keeps_the_newest(void **state)
