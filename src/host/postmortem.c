@@ -533,7 +533,7 @@ static int find_rival(const struct inquest *inquest)
 
 static struct verdict judge_waiting(const struct inquest *inquest, const struct reason *hindrance)
 {
-    static const char text[] = "runs on this host, but waits for the other members";
+    static const char text[] = MODEL_LOCAL_WAITS;
     struct arena *arena = inquest->arena;
     const struct member_log_line *told = last_words_of_peer(inquest);
     if (told != NULL)
@@ -556,8 +556,8 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
     const struct reason *hindrance = waits == NULL ? NULL : find_hindrance(inquest, &waits);
     inquest->state = inquest->member->is_stopped ? "stopped"
                      : waits != NULL             ? "waits"
-                     : subject->is_refused       ? "down"
-                                                 : "hangs";
+                     : subject->is_refused       ? "closed"
+                                                 : "silent";
     if (inquest->log.count > 0)
         show_line(inquest, waits != NULL ? "it logged" : "last line",
                   waits != NULL ? waits : &inquest->log.lines[inquest->log.count - 1]);
@@ -580,14 +580,13 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
     }
     if (waits != NULL) return judge_waiting(inquest, hindrance);
     if (subject->is_guess && subject->is_mute && subject->is_late && inquest->log.count > 0)
-        return (
-            struct verdict){arena_printf(arena,
-                                         "hangs: its process %d runs on this host, but does not answer", pid),
-                            "one of: it is still starting, another process has locked its data directory, "
-                            "its disk hangs, or it has no file descriptors left",
-                            arena_printf(arena, "read the end of its log: %s", inquest->log.source), false};
+        return (struct verdict){
+            arena_printf(arena, "hangs or waits: its process %d runs on this host, but does not answer", pid),
+            "one of: it is still starting, another process has locked its data directory, "
+            "its disk hangs, or it has no file descriptors left",
+            arena_printf(arena, "read the end of its log: %s", inquest->log.source), false};
     if (!subject->is_refused) return (struct verdict){.text = NULL};
-    return (struct verdict){arena_printf(arena, "is down: process %d runs, but does not listen", pid),
+    return (struct verdict){arena_printf(arena, "does not listen, though its process %d runs", pid),
                             "it is starting or stopping, or its settings have changed since its start",
                             "wait for it, and follow its log", false};
 }

@@ -399,7 +399,11 @@ static void ask_leases(struct collector *collector, const char *endpoint)
  * serializable read of one key costs nothing. */
 static void ask_access(struct collector *collector, const char *endpoint)
 {
-    if (is_asked(collector, ANSWER_ACCESS, 0) || !is_due(&collector->access_asked, ACCESS_PERIOD)) return;
+    const struct model_fetch *access = &collector->model->access;
+    bool has_failed = !access->good && access->trouble != MODEL_LOGIN && access->trouble != MODEL_FORBIDDEN;
+    if (is_asked(collector, ANSWER_ACCESS, 0) ||
+        !(is_due(&collector->access_asked, ACCESS_PERIOD) || (has_failed && access->failures == 1)))
+        return;
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     struct client_call_options options = bounded(endpoint);
     request.key = message_binary(BYTES_LITERAL("\0"));

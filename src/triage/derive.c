@@ -202,16 +202,21 @@ static void find_leader(const struct model *model, uint64_t *term, uint64_t *lea
     }
 }
 
-/* Members that refuse our login, or cannot be reached from here, may well have a leader. */
+/* Members that refuse our login, or cannot be reached from here, may well have a leader: if they are a majority, or
+ * if nobody else tells. */
 static bool is_leader_hidden(const struct model *model)
 {
-    bool may_run = false;
-    for (size_t i = 0; i < model->member_count; i++) {
+    size_t voters = 0, may_run = 0, leaderless = 0;
+    for (size_t i = 0; i < model->member_count && model->leader == 0; i++) {
         const struct model_member *member = model->members[i];
-        if (member->is_up || (member->has_metrics && model_scrape(member, 0)->has_leader == 0)) return false;
-        may_run |= member->trouble != MODEL_REFUSED;
+        if (member->is_learner || member->is_foreign || (!member->listed && model->member_list.answered != 0))
+            continue;
+        bool tells = member->is_up || (member->has_metrics && model_scrape(member, 0)->has_leader == 0);
+        voters++;
+        leaderless += tells;
+        may_run += !tells && member->trouble != MODEL_REFUSED && member->endpoint[0] != 0;
     }
-    return may_run;
+    return may_run > (leaderless == 0 ? 0 : voters / 2);
 }
 
 static void derive_leader(struct model *model)

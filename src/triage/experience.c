@@ -172,7 +172,8 @@ static void derive_calls(struct experience *experience, const struct scrape *con
     experience->calls_fail =
         calls.often_fail && calls.failed >= FAILED_LEAST &&
         (!is_denied || goes_on || calls.failed >= DENIED_LEAST_PER_SECOND * calls.seconds);
-    experience->is_doubtful |= calls.often_fail && (!is_denied || calls.failed > 1);
+    experience->is_doubtful |=
+        calls.often_fail && (!is_denied || calls.failed > 1 || calls.code == GRPC_UNAUTHENTICATED);
 }
 
 void experience_derive(struct experience *experience, const struct scrape *const *scrapes, size_t count,

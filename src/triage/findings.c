@@ -98,6 +98,7 @@ static const struct {
     {"metrics-unread", rule_metrics_unread, RESOURCE(UNSPECIFIED), false},
     {"members-dropped", rule_members_dropped, RESOURCE(UNSPECIFIED), false},
     {"unexplained", rule_unexplained, RESOURCE(UNSPECIFIED), false},
+    {"probe-refused", rule_probe_refused, RESOURCE(UNSPECIFIED), false},
 };
 
 enum { RULES = sizeof(rules) / sizeof(rules[0]) };
@@ -169,6 +170,11 @@ void triage_show(struct model_finding *finding, const char *format, ...)
     va_start(arguments, format);
     write_cut(finding->evidence[finding->evidence_count++], MODEL_TEXT, format, arguments);
     va_end(arguments);
+}
+
+struct unit_text triage_age(double seconds)
+{
+    return units_age((int64_t)(fmax(0, fmin(seconds, 1e9)) * 1e9));
 }
 
 void triage_name(struct triage_names *names, const struct model_member *member)
@@ -244,26 +250,58 @@ bool triage_is_word(struct bytes text)
     return text.size > 0 && text.data[0] != '-';
 }
 
-/* If some of the endpoints belong to another cluster, the command must name the member it is meant for. */
+/* The member to which a command for the cluster goes if the given endpoints will not do; NULL: there is none. */
+static const struct model_member *sound_member(const struct model *model)
+{
+    const struct model_member *sound = NULL;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->is_up && member->listed && !member->is_learner && member->leader != 0 &&
+            (sound == NULL || sound->experience.cannot_read))
+            sound = member;
+    }
+    return sound;
+}
+
+/* Every command for the cluster passes here, so that none is printed that cannot work at the moment. A client skips
+ * an endpoint that is down, but not one that takes the call and cannot serve it. Without a quorum, only the status
+ * can be read, and nothing that the member list or a write is needed for. */
 void triage_command(struct triage *triage, struct model_finding *finding, const char *format, ...)
 {
     char command[MODEL_TEXT];
     const struct model *model = triage->model;
-    const struct model_member *ours = NULL;
-    bool is_mixed = false;
+    bool has_way = false, has_trap = false;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        is_mixed |= member->is_foreign;
-        if (ours == NULL && member->is_up) ours = member;
+        has_way |= member->from_user && member->is_up;
+        has_trap |= member->is_foreign || (member->from_user && member->is_up && member->is_isolated);
     }
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(command, sizeof(command), format, arguments);
     va_end(arguments);
-    if (!is_mixed)
+    bool is_about_login = command[0] == '-';
+    if (!is_about_login && model->verdict.reads == MODEL_NO)
+        triage_command_to_all(model, finding, "endpoint status -w table");
+    else if (!has_trap && (has_way || is_about_login || model->members_up == 0))
         SAY(finding, command, "%s", command);
-    else if (ours != NULL)
-        triage_command_to(finding, ours, command);
+    else if (sound_member(model) != NULL)
+        triage_command_to(finding, sound_member(model), command);
+}
+
+void triage_command_to_all(const struct model *model, struct model_finding *finding, const char *command)
+{
+    char list[MODEL_TEXT] = "";
+    size_t used = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const char *endpoint = model->members[i]->endpoint;
+        size_t size = strlen(endpoint);
+        if (model->members[i]->is_foreign || !triage_is_word(bytes_from_string(endpoint))) continue;
+        if (used + size + 2 > sizeof(list)) break;
+        triage_write(list + used, sizeof(list) - used, "%s%s", used > 0 ? "," : "", endpoint);
+        used = strlen(list);
+    }
+    if (used > 0) SAY(finding, command, "--endpoints=%s %s", list, command);
 }
 
 void triage_command_to(struct model_finding *finding, const struct model_member *member, const char *command)
@@ -362,6 +400,7 @@ void findings_evaluate(struct model *model)
         triage.can_explain = rules[i].can_explain;
         rules[i].look(&triage);
     }
+    for (size_t i = 0; i < triage.count; i++) triage_quote_log(model, &found[i]);
     keep_start_times(model, found, triage.count);
     remember(model, &triage);
     model->finding_count = 0;

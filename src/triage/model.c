@@ -187,14 +187,16 @@ void model_fail(struct model_fetch *fetch, struct model_failure failure)
 static void choose_cluster(struct model *model)
 {
     size_t most = 0;
+    uint64_t first = 0; /* serials are in the order of the command line */
     if (model->member_list.answered != 0) return;
     for (size_t i = 0; i < model->member_count; i++) {
         size_t same = 0;
         uint64_t id = model->members[i]->cluster_id;
         if (id == 0) continue;
         for (size_t k = 0; k < model->member_count; k++) same += model->members[k]->cluster_id == id;
-        if (same <= most) continue;
+        if (same < most || (same == most && model->members[i]->serial > first)) continue;
         most = same;
+        first = model->members[i]->serial;
         model->cluster_id = id;
         model->has_cluster_id = true;
     }
@@ -485,19 +487,28 @@ void model_fail_metrics(struct model *model, uint64_t serial, struct model_failu
     member->scrape_count = 0;
 }
 
-/* The row of a listed member: the one with its id, else a silent one that is nobody's and whose endpoint is among
- * its client URLs. */
+/* A given endpoint that is silent and no member's, and is among this one's client URLs; NULL: there is none. */
+static struct model_member *unclaimed_row(const struct model *model, const Etcdserverpb__Member *listed)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *row = model->members[i];
+        for (size_t k = 0; !row->listed && !row->status.good && k < listed->n_clienturls; k++)
+            if (model_same_endpoint(row->endpoint, listed->clienturls[k])) return row;
+    }
+    return NULL;
+}
+
+/* The row of a listed member: the one with its id, unless only the list has told its address and a given endpoint
+ * is that address. */
 static struct model_member *row_of(struct model *model, const Etcdserverpb__Member *listed)
 {
-    struct model_member *member = model_find(model, listed->id);
-    for (size_t i = 0; member == NULL && i < model->member_count; i++) {
-        struct model_member *row = model->members[i];
-        for (size_t k = 0; member == NULL && !row->listed && !row->status.good && k < listed->n_clienturls;
-             k++)
-            if (model_same_endpoint(row->endpoint, listed->clienturls[k]))
-                member = row->has_id ? release_endpoint(model, row) : row;
-    }
-    return member;
+    struct model_member *member = model_find(model, listed->id), *given = unclaimed_row(model, listed);
+    if (given == NULL || (member != NULL && (member->from_user || member->status.good))) return member;
+    if (given->has_id) given = release_endpoint(model, given);
+    if (member == NULL) return given;
+    given->listed = true;
+    remove_member(model, member);
+    return given;
 }
 
 bool model_waits_for_endpoints(const struct model *model)
@@ -680,6 +691,8 @@ void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb_
     alias->is_twin = false;
     for (size_t i = 0; i < list->n_members && member != NULL && member->status.good; i++)
         alias->is_twin |= list->members[i]->id == alias->id && is_twin_of(member, list->members[i]);
+    /* A load balancer may lead to another member by now, which is as good if that has an address that answers. */
+    if (list->header != NULL) member = model_find(model, list->header->member_id);
     if (member == NULL || !member->status.good ||
         (list->header != NULL && list->header->cluster_id != member->cluster_id))
         release_alias(model, alias);

@@ -48,6 +48,8 @@ enum {
     MODEL_ALIASES_MAX = 8,
 };
 
+#define MODEL_LOCAL_WAITS "runs on this host, but waits for the other members" /* in model_member.local */
+
 /* Why a question was not answered. Recordings store these numbers (tui/data/recording.h): add new kinds at
  * the end. */
 enum model_trouble {

@@ -73,7 +73,7 @@ void report_command(const struct model_finding *finding, const struct report_pro
 const char *report_limit(const struct model *model, size_t index)
 {
     bool has_original = false, has_hidden = false,
-         is_idle = model->members_up > 0 && !(model->proposal_rate > 0);
+         is_idle = model->members_up > 0 && model->proposal_rate == 0 && !(model->put_rate > 0);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         has_original |= model_member_is_original(member);
@@ -83,7 +83,7 @@ const char *report_limit(const struct model *model, size_t index)
         has_original ? "etcd itself does not tell why a link fails, how a run has ended, its free disk "
                        "space, its timers, whether it gets the CPU, or whether it refuses watches"
                      : NULL,
-        is_idle ? "nothing is being written, so a slow or hanging disk would not show" : NULL,
+        is_idle ? "nothing was written just now, so a slow or hanging disk would not show" : NULL,
         has_hidden ? "what clients experience at members that do not answer here" : NULL,
     };
     for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
@@ -136,6 +136,29 @@ static void say_verdict(const struct model *model, struct buf *out)
     buf_append_byte(out, '\n');
 }
 
+/* All that members have logged lately, whether a finding has it or not. */
+static void say_logged(const struct model *model, struct buf *out)
+{
+    const char *heading = "\nwarnings and errors of the last ten minutes\n";
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        for (size_t k = 0; member->last_report != NULL && k < member->last_report->n_conditions; k++) {
+            const Cetcdpb__Condition *condition = member->last_report->conditions[k];
+            if (condition->n_recent == 0) continue;
+            buf_append_string(out, heading);
+            heading = "";
+            say_text(out, model_member_label(member).text);
+            buf_printf(
+                out, "  %" PRIu64 "x, last %s ago  ", condition->count,
+                units_age(model->now - member->reported + condition->recent[0]->age * MILLISECOND).text);
+            say_text(out, condition->message);
+            buf_append_string(out, condition->detail[0] != 0 ? ": " : "");
+            say_text(out, condition->detail);
+            buf_append_byte(out, '\n');
+        }
+    }
+}
+
 static void say_member(const struct model *model, const struct model_member *member, struct buf *out)
 {
     say_text(out, member->name[0] != 0 || member->has_id ? model_member_label(member).text : "?");
@@ -154,6 +177,9 @@ static void say_member(const struct model *model, const struct model_member *mem
         buf_printf(out, "  read %s",
                    member->experience.cannot_read ? "fails"
                                                   : units_seconds(member->experience.read_typical).text);
+    if (member->is_up && member->experience.failed_share > 0)
+        buf_printf(out, "  %s of calls fail (%s)", units_percent(member->experience.failed_share).text,
+                   grpc_code_name(member->experience.failed_code));
     for (size_t i = 0; i < model->member_count; i++) {
         enum link_state state = link_of(model, member, model->members[i]).state;
         if (state <= LINK_WHOLE) continue;
@@ -174,6 +200,7 @@ void report_text(const struct model *model, const struct report_program *program
     }
     buf_append_string(out, "\nmembers\n");
     for (size_t i = 0; i < model->member_count; i++) say_member(model, model->members[i], out);
+    say_logged(model, out);
     for (size_t i = 0; report_limit(model, i) != NULL; i++)
         buf_printf(out, "%s%s\n", i == 0 ? "\nnot known\n" : "", report_limit(model, i));
     if (model->event_count > 0) buf_append_string(out, "\nevents, newest first\n");

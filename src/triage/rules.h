@@ -4,6 +4,7 @@
 
 #include "accounting/measure.h"
 #include "triage/findings.h"
+#include "triage/units.h"
 
 #define LABEL(member)  model_member_label(member).text
 #define RESOURCE(name) CETCDPB__RESOURCE__##name
@@ -40,6 +41,8 @@ void triage_show(struct model_finding *finding, const char *format, ...)
 void triage_command(struct triage *triage, struct model_finding *finding, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void triage_command_to(struct model_finding *finding, const struct model_member *member, const char *command);
+/* Asks every member by its address, since without a quorum the member list cannot be read. */
+void triage_command_to_all(const struct model *model, struct model_finding *finding, const char *command);
 bool triage_is_word(struct bytes text);
 
 static inline bool triage_is_explained(const struct triage *triage, size_t member)
@@ -51,6 +54,8 @@ static inline void triage_explain(struct triage *triage, size_t member)
 {
     triage->explained |= UINT64_C(1) << member;
 }
+
+struct unit_text triage_age(double seconds);
 
 /* Member names, comma-separated. */
 struct triage_names {
@@ -109,9 +114,13 @@ rule_fn rule_local_member, rule_members_unknown, rule_quorum_lost, rule_nothing_
 /* rules_links.c: which members reach each other. One analysis serves all of its rows. */
 rule_fn rule_other_cluster, rule_peer_certificate, rule_peer_name, rule_peer_url_wrong, rule_partition,
     rule_link_lossy, rule_link_slow;
-/* rules_process.c: what a member's process lacks, and what it says about itself. */
+/* rules_process.c: what a member's process lacks, and how its runs have ended. */
 rule_fn rule_member_failed, rule_restarts, rule_descriptors_short, rule_memory_short, rule_processor_short,
-    rule_timers_short, rule_settings_differ, rule_errors_reported;
+    rule_timers_short, rule_settings_differ;
+/* rules_told.c: the members' own words. */
+rule_fn rule_errors_reported, rule_probe_refused;
+/* Adds what the member at fault has logged lately to the evidence. */
+void triage_quote_log(const struct model *model, struct model_finding *finding);
 /* rules_data.c: space, history, and whether all members have the same data. */
 rule_fn rule_corrupt, rule_hashes_differ, rule_no_space, rule_alarm_left, rule_quota_high, rule_disk_full,
     rule_fragmented, rule_no_compaction, rule_backup_late, rule_archive_late, rule_archive_gap;

@@ -90,11 +90,15 @@ void rule_token_refused(struct triage *triage)
     uint64_t which = silent_members(triage, MODEL_LOGIN_REFUSED);
     for (size_t i = 0; i < model->member_count; i++)
         if (!refuses_token(&model->members[i]->status)) which &= ~(UINT64_C(1) << i);
-    if (which == 0 && !refuses_token(&model->access)) return;
+    const struct model_fetch *other = &model->access;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->is_up && refuses_token(&model->members[i]->read))
+            other = &model->members[i]->read;
+    if (which == 0 && !refuses_token(other)) return;
     struct model_finding *finding = triage_add(triage, which == 0 ? MODEL_WARNING : MODEL_ALERT, 0,
                                                "not all members accept this client's token");
     silent_show_all(triage, which, finding);
-    if (which == 0) triage_show(finding, "reading keys: %.120s", model->access.why);
+    if (which == 0) triage_show(finding, "reading keys: %.120s", other->why);
     SAY(finding, cause,
         "the members differ in --auth-token or in the keys that it names, or a clock is wrong; or the token "
         "was given with --auth-jwt-token, and has expired");
@@ -116,23 +120,35 @@ static bool wants_login(const struct model_fetch *fetch)
 void rule_login_needed(struct triage *triage)
 {
     const struct model *model = triage->model;
-    uint64_t refused = silent_members(triage, MODEL_LOGIN_REFUSED) | silent_members(triage, MODEL_FORBIDDEN);
-    uint64_t which = silent_members(triage, MODEL_LOGIN) | refused;
-    if (which == 0 && !wants_login(&model->access)) return;
-    bool is_refused = refused != 0 || (which == 0 && model->access.trouble == MODEL_LOGIN_REFUSED);
+    static const struct {
+        enum model_trouble trouble;
+        const char *text, *cause, *advice, *flag;
+    } kinds[] = {
+        {MODEL_LOGIN_REFUSED, "login refused: wrong user or password",
+         "a mistyped name or password, or one that was changed",
+         "check the name and password in --user, --password or ETCDCTL_USER", ""},
+        {MODEL_FORBIDDEN, "login refused: this user may not ask for the status",
+         "the user, or the common name of --cert, lacks the role root", "start again with --user=root",
+         "--user=root "},
+        {MODEL_LOGIN, "login needed: authentication is enabled, and no user was given",
+         "the cluster has authentication enabled", "start again with --user=NAME, or set ETCDCTL_USER",
+         "--user=root "},
+    };
+    enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
+    uint64_t which = 0;
+    size_t kind = wants_login(&model->access) && model->access.trouble == MODEL_LOGIN_REFUSED ? 0 : KINDS - 1;
+    for (size_t i = KINDS; i-- > 0;) {
+        if (silent_members(triage, kinds[i].trouble) != 0) kind = i;
+        which |= silent_members(triage, kinds[i].trouble);
+    }
+    if (which == 0 && (model->members_up == 0 || !wants_login(&model->access))) return;
     struct model_finding *finding =
-        triage_add(triage, which == 0 ? MODEL_WARNING : MODEL_ALERT, 0, "%s",
-                   is_refused ? "login refused: wrong user or password, or missing permissions"
-                              : "login needed: authentication is enabled, and no user was given");
+        triage_add(triage, which == 0 ? MODEL_WARNING : MODEL_ALERT, 0, "%s", kinds[kind].text);
     silent_show_all(triage, which, finding);
     if (which == 0) triage_show(finding, "reading keys: %.120s", model->access.why);
-    SAY(finding, cause, "%s",
-        is_refused ? "a mistyped name or password, or a user without the role root"
-                   : "the cluster has authentication enabled");
-    SAY(finding, advice, "%s",
-        is_refused ? "check the name and password in --user, --password or ETCDCTL_USER"
-                   : "start again with --user=NAME, or set ETCDCTL_USER");
-    triage_command(triage, finding, "%sendpoint status -w table", is_refused ? "" : "--user=root ");
+    SAY(finding, cause, "%s", kinds[kind].cause);
+    SAY(finding, advice, "%s", kinds[kind].advice);
+    triage_command(triage, finding, "%sendpoint status -w table", kinds[kind].flag);
     SAY(finding, check, "the top line shows the cluster's health");
     triage->explained |= which;
 }

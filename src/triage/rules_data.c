@@ -252,6 +252,13 @@ static bool history_may_take(const struct model *model, double bytes)
     return (kept - 1 - model->keys) * REQUEST_LARGEST > fmax(bytes, 0);
 }
 
+static bool has_deleted(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->has_metrics && model_scrape(model->members[i], 0)->removals > 0) return true;
+    return false;
+}
+
 /* Advises the first step that gets the member below the share `goal` of its quota: defragment, else compact, else
  * the user must decide. Our members tell what their keys and their history take; of etcd, that is guessed. */
 static void advise_space(struct triage *triage, struct model_finding *finding,
@@ -302,7 +309,9 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
             command_defrag(triage, finding);
         else if (size > 0)
             triage_command(triage, finding, "du");
-        else if (kept > 0) /* one revision can delete many keys, and only a compaction frees their space */
+        else if (kept > 0 &&
+                 has_deleted(
+                     model)) /* one revision can delete many keys, and only a compaction frees their space */
             triage_command(triage, finding, "compaction %" PRId64, model->revision);
         else
             triage_command(triage, finding, "endpoint status --cluster -w table");
@@ -423,7 +432,8 @@ void rule_no_compaction(struct triage *triage)
                    units_count(kept).text, units_count(model->keys).text, units_percent(part).text);
     triage_show(finding, "the newest revision is %s", units_grouped(model->revision).text);
     show_largest(model, finding);
-    SAY(finding, cause, "--auto-compaction-retention is 0, and no client compacts");
+    SAY(finding, cause,
+        "--auto-compaction-retention is 0 or long for so many writes, and no client compacts");
     SAY(finding, advice,
         "compact now, and restart the members with --auto-compaction-retention=1h; otherwise history fills "
         "the quota");
@@ -432,6 +442,14 @@ void rule_no_compaction(struct triage *triage)
 }
 
 /* ---- Disks ---- */
+
+/* The log and the database may be on different volumes. The member's warning names the fullest. */
+static void show_fullest(struct model_finding *finding, const Cetcdpb__Report *report, const char *warning)
+{
+    for (size_t i = 0; report != NULL && i < report->n_conditions; i++)
+        if (strstr(report->conditions[i]->message, warning) != NULL)
+            triage_show(finding, "it is the disk of %s", report->conditions[i]->detail);
+}
 
 static void warn_of_inodes(struct triage *triage, const struct model_member *member)
 {
@@ -444,20 +462,13 @@ static void warn_of_inodes(struct triage *triage, const struct model_member *mem
                    "the disk of %s runs out of inodes: %" PRIu64 " are left", LABEL(member), left);
     triage_show(finding, "it has %" PRIu64 " inodes in all, and %s of free space", report->inodes_total,
                 units_bytes(model_scrape(member, 0)->disk_space).text);
+    show_fullest(finding, report, "the disk has few inodes left");
     SAY(finding, cause, "many small files on the same disk");
     SAY(finding, advice,
-        "df -i on its --data-dir and --wal-dir shows which disk it is. Find the files with du --inodes -x, "
+        "find the files on that disk with du --inodes -x, "
         "and remove what is not etcd's. When the member cannot create a file, it stops");
     triage_command_to(finding, member, "endpoint status -w table");
     SAY(finding, check, "this finding disappears");
-}
-
-/* The log and the database may be on different volumes. The member's warning names the fullest. */
-static void show_fullest(struct model_finding *finding, const Cetcdpb__Report *report)
-{
-    for (size_t i = 0; report != NULL && i < report->n_conditions; i++)
-        if (strstr(report->conditions[i]->message, "the disk is nearly full") != NULL)
-            triage_show(finding, "it is the disk of %s", report->conditions[i]->detail);
 }
 
 /* A member whose disk is full stops, and the others are likely to follow: they store the same data. */
@@ -476,7 +487,7 @@ void rule_disk_full(struct triage *triage)
             triage_add(triage, scrape->disk_space < SPACE_LAST ? MODEL_ALERT : MODEL_WARNING, member->serial,
                        "the disk of %s is nearly full: %s are left", LABEL(member),
                        units_bytes(scrape->disk_space).text);
-        show_fullest(finding, member->report);
+        show_fullest(finding, member->report, "the disk is nearly full");
         triage_show(finding, "the database has %s, the log up to 64M times --max-wals",
                     units_bytes(scrape->db_size).text);
         SAY(finding, cause,
@@ -499,6 +510,7 @@ void rule_backup_late(struct triage *triage)
     const struct model *model = triage->model;
     struct triage_names failing = {.count = 0};
     bool is_known = true;
+    uint64_t failed = 0;
     double interval = NAN, newest = 0, since = NAN, now = (double)model->wall / 1e9;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
@@ -508,7 +520,9 @@ void rule_backup_late(struct triage *triage)
         interval = fmin(interval, scrape->backup_interval);
         newest = fmax(newest, scrape->backup_at);
         since = fmin(since, scrape->started);
-        if (scrape->backup_failed == 1) triage_name(&failing, member);
+        if (scrape->backup_failed != 1) continue;
+        triage_name(&failing, member);
+        failed = member->serial;
     }
     bool is_late = is_known && now - (newest > 0 ? newest : since) > BACKUPS_MISSED * interval;
     if (isnan(interval) || (!is_late && failing.count == 0)) return;
@@ -517,6 +531,7 @@ void rule_backup_late(struct triage *triage)
                                                             units_age((int64_t)((now - newest) * 1e9)).text)
                                                : triage_add(triage, MODEL_WARNING, 0, "there is no backup");
     triage_show(finding, "--backup-interval is %s", units_age((int64_t)(interval * 1e9)).text);
+    finding->member = failed;
     if (failing.count > 0) triage_show(finding, "the last attempt failed: %s", failing.text);
     SAY(finding, cause, "%s",
         failing.count > 0
@@ -533,17 +548,21 @@ void rule_archive_late(struct triage *triage)
     const struct model *model = triage->model;
     struct triage_names late = {.count = 0};
     double least_lag = NAN;
+    uint64_t failed = 0;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const struct scrape *scrape = model_scrape(member, 0);
         if (!member->has_metrics || isnan(scrape->archive_lag) || member->leader == 0) continue;
         least_lag = fmin(least_lag, scrape->archive_lag);
-        if (scrape->archive_failing == 1 || scrape->archive_lag > ARCHIVE_LAG_MAX) triage_name(&late, member);
+        if (scrape->archive_failing != 1 && scrape->archive_lag <= ARCHIVE_LAG_MAX) continue;
+        triage_name(&late, member);
+        failed = member->serial;
     }
     if (late.count == 0) return;
     struct model_finding *finding =
         triage_add(triage, least_lag > ARCHIVE_LAG_MAX ? MODEL_WARNING : MODEL_NOTE, 0,
                    "the archive of changes is not being written by %s", late.text);
+    finding->member = failed;
     triage_show(finding, "the newest moment in any archive is %s old",
                 units_age((int64_t)(least_lag * 1e9)).text);
     SAY(finding, cause, "--backup-dir is full, is not writable or does not answer");

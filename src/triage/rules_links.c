@@ -155,18 +155,19 @@ static void say_what(struct model_finding *finding, enum fault fault, const stru
 {
     const struct model_label name = model_member_label(member);
     if (fault == OTHER_CLUSTER)
-        SAY(finding, text, "%s has the data of another cluster or member: it and %s refuse each other",
-            name.text, others);
+        SAY(finding, text, "%s and %s refuse each other: they expect another cluster or member", name.text,
+            others);
     if (fault == CERTIFICATE) SAY(finding, text, "TLS fails between %s and %s", name.text, others);
     if (fault == NAME) SAY(finding, text, "a name does not resolve between %s and %s", name.text, others);
     if (fault == CUT)
-        SAY(finding, text, "the network between members is cut: %s does not reach %s", name.text, others);
+        SAY(finding, text, "the link between members is cut: %s does not reach %s", name.text, others);
     if (fault == NOT_DIALED && !is_dialed)
         SAY(finding, text, "the other members do not reach %s at its peer URL: %s", name.text,
             member->peer_url);
     if (fault == NOT_DIALED && is_dialed)
         SAY(finding, text, "%s cannot connect to %s, only the reverse", name.text, others);
-    if (fault == LOSSY) SAY(finding, text, "the network loses packets between %s and %s", name.text, others);
+    if (fault == LOSSY)
+        SAY(finding, text, "packets or connections are lost between %s and %s", name.text, others);
     if (fault == SLOW) SAY(finding, text, "the network is slow between %s and %s", name.text, others);
 }
 
@@ -197,6 +198,9 @@ static void report(struct triage *triage, size_t at, enum fault fault)
     say_what(finding, fault, member, others.text, is_dialed);
     SAY(finding, cause, "%s", words[fault].cause);
     SAY(finding, advice, "%s", words[fault].advice);
+    if (fault == CUT && is_refused)
+        SAY(finding, cause,
+            "connections are refused: nothing listens at a peer URL, or a firewall rejects them");
     if (fault == NOT_DIALED && is_refused) {
         finding->resource = RESOURCE(SETTINGS);
         SAY(finding, cause,
@@ -217,7 +221,7 @@ static void report(struct triage *triage, size_t at, enum fault fault)
             words[fault].advice);
     }
     triage_command(triage, finding, "member list -w table");
-    SAY(finding, check, "this finding disappears, and one more member may fail");
+    SAY(finding, check, "this finding disappears");
     triage_explain(triage, at);
 }
 

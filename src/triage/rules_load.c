@@ -127,10 +127,10 @@ void rule_disk_hangs(struct triage *triage)
         triage_show(finding, "%s applies nothing, so requests sent to it time out", LABEL(member));
         SAY(finding, cause,
             "a volume that is stalled, detached or failing, or network storage that cannot be reached");
-        SAY(finding, advice,
-            "run dmesg and iostat -x 1 on its host. If the disk does not recover, stop the member, so that "
-            "its clients turn to "
-            "the others");
+        SAY(finding, advice, "run dmesg and iostat -x 1 on its host%s",
+            model->voters < 3
+                ? ""
+                : ". If the disk does not recover, stop the member, so that its clients turn to the others");
         triage_command_to(finding, member, "endpoint health");
         SAY(finding, check, "its lag drops to 0");
     }
@@ -147,7 +147,7 @@ static void report_slow_disk(struct triage *triage, const struct model_member *m
         "another program writes to the same disk, the volume is throttled, or the disk is failing");
     SAY(finding, advice, "run iostat -x 1 on its host; move other writers away%s%s",
         time.is_log ? ", or give the WAL a disk of its own (--wal-dir)" : " from the disk of --data-dir",
-        member->id == triage->model->leader
+        member->id == triage->model->leader && triage->model->voters_up > 1
             ? ". It is the leader: move the leadership to another member meanwhile"
             : "");
     triage_command_to(finding, member, "endpoint status -w table");
@@ -174,7 +174,8 @@ void rule_disks_slow(struct triage *triage)
     look_at_disks(triage, &disks);
     if (disks.slow < 2 || disks.slow < disks.known || disks.worst >= SLOWER_THAN_OTHERS * disks.best) return;
     struct model_finding *finding =
-        triage_add(triage, MODEL_WARNING, 0, "the disks of all members are slow: a write takes %s",
+        triage_add(triage, MODEL_WARNING, 0, "the disks of %s are slow: a write takes %s",
+                   disks.known < triage->model->voters ? "all members that can be measured" : "all members",
                    units_seconds(disks.worst).text);
     show_disks(triage->model, finding);
     SAY(finding, cause,
@@ -307,31 +308,36 @@ static double clock_ahead(const struct model_member *member)
     return member->is_up && member->has_metrics ? model_scrape(member, 0)->clock_ahead : NAN;
 }
 
-/* If all members' clocks are off, it is this machine's clock that is wrong. */
+/* If all members' clocks are off alike, it is this machine's clock that is wrong. */
 void rule_clock_off(struct triage *triage)
 {
     const struct model *model = triage->model;
     struct triage_names names = {.count = 0};
     const struct model_member *worst = NULL;
     size_t known = 0;
+    double least = NAN, most = NAN;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!isnan(clock_ahead(member))) known++;
         if (!(fabs(clock_ahead(member)) >= CLOCK_OFF)) continue;
+        least = fmin(least, clock_ahead(member));
+        most = fmax(most, clock_ahead(member));
         triage_name(&names, member);
         if (worst == NULL || fabs(clock_ahead(member)) > fabs(clock_ahead(worst))) worst = member;
     }
     if (worst == NULL) return;
-    bool is_here = names.count == known && known > 1, is_ahead = clock_ahead(worst) > 0;
+    bool is_here =
+        names.count == known && known > 1 && most - least<CLOCK_OFF, is_ahead = clock_ahead(worst)> 0;
     struct model_finding *finding =
-        triage_add(triage, MODEL_WARNING, is_here ? 0 : worst->serial, "the clock of %s is %.0f s %s",
+        triage_add(triage, MODEL_WARNING, is_here ? 0 : worst->serial, "the clock of %s is %.0f s %s %s",
                    is_here ? "this machine" : names.text, fabs(clock_ahead(worst)),
-                   is_ahead != is_here ? "ahead" : "behind");
+                   is_ahead != is_here ? "ahead of" : "behind", is_here ? "the members'" : "this machine's");
     for (size_t i = 0; i < model->member_count; i++)
         if (!isnan(clock_ahead(model->members[i])))
             triage_show(finding, "%s: %+.1f s compared with this machine", LABEL(model->members[i]),
                         clock_ahead(model->members[i]));
-    SAY(finding, cause, "its time is not synchronized");
+    SAY(finding, cause, "%s",
+        known > 1 ? "its time is not synchronized" : "one of the two is not synchronized");
     SAY(finding, advice,
         "run chronyc tracking or timedatectl there. Raft does not depend on clocks, but certificates, tokens "
         "and log timestamps do");

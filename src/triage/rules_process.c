@@ -1,4 +1,4 @@
-/* Rules about what a member's process lacks, and what it says about itself. */
+/* Rules about what a member's process lacks, and how its runs have ended. */
 #include "base/duration.h"
 #include "triage/links.h"
 #include "triage/rules.h"
@@ -18,25 +18,19 @@
 #define STALLED_SUSPECT 0.08 /* enough if clients suffer, and the other members stall much less */
 #define FREEZE          1
 #define FREEZES_WINDOW  60
-#define REPORTED_WINDOW 60
-#define REPEATED_WINDOW 10
 
 enum {
     CRASHES_MANY = 3,
     STOPS_MANY = 4,
     PAGE_FAULTS_MANY = 100, /* per second */
     ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
-    REPEATED = 3,
-};
 
-static struct unit_text age_of(double seconds)
-{
-    return units_age((int64_t)(fmax(0, fmin(seconds, 1e9)) * 1e9));
-}
+};
 
 /* ---- Ends and starts ---- */
 
-static void advise_by_resource(struct model_finding *finding, const struct model_member *member)
+static void advise_by_resource(const struct model *model, struct model_finding *finding,
+                               const struct model_member *member)
 {
     const char *advice = "read the end of its log: journalctl -u etcd, or kubectl logs --previous";
     if (finding->resource == RESOURCE(DISK))
@@ -50,6 +44,10 @@ static void advise_by_resource(struct model_finding *finding, const struct model
         advice =
             "check that its volume is mounted and --data-dir is right, and keep a copy of the directory. If "
             "the data is lost, replace the member (operator.md)";
+    if (finding->resource == RESOURCE(DATA) && model->verdict.reads != MODEL_YES)
+        advice =
+            "check that its volume is mounted and --data-dir is right, and keep a copy of the directory; "
+            "etcdutl doctor on it names the way out. It can be replaced only once the others have a quorum";
     SAY(finding, advice, "%s", advice);
     triage_command_to(finding, member, "endpoint health");
 }
@@ -118,7 +116,7 @@ void rule_member_failed(struct triage *triage)
         triage_show(finding, "%s ago it told the others: %s", units_age(model->now - member->reported).text,
                     report->last_words);
         SAY(finding, cause, "%s", report->last_words);
-        advise_by_resource(finding, member);
+        advise_by_resource(model, finding, member);
         if (known != NULL && known->advice != NULL) SAY(finding, advice, "%s", known->advice);
         SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
         triage_explain(triage, i);
@@ -202,11 +200,11 @@ void rule_restarts(struct triage *triage)
         struct model_finding *finding = triage_add(triage, is_loop ? MODEL_WARNING : MODEL_NOTE,
                                                    member->serial, "%s %s: %zu time%s in %s", LABEL(member),
                                                    is_loop ? "keeps restarting" : "has restarted", count,
-                                                   count == 1 ? "" : "s", age_of(restarts.span).text);
-        if (!isnan(uptime)) triage_show(finding, "it last started %s ago", age_of(uptime).text);
+                                                   count == 1 ? "" : "s", triage_age(restarts.span).text);
+        if (!isnan(uptime)) triage_show(finding, "it last started %s ago", triage_age(uptime).text);
         if (!member->is_up) triage_show(finding, "at the moment it does not answer");
         say_last_end(finding, last);
-        advise_by_resource(finding, member);
+        advise_by_resource(model, finding, member);
         SAY(finding, check, "it keeps running for ten minutes");
         if (is_loop) triage_explain(triage, i);
     }
@@ -344,7 +342,8 @@ void rule_processor_short(struct triage *triage)
             "on its host, look at nr_throttled in its control group's cpu.stat, and at the load and the "
             "steal time in "
             "top%s",
-            member->id == model->leader ? ". Meanwhile, let another member lead" : "");
+            member->id == model->leader && model->voters_up > 1 ? ". Meanwhile, let another member lead"
+                                                                : "");
         triage_command_to(finding, member, "endpoint health");
         SAY(finding, check, "this finding disappears within half a minute");
         triage_explain(triage, at);
@@ -433,128 +432,5 @@ void rule_settings_differ(struct triage *triage)
         SAY(finding, advice, "restart the members one by one with the same values");
         triage_command_to(finding, member, "endpoint status -w table");
         SAY(finding, check, "this finding disappears");
-    }
-}
-
-/* ---- Everything else that a member says ---- */
-
-bool triage_has_logged(const struct model_member *member, const char *words, double seconds)
-{
-    for (size_t i = 0; member->report != NULL && i < member->report->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = member->report->conditions[i];
-        if (strstr(condition->message, words) != NULL &&
-            triage_tally(condition->recent, condition->n_recent, seconds, 0).count > 0)
-            return true;
-    }
-    return false;
-}
-
-static bool is_grave(const Cetcdpb__Condition *condition)
-{
-    return condition->resource == RESOURCE(DATA) || condition->resource == RESOURCE(DISK);
-}
-
-static bool is_of_own_certificate(const Cetcdpb__Condition *condition)
-{
-    return strstr(condition->message, "cannot use the new") != NULL;
-}
-
-static void report_error(struct triage *triage, const struct model_member *member,
-                         enum model_severity severity, const char *text, const Cetcdpb__Condition *condition)
-{
-    struct model_finding *finding =
-        triage_add(triage, severity, member->serial, "%s reports: %s", LABEL(member), text);
-    SAY(finding, cause, "%s",
-        condition != NULL && condition->detail[0] != 0 ? condition->detail : "the member does not say more");
-    SAY(finding, advice, "search its log for these words");
-    triage_command_to(finding, member, "endpoint status -w json");
-    SAY(finding, check, "this finding disappears within a minute");
-    if (condition == NULL) return;
-    if (is_grave(condition) || is_of_own_certificate(condition))
-        SAY(finding, check,
-            "the member does not say it again; this finding disappears ten minutes after the last time");
-    if (is_of_own_certificate(condition))
-        SAY(finding, advice,
-            "put valid files in place now, a certificate together with its key: the member cannot start with "
-            "these");
-    finding->resource = condition->resource;
-    if (condition->resource == RESOURCE(DISK))
-        SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
-    if (strstr(condition->message, "rejected connection") != NULL) {
-        SAY(finding, cause, "%s",
-            strstr(condition->detail, "remote error") != NULL
-                ? "the caller refuses the member's certificate: it lacks the authority, or uses a name that "
-                  "is not in it"
-            : strstr(condition->detail, "does not look like") != NULL
-                ? "the caller does not use TLS"
-                : "the member refuses the caller's certificate or TLS settings, as the error says");
-        SAY(finding, advice, "find the program at the address in the evidence, and correct its settings");
-    }
-    if (condition->resource == RESOURCE(DATA))
-        SAY(finding, advice,
-            "save a snapshot now, from another member if there is one. Then check that its volume is mounted "
-            "and that nothing has removed or replaced its files; if they are lost, replace the member "
-            "(operator.md)");
-    triage_show(finding, "%" PRIu64 " time%s, last %s ago%s%s", condition->count,
-                condition->count == 1 ? "" : "s", age_of(condition->recent[0]->age / 1e3).text,
-                condition->detail[0] != 0 ? ": " : "", condition->detail);
-}
-
-/* Members also log the refusals of one that is explained already. But each has its own disk. */
-static bool is_said(const struct triage *triage, const struct model_member *member,
-                    const Cetcdpb__Condition *condition)
-{
-    if (condition->resource == RESOURCE(UNSPECIFIED)) return false;
-    for (const struct model_finding *found = triage->found; found < triage->found + triage->count; found++)
-        if (found->resource == condition->resource &&
-            (found->resource != RESOURCE(DISK) || found->member == member->serial))
-            return true;
-    return false;
-}
-
-static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
-{
-    return triage_tally(condition->recent, condition->n_recent, seconds, 0).count;
-}
-
-static bool is_worth_telling(const Cetcdpb__Condition *condition)
-{
-    if (condition->is_effect || condition->n_recent == 0) return false;
-    /* These do not mend themselves, so they count for as long as the member remembers them. */
-    if (is_grave(condition) || is_of_own_certificate(condition)) return true;
-    /* Any stranger or typing error causes one refusal. */
-    if (condition->resource == RESOURCE(CLIENTS) || condition->resource == RESOURCE(CERTIFICATES))
-        return times_within(condition, REPEATED_WINDOW) >= REPEATED;
-    return times_within(condition, REPORTED_WINDOW) > 0;
-}
-
-static enum model_severity severity_of(const Cetcdpb__Condition *condition)
-{
-    bool goes_on = times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0;
-    return goes_on || (is_grave(condition) && times_within(condition, REPORTED_WINDOW) > 0) ? MODEL_WARNING
-                                                                                            : MODEL_NOTE;
-}
-
-static bool is_worse(const Cetcdpb__Condition *a, const Cetcdpb__Condition *b)
-{
-    if (severity_of(a) != severity_of(b)) return severity_of(a) > severity_of(b);
-    return times_within(a, REPORTED_WINDOW) > times_within(b, REPORTED_WINDOW);
-}
-
-void rule_errors_reported(struct triage *triage)
-{
-    const struct model *model = triage->model;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        const Cetcdpb__Condition *worst = NULL;
-        for (size_t k = 0; member->report != NULL && k < member->report->n_conditions; k++) {
-            const Cetcdpb__Condition *condition = member->report->conditions[k];
-            if (!is_worth_telling(condition) || is_said(triage, member, condition)) continue;
-            if (worst == NULL || is_worse(condition, worst)) worst = condition;
-        }
-        if (member->is_up && member->errors[0] != 0)
-            report_error(triage, member, MODEL_WARNING, member->errors, NULL);
-        else if (worst != NULL)
-            report_error(triage, member, severity_of(worst), worst->message, worst);
     }
 }

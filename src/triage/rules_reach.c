@@ -57,6 +57,10 @@ static void tell_local(struct triage *triage, size_t index)
         if (strncmp(line, "state: ", label) == 0) SAY(finding, state, "%.*s", rest, line + label);
         line += size;
     }
+    if (model->member_list.answered == 0 && strstr(member->local, MODEL_LOCAL_WAITS) != NULL)
+        triage_show(
+            finding,
+            "the others were not asked: if they are a majority and reach each other, they still serve");
     if (is_outsider(model, member)) say_outsider(finding, member);
     if (member->endpoint[0] != 0) silent_show(finding, member);
     finding->resource = triage_resource_of(finding->cause);
@@ -129,23 +133,6 @@ static uint64_t missing_voters(const struct triage *triage)
         if (counts && !member->is_learner && !member->is_up) missing |= UINT64_C(1) << i;
     }
     return missing;
-}
-
-/* Sets a command that asks every member by its address, since without a quorum the member list cannot be
- * read. */
-static void set_command_for_all(const struct model *model, struct model_finding *finding, const char *command)
-{
-    char list[MODEL_TEXT] = "";
-    size_t used = 0;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const char *endpoint = model->members[i]->endpoint;
-        size_t size = strlen(endpoint);
-        if (model->members[i]->is_foreign || !triage_is_word(bytes_from_string(endpoint))) continue;
-        if (used + size + 2 > sizeof(list)) break;
-        triage_write(list + used, sizeof(list) - used, "%s%s", used > 0 ? "," : "", endpoint);
-        used = strlen(list);
-    }
-    if (used > 0) SAY(finding, command, "--endpoints=%s %s", list, command);
 }
 
 bool triage_lacks_members(const struct model *model)
@@ -228,19 +215,20 @@ static void warn_of_other_side(const struct triage *triage, uint64_t unclear, st
     struct triage_names beyond = {.count = 0};
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if ((unclear >> i & 1) != 0 &&
-            (member->trouble == MODEL_UNREACHABLE || host_is_silent(model, member) == MODEL_YES))
+        if ((unclear >> i & 1) != 0 && member->trouble != MODEL_REFUSED &&
+            (member->trouble != MODEL_HANGS || host_is_silent(model, member) == MODEL_YES))
             triage_name(&beyond, member);
     }
     if (beyond.count <= model->voters / 2) return;
     SAY(finding, text, "quorum lost on this side: %zu of %zu voters answer, %zu are needed", model->voters_up,
         model->voters, model->voters / 2 + 1);
     SAY(finding, cause,
-        "the hosts of %s are down, or the network to them is cut. They are a majority, so behind a cut they "
+        "%s cannot be asked from here, and are down or cut off. They are a majority, so behind a cut they "
         "still take writes",
         beyond.text);
     SAY(finding, advice,
-        "run etcdctl diagnose on the hosts of %s. If they work, send the clients there and mend the network. "
+        "run etcdctl diagnose on the hosts of %s. If they work, send the clients there and mend the way to "
+        "them. "
         "A restore or --force-new-cluster here splits the cluster, unless they are gone for good "
         "(operator.md)",
         beyond.text);
@@ -258,6 +246,7 @@ void rule_quorum_lost(struct triage *triage)
     /* Then the voters are not known, or do not answer for want of a login: rule_login_blocked has said it. */
     for (size_t i = 0; i < model->member_count && model->members_up == 0; i++)
         if (triage_knows_no_leader(model->members[i])) return;
+    if (model->members_up == 0 && model->member_list.answered == 0) return;
     if (missing == 0 || triage_lacks_members(model) || model->verdict.reads != MODEL_NO ||
         model->voters_up + connected > model->voters / 2)
         return;
@@ -265,11 +254,14 @@ void rule_quorum_lost(struct triage *triage)
         triage_add(triage, MODEL_ALERT, 0, "quorum lost: %zu of %zu voters answer, %zu are needed",
                    model->voters_up, model->voters, model->voters / 2 + 1);
     silent_show_all(triage, missing, finding);
-    /* Members that hang or cannot be reached may well run, so each gets a finding of its own. */
-    uint64_t unclear =
-        model->members_up == 0
-            ? 0
-            : missing & (silent_members(triage, MODEL_HANGS) | silent_members(triage, MODEL_UNREACHABLE));
+    /* A start helps only where nothing listens and no error is known. Each of the others gets a finding of its own. */
+    uint64_t unclear = 0;
+    for (size_t i = 0; i < model->member_count && model->members_up > 0; i++) {
+        const struct model_member *member = model->members[i];
+        bool has_failed = member->last_report != NULL && member->last_report->last_words[0] != 0;
+        if (has_failed || (member->trouble != MODEL_REFUSED && member->endpoint[0] != 0))
+            unclear |= missing & UINT64_C(1) << i;
+    }
     uint64_t waiting = 0; /* these run, and need only the others */
     for (size_t i = 0; i < model->member_count; i++)
         if (is_waiting(model->members[i])) waiting |= unclear & UINT64_C(1) << i;
@@ -278,7 +270,7 @@ void rule_quorum_lost(struct triage *triage)
         unclear &= ~waiting;
     }
     SAY(finding, cause, "too many members %s, so writes and linearizable reads wait",
-        unclear == 0 ? "are down" : "hang, cannot be reached or are down");
+        unclear == 0 ? "are down" : "are down or do not answer");
     if (unclear != 0) finding->resource = RESOURCE(UNSPECIFIED);
     uint64_t to_start = missing & ~unclear, listening = 0;
     for (size_t i = 0; i < model->member_count; i++)
@@ -290,10 +282,10 @@ void rule_quorum_lost(struct triage *triage)
         "survivor "
         "with --force-new-cluster (operator.md)",
         down.count == 0 ? "" : "start etcd on ", down.text, down.count == 0 || unclear == 0 ? "" : "; ",
-        unclear == 0 ? "" : "bring back ", others.text, unclear == 0 ? "" : ", as the next findings say");
+        unclear == 0 ? "" : "bring back ", others.text, unclear == 0 ? "" : ", as the other findings say");
     warn_of_other_side(triage, unclear, finding);
     blame_unstarted(model, missing, finding);
-    set_command_for_all(model, finding, "endpoint status -w table");
+    triage_command_to_all(model, finding, "endpoint status -w table");
     SAY(finding, check, "the top line says \"write ok\"");
     triage->explained |= missing & ~unclear;
     for (size_t i = 0; i < model->member_count && model->members_up > 0; i++) tell_local(triage, i);
@@ -334,7 +326,7 @@ void rule_nothing_reachable(struct triage *triage)
     if ((which & silent_members(triage, MODEL_HANGS)) != 0)
         SAY(finding, advice,
             "run etcdctl diagnose without --endpoints on a member's host, where it reads the member's log");
-    set_command_for_all(model, finding, "endpoint health");
+    triage_command_to_all(model, finding, "endpoint health");
     SAY(finding, check, "an endpoint answers; only then is it known whether the cluster works");
     triage->explained |= which;
 }
@@ -408,10 +400,10 @@ void rule_member_unstarted(struct triage *triage)
             continue;
         }
         bool counts = !member->is_learner, is_founder = member->name[0] != 0;
-        struct model_finding *finding =
-            triage_add(triage, counts ? MODEL_WARNING : MODEL_NOTE, member->serial, "member %s %s",
-                       LABEL(member),
-                       is_founder ? "has never joined the others" : "was added and has never started");
+        struct model_finding *finding = triage_add(triage, counts ? MODEL_WARNING : MODEL_NOTE,
+                                                   member->serial, "member %s %s", LABEL(member),
+                                                   is_founder ? "has never joined the others"
+                                                              : "was added and has never started to serve");
         triage_show(finding, "peer URL %.100s; no client URL", member->peer_url);
         if (counts)
             triage_show(finding, "it counts as a voter: %zu of %zu are needed, %zu answer",
@@ -528,7 +520,9 @@ void rule_member_down(struct triage *triage)
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         const Cetcdpb__Report *last = member->last_report;
         struct model_finding *finding = report_silent(triage, member, "is down");
-        SAY(finding, cause, "etcd is not running on its host: nothing listens at its client URL");
+        SAY(finding, cause,
+            "its host refuses connections to its client URL: etcd is not running, unless it listens "
+            "elsewhere or a firewall rejects them");
         SAY(finding, advice, "check systemctl status etcd and journalctl -u etcd on its host, and start it");
         if (member->trouble != MODEL_REFUSED)
             SAY(finding, cause,
@@ -593,6 +587,9 @@ void rule_member_hangs(struct triage *triage)
                 "run ps -o stat,wchan -C etcd on its host (T: stopped, continue it with kill -CONT; D: "
                 "frozen or paging)");
         } else {
+            SAY(finding, text, "%s hangs or waits: it accepts connections but does not answer",
+                LABEL(member));
+            SAY(finding, state, "silent");
             SAY(finding, cause,
                 "one of: the process is stopped or gets no CPU; it has no file descriptors left; it has "
                 "started and waits "
@@ -627,10 +624,13 @@ void rule_member_unreachable(struct triage *triage)
     }
     which = silent_members(triage, MODEL_OTHER_TROUBLE) & ~hidden_members(model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
-        struct model_finding *finding = report_silent(triage, member, "does not answer like an etcd member");
+        char what[MODEL_TEXT];
+        triage_write(what, sizeof(what), "fails with \"%.80s\"", error_sign_words(member));
+        struct model_finding *finding = report_silent(triage, member, what);
         finding->resource = RESOURCE(UNSPECIFIED);
         if (silent_say_cause(finding, member)) continue;
-        SAY(finding, cause, "it is stopping, or something other than this member answers there");
+        SAY(finding, cause,
+            "one of: it is stopping, it refuses the call, or something other than this member answers there");
         SAY(finding, advice, "check that it runs, and compare its client URL with its --listen-client-urls");
     }
 }
@@ -686,21 +686,45 @@ void rule_left_out(struct triage *triage)
     triage->explained |= dead;
 }
 
+/* A member may be given under another address than it advertises, such as localhost. So while one is silent that
+ * has no endpoint of the user's, a dead endpoint is evidence in the finding about it. Returns whether that is so. */
+static bool give_to_silent(struct triage *triage, const struct model_member *row, size_t *next)
+{
+    while (*next < triage->count && !row->has_id) {
+        struct model_finding *found = &triage->found[(*next)++];
+        const struct model_member *member = model_member_by_serial(triage->model, found->member);
+        if (member == NULL || member->is_up || !member->listed || member->from_user || member->is_connected ||
+            !found->can_explain)
+            continue;
+        triage_show(found, "%s may be its address: %s", row->endpoint, error_sign_words(row));
+        return true;
+    }
+    return false;
+}
+
 void rule_endpoint_dead(struct triage *triage)
 {
     const struct model *model = triage->model;
     uint64_t dead = dead_endpoints(triage);
+    size_t next = 0; /* each finding takes one */
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if ((dead >> i & 1) == 0) continue;
+        if ((dead >> i & 1) == 0 || give_to_silent(triage, member, &next)) continue;
         struct model_finding *finding =
             triage_add(triage, MODEL_WARNING, member->serial,
                        "no member is known at %.100s, and none answers", member->endpoint);
         silent_show(finding, member);
-        SAY(finding, cause, "a mistyped address, or a member that was removed");
+        SAY(finding, cause,
+            "a mistyped address, a member that was removed or has moved, or a proxy or tunnel that is down");
         SAY(finding, advice,
             "remove it from --endpoints: clients lose time trying it. If it should be a member, add it again "
             "with member add and an empty data directory");
+        if (model->member_list.answered == 0) {
+            SAY(finding, text, "nothing answers at %.100s", member->endpoint);
+            SAY(finding, cause,
+                "a member that is down, or a mistyped address: the member list could not be read");
+            SAY(finding, advice, "check etcd on that host");
+        }
         if (silent_say_cause(finding, member))
             SAY(finding, text, "%s: %s", error_sign_of(member)->text, member->endpoint);
         for (size_t k = 0; k < model->member_count; k++) {
@@ -748,8 +772,8 @@ void rule_client_url_wrong(struct triage *triage)
         if (is_balanced(model, member) || !has_wrong_client_url(model, member)) continue;
         struct model_finding *finding =
             triage_add(triage, wrong_client_url_severity(member), member->serial,
-                       "%s cannot be reached at the client URL that it advertises: %.70s", LABEL(member),
-                       member->client_url);
+                       "%s cannot be reached from here at the client URL that it advertises: %.70s",
+                       LABEL(member), member->client_url);
         SAY(finding, state, "away");
         if (member->advertised.good)
             triage_show(finding, "member %" PRIx64 " answers there, not %" PRIx64, member->advertised_id,
@@ -760,12 +784,14 @@ void rule_client_url_wrong(struct triage *triage)
         if (member->is_up)
             triage_show(finding, "%s itself answers at %.80s", LABEL(member), member->endpoint);
         else
-            triage_show(finding, "the leader is connected to %s, so it is running", LABEL(member));
+            triage_show(finding, "other members are connected to %s, so it is running", LABEL(member));
         SAY(finding, cause,
             "--advertise-client-urls is wrong or does not fit --listen-client-urls, or the address cannot be "
             "reached from here. Clients that take "
             "their endpoints from the member list do not find this member");
-        SAY(finding, advice, "restart %s with an --advertise-client-urls that clients can reach",
+        SAY(finding, advice,
+            "if the clients do not reach it there either, restart %s with an --advertise-client-urls that "
+            "they can reach",
             LABEL(member));
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "endpoint health --cluster lists it as healthy");
@@ -795,6 +821,6 @@ void rule_no_leader(struct triage *triage)
             "the other members are not known here: most of them are down or cut off, or an election goes on");
         SAY(finding, advice, "give the client URLs of all voters as endpoints");
     }
-    set_command_for_all(model, finding, "endpoint status -w table");
+    triage_command_to_all(model, finding, "endpoint status -w table");
     SAY(finding, check, "the top line says \"write ok\"");
 }

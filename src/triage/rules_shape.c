@@ -144,6 +144,9 @@ void rule_learner_ready(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!member->is_up || !member->is_learner || !(member->lag < LEARNER_CLOSE)) continue;
+        /* While nothing is written, a learner that is cut off does not lag either. */
+        if (member->leader == 0 || triage_is_explained(triage, i) || model->verdict.writes != MODEL_YES)
+            continue;
         struct model_finding *finding =
             triage_add(triage, MODEL_NOTE, member->serial,
                        "the learner %s has caught up but was not promoted", LABEL(member));
@@ -203,6 +206,10 @@ void rule_versions_mixed(struct triage *triage)
     SAY(finding, cause, "an upgrade is under way or was never completed");
     SAY(finding, advice,
         "upgrade %s next: new features are enabled only once all members run the new version", LABEL(oldest));
+    if (newest->downgrade_to[0] != 0) {
+        SAY(finding, cause, "a downgrade to %s is under way", newest->downgrade_to);
+        SAY(finding, advice, "restart %s with the older release next", LABEL(newest));
+    }
     triage_command(triage, finding, "endpoint status --cluster -w table");
     SAY(finding, check, "all members report the same version");
 }

@@ -15,6 +15,7 @@ static const struct {
 } numbers[] = {
 #define FIELD(field) offsetof(struct scrape, field)
     {"etcd_mvcc_put_total", NULL, NULL, FIELD(puts)},
+    {"etcd_mvcc_delete_total", NULL, NULL, FIELD(removals)},
     {"grpc_server_handled_total", "grpc_method", "Range", FIELD(ranges)},
     {"grpc_server_handled_total", "grpc_method", "DeleteRange", FIELD(deletes)},
     {"grpc_server_handled_total", "grpc_method", "Txn", FIELD(txns)},

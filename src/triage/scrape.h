@@ -29,6 +29,7 @@ struct scrape {
     int64_t at;                     /* arrival time; ns, monotonic */
     uint64_t server_id;             /* 0: not reported */
     double puts;                    /* counter: keys written, also in transactions */
+    double removals;                /* counter: keys deleted, in any way */
     double ranges, deletes, txns;   /* counters: RPCs handled */
     double calls[GRPC_CODES];       /* counters: unary calls for keys, leases and logins, by their code */
     double own_reads, own_failures; /* counters: the collector's among those; set by the model */

@@ -15,7 +15,8 @@ void silent_show(struct model_finding *finding, const struct model_member *membe
 {
     const char *why = error_sign_words(member);
     if (member->listed && member->endpoint[0] == 0)
-        why = member->name[0] == 0 ? "it was added and has never started" : "it has never joined the others";
+        why = member->name[0] == 0 ? "it was added and has never started to serve"
+                                   : "it has never joined the others";
     if (member->down_since == 0)
         triage_show(finding, "%s: %s", LABEL(member), why);
     else

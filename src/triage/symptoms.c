@@ -195,17 +195,8 @@ static void show_differences(const struct model *model, struct model_finding *fi
                              const struct model_member *suspect)
 {
     const struct series_levels *others[MODEL_MEMBERS_MAX], *earlier = &suspect->levels.earlier;
-    const Cetcdpb__Condition *commonest = NULL;
-    size_t count = 0, most = 0;
-    for (size_t i = 0; suspect->report != NULL && i < suspect->report->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = suspect->report->conditions[i];
-        size_t times = triage_tally(condition->recent, condition->n_recent, 10, 0).count;
-        if (times <= most) continue;
-        most = times;
-        commonest = condition;
-    }
-    if (commonest != NULL)
-        triage_show(finding, "%s logs \"%s\" %s", LABEL(suspect), commonest->message, commonest->detail);
+    size_t count = 0;
+    triage_quote_log(model, finding);
     for (size_t i = 0; i < model->member_count; i++)
         if (model->members[i] != suspect && model->members[i]->has_metrics && !model->members[i]->is_foreign)
             others[count++] = &model->members[i]->levels.now;

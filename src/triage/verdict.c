@@ -22,23 +22,20 @@ const char *model_health_name(enum model_health health)
 const char *model_member_state(const struct model *model, const struct model_member *member)
 {
     static const char *const troubles[] = {
-        [MODEL_ANSWERS] = "asking",      [MODEL_REFUSED] = "down",     [MODEL_UNREACHABLE] = "away",
-        [MODEL_HANGS] = "silent",        [MODEL_TLS] = "TLS refused",  [MODEL_LOGIN] = "login",
-        [MODEL_OTHER_TROUBLE] = "fails", [MODEL_EXPIRED] = "expired",  [MODEL_LOGIN_REFUSED] = "login",
+        [MODEL_ANSWERS] = "asking",      [MODEL_REFUSED] = "down",        [MODEL_UNREACHABLE] = "away",
+        [MODEL_HANGS] = "silent",        [MODEL_TLS] = "TLS refused",     [MODEL_LOGIN] = "login",
+        [MODEL_OTHER_TROUBLE] = "fails", [MODEL_EXPIRED] = "TLS refused", [MODEL_LOGIN_REFUSED] = "login",
         [MODEL_FORBIDDEN] = "login",     [MODEL_LOGIN_SLOW] = "login",
     };
     if (member->is_foreign) return "foreign";
-    if (member->is_up && member->is_learner) return "learner";
+    if (member->is_up && member->leader == 0) return "no leader";
     if (member->is_up)
-        return member->leader == 0 ? "electing" : member->id == model->leader ? "leader" : "follower";
+        return member->is_learner ? "learner" : member->id == member->leader ? "leader" : "follower";
     for (size_t i = 0; i < model->finding_count; i++) {
         const struct model_finding *finding = &model->findings[i];
         if (finding->member == member->serial && finding->state[0] != 0) return finding->state;
     }
     if (member->endpoint[0] == 0) return member->name[0] == 0 ? "added" : "unstarted";
-    /* One error stands for certificates that have expired and for those that are not valid yet. */
-    if (member->trouble == MODEL_EXPIRED && strstr(member->status.why, " is before ") != NULL)
-        return troubles[MODEL_TLS];
     return troubles[member->trouble];
 }
 
@@ -114,6 +111,18 @@ static bool lacks_leader_by_metrics(const struct model *model)
     return leaderless > 0 && 2 * (leaderless + refused) >= (members > 3 ? members : 3);
 }
 
+/* Every endpoint is down, or its host tells that it waits for a majority. Then no client is served there. */
+static bool all_wait(const struct model *model)
+{
+    bool any_waits = false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        bool waits = strstr(model->members[i]->local, MODEL_LOCAL_WAITS) != NULL;
+        if (!waits && model->members[i]->trouble != MODEL_REFUSED) return false;
+        any_waits |= waits;
+    }
+    return any_waits;
+}
+
 /* No member answers. Only if most of them refuse connections is it certain that they are down; otherwise the
  * network may be the reason. */
 static void judge_without_answers(struct model *model, size_t refused)
@@ -132,11 +141,11 @@ static void judge_without_answers(struct model *model, size_t refused)
         [MODEL_LOGIN_SLOW] = "login is slow",
     };
     struct model_verdict *verdict = &model->verdict;
-    if (lacks_leader_by_metrics(model) ||
+    if (lacks_leader_by_metrics(model) || all_wait(model) ||
         (model->member_list.answered != 0 && refused > model->voters - model->voters / 2 - 1)) {
         verdict->health = MODEL_CRITICAL;
         verdict->writes = verdict->reads = MODEL_NO;
-        verdict->spare = 0;
+        if (model->member_list.answered != 0 || !all_wait(model)) verdict->spare = 0;
     } else {
         verdict->why = why[common_trouble(model)];
     }

@@ -59,14 +59,17 @@ static void cell_role(const struct source *from, struct cell *cell)
         SAY(cell, "%s %s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
             model_member_state(from->model, from->member));
         cell->style = is_asked ? STYLE_BAD : STYLE_DIM;
-    } else if (is_leader(from->model, from->member)) {
-        SAY(cell, "%s leader", from->glyphs->leader);
-        cell->style = STYLE_ACCENT;
-    } else if (from->member->leader == 0) {
-        SAY(cell, "%s electing", from->glyphs->warning);
+        return;
+    }
+    const char *state = model_member_state(from->model, from->member);
+    if (from->member->leader == 0) {
+        SAY(cell, "%s %s", from->glyphs->warning, state);
         cell->style = STYLE_BAD;
+    } else if (from->member->leader == from->member->id) {
+        SAY(cell, "%s %s", from->glyphs->leader, state);
+        cell->style = STYLE_ACCENT;
     } else {
-        SAY(cell, "  %s", from->member->is_learner ? "learner" : "follower");
+        SAY(cell, "  %s", state);
     }
 }
 

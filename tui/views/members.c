@@ -14,11 +14,6 @@ static const struct table_column columns[] = {
 
 enum { ID_SIZE = 17, COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
-static const char *role_of(const struct model *model, const struct model_member *member)
-{
-    return member->name[0] == 0 && member->listed ? "unstarted" : model_member_state(model, member);
-}
-
 /* `id` receives the text of the first column. */
 static const char *cell_text(const struct model *model, const struct model_member *member, size_t column,
                              char id[ID_SIZE])
@@ -27,7 +22,7 @@ static const char *cell_text(const struct model *model, const struct model_membe
     const char *const cells[COLUMNS] = {
         member->has_id ? id : "?",
         member->name[0] == 0 ? "?" : member->name,
-        role_of(model, member),
+        model_member_state(model, member),
         member->peer_url[0] == 0 ? "?" : member->peer_url,
         member->client_url[0] != 0 ? member->client_url
         : member->listed           ? "none"

@@ -1,5 +1,6 @@
 /* The findings: one entry for each cause, with the selected one in full: evidence, likely cause and next
  * steps. Below them, the connections between members and the sources of load. */
+#include "triage/links.h"
 #include "triage/report.h"
 #include "triage/units.h"
 #include "tui/app/sheet.h"
@@ -83,26 +84,27 @@ static void say_from_here(const struct model *model, const struct model_member *
     else if (member->is_up)
         buf_printf(out, "ok %s", units_seconds((double)member->round_trip / 1e9).text);
     else
-        buf_append_string(out,
-                          member->endpoint[0] == 0 ? "never started" : model_member_state(model, member));
+        buf_append_string(out, model_member_state(model, member));
 }
 
 /* Shows the member's own view of its peers. Returns whether a connection is lost. */
 static bool say_peers(const struct model *model, const struct model_member *member, struct buf *out)
 {
-    if (!member->is_up || !member->has_metrics) {
+    if (member->report == NULL && !member->has_metrics) {
         buf_append_string(out, "?");
         return false;
     }
     bool any_is_lost = false;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *other = model->members[i];
-        const struct scrape_peer *peer = scrape_peer(model_scrape(member, 0), other->id);
-        if (other == member || !other->has_id || peer == NULL) continue;
-        bool is_lost = !(peer->active > 0);
+        if (other == member || !other->listed) continue;
+        enum link_state state = link_of(model, member, other).state;
+        bool is_lost = state > LINK_WHOLE;
         any_is_lost |= is_lost;
         buf_printf(out, "%s%s %s", out->size > 0 ? "  " : "", model_member_label(other).text,
-                   is_lost ? "LOST" : "ok");
+                   state == LINK_CUT     ? "LOST"
+                   : state == LINK_WHOLE ? "ok"
+                                         : link_state_name(state));
     }
     if (out->size == 0) buf_append_string(out, "none");
     return any_is_lost;

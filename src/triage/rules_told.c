@@ -1,0 +1,227 @@
+/* What members say in their own words: the warnings and errors that they log, and their answers to questions that
+ * they refuse. These rules know no causes, so that nothing is lost for want of a rule. */
+#include "triage/rules.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* Times are in seconds. */
+#define REPORTED_WINDOW 60
+#define REPEATED_WINDOW 10
+
+enum { REPEATED = 3, QUOTES_MAX = 2 };
+
+/* ---- The log ---- */
+
+bool triage_has_logged(const struct model_member *member, const char *words, double seconds)
+{
+    for (size_t i = 0; member->report != NULL && i < member->report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = member->report->conditions[i];
+        if (strstr(condition->message, words) != NULL &&
+            triage_tally(condition->recent, condition->n_recent, seconds, 0).count > 0)
+            return true;
+    }
+    return false;
+}
+
+static bool is_grave(const Cetcdpb__Condition *condition)
+{
+    return condition->resource == RESOURCE(DATA) || condition->resource == RESOURCE(DISK);
+}
+
+static bool is_of_own_certificate(const Cetcdpb__Condition *condition)
+{
+    return strstr(condition->message, "cannot use the new") != NULL;
+}
+
+static void report_error(struct triage *triage, const struct model_member *member,
+                         enum model_severity severity, const char *text, const Cetcdpb__Condition *condition)
+{
+    struct model_finding *finding =
+        triage_add(triage, severity, member->serial, "%s reports: %s", LABEL(member), text);
+    SAY(finding, cause, "%s",
+        condition != NULL && condition->detail[0] != 0 ? condition->detail : "the member does not say more");
+    SAY(finding, advice, "search its log for these words");
+    triage_command_to(finding, member, "endpoint status -w json");
+    SAY(finding, check, "this finding disappears within a minute");
+    if (condition == NULL) return;
+    if (is_grave(condition) || is_of_own_certificate(condition))
+        SAY(finding, check,
+            "the member does not say it again; this finding disappears ten minutes after the last time");
+    if (is_of_own_certificate(condition))
+        SAY(finding, advice,
+            "put valid files in place now, a certificate together with its key: the member cannot start with "
+            "these");
+    finding->resource = condition->resource;
+    if (condition->resource == RESOURCE(DISK))
+        SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
+    if (strstr(condition->message, "rejected connection") != NULL) {
+        SAY(finding, cause, "%s",
+            strstr(condition->detail, "remote error") != NULL
+                ? "the caller refuses the member's certificate: it lacks the authority, or uses a name that "
+                  "is not in it"
+            : strstr(condition->detail, "does not look like") != NULL
+                ? "the caller does not use TLS"
+                : "the member refuses the caller's certificate or TLS settings, as the error says");
+        SAY(finding, advice, "find the program at the address in the evidence, and correct its settings");
+    }
+    if (condition->resource == RESOURCE(DATA))
+        SAY(finding, advice,
+            "save a snapshot now, from another member if there is one. Then check that its volume is mounted "
+            "and that nothing has removed or replaced its files; if they are lost, %s (operator.md)",
+            triage->model->voters < 3 ? "restore that snapshot" : "replace the member");
+    triage_show(finding, "%" PRIu64 " time%s, last %s ago%s%s", condition->count,
+                condition->count == 1 ? "" : "s", triage_age(condition->recent[0]->age / 1e3).text,
+                condition->detail[0] != 0 ? ": " : "", condition->detail);
+}
+
+static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
+{
+    return triage_tally(condition->recent, condition->n_recent, seconds, 0).count;
+}
+
+static bool is_worth_telling(const Cetcdpb__Condition *condition)
+{
+    if (condition->is_effect || condition->n_recent == 0) return false;
+    /* These do not mend themselves, so they count for as long as the member remembers them. */
+    if (is_grave(condition) || is_of_own_certificate(condition)) return true;
+    /* Any stranger or typing error causes one refusal. */
+    if (condition->resource == RESOURCE(CLIENTS) || condition->resource == RESOURCE(CERTIFICATES))
+        return times_within(condition, REPEATED_WINDOW) >= REPEATED;
+    return times_within(condition, REPORTED_WINDOW) > 0;
+}
+
+static enum model_severity severity_of(const Cetcdpb__Condition *condition)
+{
+    bool goes_on = times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0;
+    return goes_on || (is_grave(condition) && times_within(condition, REPORTED_WINDOW) > 0) ? MODEL_WARNING
+                                                                                            : MODEL_NOTE;
+}
+
+static bool is_worse(const Cetcdpb__Condition *a, const Cetcdpb__Condition *b)
+{
+    if (severity_of(a) != severity_of(b)) return severity_of(a) > severity_of(b);
+    return times_within(a, REPORTED_WINDOW) > times_within(b, REPORTED_WINDOW);
+}
+
+/* Members also log the refusals of one that is explained already. But each has its own disk and files. What is
+ * left out here becomes evidence, or stands in the report's list. */
+static bool is_said(const struct triage *triage, const struct model_member *member,
+                    const Cetcdpb__Condition *condition)
+{
+    bool is_own = condition->resource == RESOURCE(DISK) || is_of_own_certificate(condition);
+    for (const struct model_finding *found = triage->found; found < triage->found + triage->count; found++) {
+        const struct model_member *culprit = model_member_by_serial(triage->model, found->member);
+        if (found->severity < severity_of(condition) || strcmp(found->id, triage->id) == 0) continue;
+        if (condition->resource != RESOURCE(UNSPECIFIED)
+                ? found->resource == condition->resource && (!is_own || culprit == member)
+                : found->can_explain &&
+                      (culprit == member || (culprit != NULL && culprit->id == condition->peer)))
+            return true;
+    }
+    return false;
+}
+
+void rule_errors_reported(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const Cetcdpb__Condition *worst = NULL;
+        for (size_t k = 0; member->report != NULL && k < member->report->n_conditions; k++) {
+            const Cetcdpb__Condition *condition = member->report->conditions[k];
+            if (!is_worth_telling(condition) || is_said(triage, member, condition)) continue;
+            if (worst == NULL || is_worse(condition, worst)) worst = condition;
+        }
+        if (member->is_up && member->errors[0] != 0)
+            report_error(triage, member, MODEL_WARNING, member->errors, NULL);
+        else if (worst != NULL)
+            report_error(triage, member, severity_of(worst), worst->message, worst);
+    }
+}
+
+static bool is_quoted(const struct model_finding *finding, const Cetcdpb__Condition *condition)
+{
+    enum { COMPARED = 40 }; /* a line of evidence may be cut */
+    size_t size = strnlen(condition->message, COMPARED);
+    bool is_found = memmem(finding->text, strlen(finding->text), condition->message, size) != NULL;
+    for (size_t i = 0; i < finding->evidence_count; i++)
+        is_found |=
+            memmem(finding->evidence[i], strlen(finding->evidence[i]), condition->message, size) != NULL;
+    return is_found;
+}
+
+/* Causes come before effects, and of each the newest. NULL: none is left. */
+static const Cetcdpb__Condition *next_quote(const struct model_finding *finding,
+                                            const Cetcdpb__Report *report)
+{
+    const Cetcdpb__Condition *best = NULL;
+    for (size_t i = 0; report != NULL && i < report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = report->conditions[i];
+        if (condition->n_recent == 0 || is_quoted(finding, condition) ||
+            (condition->is_effect && times_within(condition, REPORTED_WINDOW) == 0))
+            continue;
+        if (best == NULL ||
+            (best->is_effect != condition->is_effect ? best->is_effect
+                                                     : condition->recent[0]->age < best->recent[0]->age))
+            best = condition;
+    }
+    return best;
+}
+
+void triage_quote_log(const struct model *model, struct model_finding *finding)
+{
+    const struct model_member *member = model_member_by_serial(model, finding->member);
+    for (size_t i = 0; member != NULL && i < QUOTES_MAX; i++) {
+        const Cetcdpb__Condition *condition = next_quote(finding, member->last_report);
+        if (condition == NULL) return;
+        triage_show(
+            finding, "%s logged %s ago: %s%s%s", LABEL(member),
+            triage_age((double)(model->now - member->reported) / 1e9 + condition->recent[0]->age / 1e3).text,
+            condition->message, condition->detail[0] != 0 ? ": " : "", condition->detail);
+    }
+}
+
+/* ---- Refusals ---- */
+
+/* One failure may be an election. A missing permission or an unknown call is no fault of the member. */
+static bool is_refused(const struct model_fetch *fetch)
+{
+    return !fetch->good && fetch->failures >= 2 &&
+           (fetch->trouble == MODEL_OTHER_TROUBLE || fetch->trouble == MODEL_LOGIN_REFUSED) &&
+           strstr(fetch->why, "unknown service") == NULL && strstr(fetch->why, "unknown method") == NULL;
+}
+
+static void report_refusal(struct triage *triage, const struct model_member *member, const char *what,
+                           const struct model_fetch *fetch)
+{
+    if (!is_refused(fetch)) return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, member == NULL ? 0 : member->serial, "%s refuses %s: %s",
+                   member == NULL ? "a member" : LABEL(member), what, fetch->why);
+    triage_show(finding, "%u times in a row, though it tells its status", fetch->failures);
+    SAY(finding, cause, "not identified; the error is the member's own, or that of a proxy before it");
+    SAY(finding, advice, "search its log for these words: other clients may be refused in the same way");
+    if (member != NULL) triage_command_to(finding, member, "endpoint health");
+    SAY(finding, check, "this finding disappears");
+}
+
+/* Nearly every fault makes some question fail, so this is told only if nothing else is. */
+void rule_probe_refused(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < triage->count; i++)
+        if (triage->found[i].severity >= MODEL_WARNING) return;
+    if (model->members_up == 0) return;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up) continue;
+        if (!member->is_learner) report_refusal(triage, member, "reads", &member->read);
+        if (!member->is_learner && !model_member_is_original(member) && !is_refused(&member->read))
+            report_refusal(triage, member, "to give its report", &member->conditions);
+    }
+    if (model->voters_up == 0) return;
+    size_t count = triage->count;
+    report_refusal(triage, NULL, "the member list", &model->member_list);
+    if (triage->count == count) report_refusal(triage, NULL, "serializable reads", &model->access);
+}

@@ -1,0 +1,216 @@
+/* A cluster of three for the tests of triage. `told` describes it, and each refresh gives that to the model. */
+#ifndef TESTS_TRIAGE_CLUSTER_H
+#define TESTS_TRIAGE_CLUSTER_H
+
+#include "base/duration.h"
+#include "triage/findings.h"
+#include "triage/model.h"
+
+#include <math.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define WALL (INT64_C(1700000000) * SECOND)
+
+enum { MEMBERS = 3 };
+
+/* What the members report in the next round. */
+static struct told {
+    enum model_trouble failure; /* MODEL_ANSWERS: the member sends its status */
+    const char *why;            /* the words of the failure; NULL: none that tell anything */
+    const char *page;           /* with a failure: why there are no metrics; "": there are; NULL: as `why` */
+    const char *error;          /* the error in the status */
+    uint64_t leader, applied;
+    const char *version;
+    double active[MEMBERS];   /* active connections to members 1 to 3 */
+    double received[MEMBERS]; /* bytes that arrive from them in a second */
+    double fsync;             /* duration of each sync in seconds */
+    int64_t size, in_use;     /* of the database in MiB; the quota is 100 */
+    double growth;            /* of the size in the metrics; bytes per second */
+    bool hides_metrics, is_learner;
+    int64_t read;           /* how long a linearizable read takes; 0: none is made */
+    int64_t status;         /* how long the status takes */
+    double refused;         /* calls per second, and as many succeed */
+    double odd;             /* a metric that no rule knows */
+    const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
+    bool is_closed;         /* its certificate has expired, and only old connections still work */
+    double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
+        log_wait, leader_moves, keys;
+} told[MEMBERS];
+
+static struct histogram syncs[MEMBERS]; /* counted since the start, as in a member's metrics */
+static int64_t now;
+static int rounds;
+
+static inline struct model *new_cluster(void)
+{
+    static const char *const endpoints[] = {"http://h1:2379", "http://h2:2379", "http://h3:2379"};
+    struct model *model = model_new(SECOND);
+    model->is_glance = true;
+    now = 100 * SECOND;
+    rounds = 0;
+    memset(syncs, 0, sizeof(syncs));
+    for (size_t i = 0; i < MEMBERS; i++) {
+        model_add_endpoint(model, endpoints[i]);
+        told[i] = (struct told){.leader = 1,
+                                .applied = 100000,
+                                .version = "3.6.14",
+                                .active = {1, 1, 1},
+                                .fsync = 0.001,
+                                .size = 50,
+                                .in_use = 45,
+                                .keys = 900,
+                                .status = 400000,
+                                .clock_ahead = 0.2,
+                                .certificate_days = 100,
+                                .started = -1000,
+                                .leader_changes = 1,
+                                .disk_space = 1e12};
+    }
+    return model;
+}
+
+static inline const char *words_of(size_t i)
+{
+    return told[i].why != NULL ? told[i].why : "no words";
+}
+
+static inline void tell_status(struct model *model, size_t i)
+{
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
+    Etcdserverpb__StatusResponse status = ETCDSERVERPB__STATUS_RESPONSE__INIT;
+    char *errors[1] = {(char *)(uintptr_t)told[i].error};
+    if (told[i].failure != MODEL_ANSWERS) {
+        model_fail_status(model, i + 1, (struct model_failure){told[i].failure, words_of(i)});
+        return;
+    }
+    header.cluster_id = 0xc1;
+    header.member_id = i + 1;
+    header.revision = 1000;
+    status.header = &header;
+    status.version = (char *)(uintptr_t)told[i].version;
+    status.leader = told[i].leader;
+    status.raftterm = 5;
+    status.islearner = told[i].is_learner;
+    status.raftindex = 100000;
+    status.raftappliedindex = told[i].applied;
+    status.dbsize = told[i].size << 20;
+    status.dbsizeinuse = told[i].in_use << 20;
+    status.dbsizequota = 100 << 20;
+    status.errors = errors;
+    status.n_errors = told[i].error != NULL;
+    model_apply_status(model, i + 1, &status, told[i].status, now);
+}
+
+static inline void tell_metrics(struct model *model, size_t i)
+{
+    struct scrape scrape;
+    if (told[i].is_closed) {
+        model_fail_metrics(model, i + 1, (struct model_failure){MODEL_EXPIRED, "certificate has expired"});
+        return;
+    }
+    const char *why = told[i].page != NULL ? told[i].page : words_of(i);
+    if (told[i].failure != MODEL_ANSWERS && why[0] != 0) {
+        model_fail_metrics(model, i + 1, (struct model_failure){MODEL_OTHER_TROUBLE, why});
+        return;
+    }
+    if (told[i].hides_metrics) {
+        model_fail_metrics(model, i + 1, (struct model_failure){MODEL_OTHER_TROUBLE, "HTTP status 404"});
+        return;
+    }
+    char page[100];
+    snprintf(page, sizeof(page), "# TYPE odd_things gauge\nodd_things %g\n", told[i].odd);
+    scrape_read(&scrape, bytes_from_string(page), now);
+    for (size_t k = 0; k < MEMBERS; k++)
+        if (k != i)
+            scrape.peers[scrape.peer_count++] =
+                (struct scrape_peer){.id = k + 1,
+                                     .active = told[i].active[k],
+                                     .received = told[i].received[k] * rounds};
+    double wall = (double)(WALL + now) / 1e9;
+    scrape.clock_ahead = told[i].clock_ahead;
+    scrape.certificate_ends = wall + told[i].certificate_days * 86400;
+    scrape.started = (double)WALL / 1e9 + 100 + told[i].started;
+    scrape.leader_changes = told[i].leader_changes;
+    scrape.leader_moves = told[i].leader_moves;
+    scrape.sent = told[i].sent * rounds;
+    scrape.ranges = told[i].ranges * rounds;
+    scrape.slow_watchers = scrape.watchers = told[i].slow_watchers;
+    scrape.disk_space = told[i].disk_space;
+    scrape.log_wait = told[i].log_wait;
+    scrape.keys = told[i].keys;
+    scrape.has_leader = told[i].leader != 0;
+    scrape.calls[GRPC_OK] = scrape.calls[GRPC_INVALID_ARGUMENT] = told[i].refused * rounds;
+    if (told[i].growth > 0) {
+        scrape.db_size = (double)(told[i].size << 20) + told[i].growth * rounds;
+        scrape.quota = 100 << 20;
+    }
+    scrape.cluster_version = 3006;
+    scrape.is_written_in_go = true;
+    for (double bound = 0.001; bound < 2; bound *= 2)
+        histogram_add(&syncs[i], bound, bound >= told[i].fsync ? 100 : 0);
+    histogram_add(&syncs[i], INFINITY, 100);
+    scrape.fsync = syncs[i];
+    model_apply_metrics(model, i + 1, &scrape);
+}
+
+static inline void tell_members(struct model *model)
+{
+    static char *urls[MEMBERS] = {(char *)(uintptr_t) "http://h1:2379", (char *)(uintptr_t) "http://h2:2379",
+                                  (char *)(uintptr_t) "http://h3:2379"};
+    static char *const names[MEMBERS] = {(char *)(uintptr_t) "m1", (char *)(uintptr_t) "m2",
+                                         (char *)(uintptr_t) "m3"};
+    Etcdserverpb__Member members[MEMBERS], *list[MEMBERS];
+    Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
+    for (size_t i = 0; i < MEMBERS; i++) {
+        etcdserverpb__member__init(&members[i]);
+        members[i].id = i + 1;
+        members[i].name = names[i];
+        members[i].n_clienturls = members[i].n_peerurls = 1;
+        members[i].clienturls = members[i].peerurls = &urls[i];
+        if (told[i].name != NULL) members[i].name = (char *)(uintptr_t)told[i].name;
+        if (told[i].url != NULL) members[i].clienturls = (char **)(uintptr_t)&told[i].url;
+        if (told[i].url != NULL && told[i].url[0] == 0) members[i].n_clienturls = 0;
+        list[i] = &members[i];
+    }
+    response.n_members = MEMBERS;
+    response.members = list;
+    model_apply_members(model, &response, now, WALL + now);
+}
+
+static inline void refresh(struct model *model)
+{
+    now += SECOND;
+    rounds++;
+    for (size_t i = 0; i < MEMBERS; i++) tell_status(model, i);
+    if (model->members_up > 0 || rounds == 1) tell_members(model);
+    for (size_t i = 0; i < MEMBERS; i++) tell_metrics(model, i);
+    for (size_t i = 0; i < MEMBERS; i++)
+        if (told[i].read > 0) model_apply_read(model, i + 1, (struct model_failure){0}, told[i].read, now);
+    model_refresh(model, now, WALL + now);
+}
+
+/* The model must report exactly this finding, with `part` in its text. Frees the model. */
+static inline void finds(struct model *model, const char *id, const char *part)
+{
+    refresh(model);
+    refresh(model);
+    if (model->finding_count != 1 || strcmp(model->findings[0].id, id) != 0)
+        for (size_t i = 0; i < model->finding_count; i++)
+            print_error("%s: %s\n", model->findings[i].id, model->findings[i].text);
+    assert_int_equal(model->finding_count, 1);
+    const struct model_finding *finding = &model->findings[0];
+    assert_string_equal(finding->id, id);
+    if (strstr(finding->text, part) == NULL) print_error("%s\n", finding->text);
+    assert_non_null(strstr(finding->text, part));
+    assert_true(finding->cause[0] != 0 && finding->advice[0] != 0 && finding->check[0] != 0);
+    model_free(model);
+}
+
+#endif
