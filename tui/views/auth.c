@@ -265,22 +265,29 @@ static void draw(const struct view *view, const struct model *model, struct canv
     enum list list;
     const struct entry *selected = selected_entry(auth, &list);
     sheet_draw(view, model, canvas);
-    int below = SHEET_HEADER + (int)auth->sheet.lines + 1;
-    panel_draw_activity(canvas, (struct panel){0, below, auth->pane.x, canvas->height - 1 - below}, model,
-                        false);
-    if (selected == NULL || auth->pane.height == 0) return;
     struct buf title = {0}, text = {0};
     enum list other = list == LIST_USERS ? LIST_ROLES : LIST_USERS;
-    for (size_t i = 0; i < auth->counts[other]; i++) {
+    for (size_t i = 0; selected != NULL && i < auth->counts[other]; i++) {
         const struct entry *entry = &auth->entries[other][i];
         if (list == LIST_USERS && has_role(selected, entry->name))
             buf_append_bytes(&text, buf_bytes(&entry->text));
         if (list == LIST_ROLES && has_role(entry, selected->name)) buf_printf(&text, "%s\n", entry->name);
     }
-    buf_printf(&title, "%s %s", list == LIST_USERS ? "permissions of" : "users with the role",
-               selected->name);
-    panel_draw_lines(canvas, auth->pane, buf_string(&title),
-                     text.size > 0 ? buf_bytes(&text) : bytes_from_string("none\n"), 0);
+    int below = SHEET_HEADER + (int)auth->sheet.lines + 1, pane_rows = 3; /* its frame, and "none" */
+    for (size_t i = 0; i < text.size; i++) pane_rows += text.data[i] == '\n';
+    if (below < SHEET_HEADER + pane_rows) below = SHEET_HEADER + pane_rows;
+    struct panel pane = auth->pane, activity = {0, below, pane.x, canvas->height - 1 - below};
+    if (panel_shows_activity(activity, model)) { /* it also takes the rows that the pane does not need */
+        activity.width = canvas->width;
+        pane.height = below - pane.y;
+    }
+    panel_draw_activity(canvas, activity, model, false);
+    if (selected != NULL && pane.height > 0) {
+        buf_printf(&title, "%s %s", list == LIST_USERS ? "permissions of" : "users with the role",
+                   selected->name);
+        panel_draw_lines(canvas, pane, buf_string(&title),
+                         text.size > 0 ? buf_bytes(&text) : bytes_from_string("none\n"), 0);
+    }
     buf_deinit(&title);
     buf_deinit(&text);
 }

@@ -1,54 +1,20 @@
 /* The keys as a tree, and the value of the selected key beside it. */
 #include "shell/present/value_text.h"
 #include "triage/units.h"
-#include "tui/app/app.h"
-#include "tui/data/key_detail.h"
-#include "tui/data/keyspace.h"
-#include "tui/data/value_lines.h"
 #include "tui/views/deleted.h"
-#include "tui/views/panels.h"
+#include "tui/views/keys_internal.h"
 #include "tui/views/sizes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 enum {
-    KEYS_HEADER = 2,
-    BOTH_PANES_WIDTH = 60, /* narrower terminals show one pane at a time */
-    COUNT_WIDTH = 6,
+    BOTH_PANES_WIDTH = 60,       /* narrower terminals show one pane at a time */
     SIZES_KEYS_MAX = 200 * 1000, /* more keys are summed up only when the user asks for it */
     SIZES_REST = 20,             /* times as long as the sums took, before they are asked for again */
     PATH_SHOWN = 120,
     MARKED_MAX = DELETION_RANGES_MAX,
     WANTED_ROUNDS_MAX = 30, /* pages */
-};
-
-struct keys_view {
-    struct view view;
-    struct keyspace *keyspace;
-    struct selection rows;
-    struct key_detail detail;
-    struct value_lines lines;
-    struct buf facts; /* lines about the selected key */
-    int pane_header;  /* rows above the value */
-    bool focus_value, with_history;
-    struct value_options values; /* as the user has started the program, but for the managed fields */
-    const char *arrow;
-    struct buf revealed; /* the key whose Secret is shown, as long as it stays selected */
-    bool wants_sizes;
-    bool has_moved;                       /* since the last page was loaded */
-    int tree_width, value_x, value_width; /* a width of 0: the pane is hidden */
-    /* The key and value that a question refers to. */
-    struct buf change_key, change_value;
-    int64_t change_revision;
-    int change_kind;
-    struct deletion deletion;
-    bool deletes_marked;
-    struct app *app; /* asks the user when the deletion is counted */
-    /* The path to select as soon as it is loaded; empty: none. */
-    struct buf wanted;
-    bool wants_directory;
-    size_t wanted_rounds; /* how often more rows were loaded to find it */
 };
 
 /* Each source numbers its requests itself, so the ids are interleaved. */
@@ -66,14 +32,13 @@ static const struct key_row *selected_row(const struct keys_view *keys)
     return keyspace_row(keys->keyspace, keys->rows.selected);
 }
 
-/* The selected key or directory; NULL on "more" and on an error line. */
-static struct key_node *selected_node(const struct keys_view *keys)
+struct key_node *keys_selected_node(const struct keys_view *keys)
 {
     const struct key_row *row = selected_row(keys);
     return row == NULL || row->kind != KEY_ROW_NODE ? NULL : row->node;
 }
 
-static struct key_sizes *sizes_of(const struct keys_view *keys)
+struct key_sizes *keys_sizes(const struct keys_view *keys)
 {
     return view_sizes_data(app_view(keys->app, &view_sizes));
 }
@@ -82,7 +47,7 @@ static struct key_sizes *sizes_of(const struct keys_view *keys)
 static void ask_for_sizes(struct keys_view *keys, int64_t now)
 {
     const struct key_node *root = keyspace_root(keys->keyspace);
-    struct key_sizes *sizes = sizes_of(keys);
+    struct key_sizes *sizes = keys_sizes(keys);
     if (!keys->wants_sizes || root->count < 0 || root->count > SIZES_KEYS_MAX || sizes->is_wanted) return;
     if (key_sizes_cover(sizes, key_node_path(root)) && now - sizes->answered < SIZES_REST * sizes->took)
         return;
@@ -98,7 +63,7 @@ struct kept_row {
 
 static struct kept_row keep_row(struct keys_view *keys)
 {
-    const struct key_node *node = selected_node(keys);
+    const struct key_node *node = keys_selected_node(keys);
     struct kept_row kept = {.is_there = node != NULL, .is_directory = node != NULL && node->is_directory};
     if (node != NULL) buf_append_bytes(&kept.path, key_node_path(node));
     return kept;
@@ -116,7 +81,7 @@ static void restore_row(struct keys_view *keys, struct kept_row *kept)
 
 static void follow_selection(struct keys_view *keys)
 {
-    const struct key_node *node = selected_node(keys);
+    const struct key_node *node = keys_selected_node(keys);
     if (node == NULL || node->is_directory)
         key_detail_select_nothing(&keys->detail);
     else
@@ -239,188 +204,6 @@ static void keys_layout(struct view *view, const struct model *model, int width,
     value_lines_fit(&keys->lines, rows > keys->pane_header ? (size_t)(rows - keys->pane_header) : 1);
 }
 
-/* ---- Drawing ---- */
-
-/* The verdict takes the end of the line. */
-static void draw_keys_header(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
-{
-    const struct key_node *root = keyspace_root(keys->keyspace);
-    const char *filter = keyspace_filter(keys->keyspace);
-    struct buf text = {0};
-    canvas_text(canvas, 1, 0, STYLE_TITLE, "keys");
-    int x = 7 + canvas_put(canvas, 7, 0, canvas->width / 3, STYLE_ACCENT,
-                           root->path_size == 0 ? BYTES_LITERAL("all") : key_node_path(root));
-    buf_printf(&text, "%s %s", root->count < 0 ? "?" : units_grouped(root->count).text,
-               root->count == 1 ? "key" : "keys");
-    x += 2 + canvas_text(canvas, x + 2, 0, STYLE_NORMAL, buf_string(&text));
-    buf_clear(&text);
-    int64_t revision = keyspace_revision(keys->keyspace);
-    if (revision < model->revision) revision = model->revision;
-    if (filter[0] != 0)
-        buf_printf(&text, "/%s (in %s keys%s)", filter,
-                   units_grouped((int64_t)keyspace_searched(keys->keyspace)).text,
-                   keyspace_is_searching(keys->keyspace) ? " so far" : "");
-    else if (revision > 0 &&
-             x + 6 + (int)strlen(units_grouped(revision).text) + VIEW_VERDICT_WIDTH <= canvas->width)
-        buf_printf(&text, "rev %s", units_grouped(revision).text);
-    canvas_put(canvas, x + 2, 0, canvas->width - x - 14, filter[0] != 0 ? STYLE_WARNING : STYLE_NORMAL,
-               buf_bytes(&text));
-    buf_deinit(&text);
-    view_draw_rule(canvas, 1);
-}
-
-/* Different keys must look different, so binary names are written as Go literals. */
-static void shown_name(struct bytes name, struct buf *out)
-{
-    if (name.size == 0)
-        buf_append_string(out, "(the prefix itself)");
-    else
-        value_format_line(name, out);
-}
-
-static void draw_node(const struct key_node *node, const struct key_sizes *sizes, struct canvas *canvas,
-                      int x, int y, int width)
-{
-    const struct glyphs *glyphs = canvas->glyphs;
-    const struct size_row *size = key_sizes_find(sizes, key_node_path(node), node->is_directory);
-    int size_x = width - 2 * COUNT_WIDTH - 1;
-    int room = size != NULL ? size_x - 2 : node->is_directory ? width - COUNT_WIDTH - 3 : width - 3;
-    if (node->is_directory)
-        canvas_text(canvas, x, y, STYLE_BORDER, node->is_open ? glyphs->opened : glyphs->closed);
-    struct buf name = {0};
-    shown_name(key_node_name(node), &name);
-    if (node->is_marked) canvas_text(canvas, x + 1, y, STYLE_WARNING, glyphs->mark);
-    canvas_put(canvas, x + 2, y, room - x,
-               node->is_marked      ? STYLE_WARNING
-               : node->is_directory ? STYLE_ACCENT
-                                    : STYLE_NORMAL,
-               buf_bytes(&name));
-    buf_deinit(&name);
-    if (size != NULL)
-        canvas_right(canvas, size_x, y, COUNT_WIDTH, STYLE_NORMAL,
-                     units_bytes((double)usage_size(&size->usage)).text);
-    if (!node->is_directory) return;
-    const char *count = node->count >= 0 ? units_count((double)node->count).text : "?";
-    canvas_right(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH, STYLE_DIM, count);
-    canvas_live(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH);
-}
-
-/* What stands for keys that were asked for and have not come. */
-static const char *wait_text(const struct model *model)
-{
-    if (model->members_up == 0 && model->finding_count > 0) return "no connection: t says why";
-    return model->verdict.reads == MODEL_NO ? "no read succeeds: t says why" : "loading";
-}
-
-static void draw_row(const struct key_row *row, const struct key_sizes *sizes, const char *waiting,
-                     struct canvas *canvas, int y, int width)
-{
-    int most = width - 2 * COUNT_WIDTH - 12;
-    int x = 2 + 2 * (int)row->depth;
-    if (x > most) x = most < 2 ? 2 : most; /* keeps deep rows readable */
-    switch (row->kind) {
-    case KEY_ROW_NODE:
-        draw_node(row->node, sizes, canvas, x, y, width);
-        break;
-    case KEY_ROW_MORE:
-        canvas_put(canvas, x + 2, y, width - x - 3, STYLE_DIM,
-                   bytes_from_string(
-                       row->node->wanted > row->node->child_count ? waiting : "more: move on to load it"));
-        break;
-    case KEY_ROW_FAILURE:
-        canvas_put(canvas, x, y, width - x - 1, STYLE_BAD, bytes_from_string("? "));
-        canvas_put(canvas, x + 2, y, width - x - 3, STYLE_BAD, bytes_from_string(row->node->failure));
-        break;
-    }
-}
-
-static void draw_tree(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
-{
-    size_t count = keyspace_row_count(keys->keyspace);
-    for (size_t i = 0; i < keys->rows.height && keys->rows.top + i < count; i++) {
-        int y = KEYS_HEADER + (int)i;
-        bool is_selected = keys->rows.top + i == keys->rows.selected;
-        draw_row(keyspace_row(keys->keyspace, keys->rows.top + i), sizes_of(keys), wait_text(model), canvas,
-                 y, keys->tree_width);
-        if (!is_selected) continue;
-        canvas_text(canvas, 0, y, STYLE_NORMAL, canvas->glyphs->cursor);
-        if (!keys->focus_value) canvas_restyle(canvas, 0, y, keys->tree_width, STYLE_SELECTED);
-    }
-    if (count == 0) {
-        bool is_filtered = keyspace_filter(keys->keyspace)[0] != 0;
-        canvas_text(canvas, 2, KEYS_HEADER, STYLE_DIM, is_filtered ? "no key contains this" : "no keys");
-    }
-}
-
-static void draw_value_header(const struct keys_view *keys, struct canvas *canvas)
-{
-    int x = keys->value_x, y = KEYS_HEADER, width = keys->value_width;
-    canvas_put(canvas, x, y++, width, STYLE_ACCENT, buf_bytes(&keys->detail.key));
-    canvas_live(canvas, x, y, width);
-    enum style style = keys->detail.failure != NULL ? STYLE_BAD : STYLE_DIM;
-    for (size_t at = 0, start = 0; at < keys->facts.size; at++) {
-        if (keys->facts.data[at] != '\n') continue;
-        canvas_put(canvas, x, y++, width, style, bytes_of(keys->facts.data + start, at - start));
-        start = at + 1;
-        style = STYLE_DIM;
-    }
-    canvas_fill(canvas, x, y, width, STYLE_BORDER, canvas->glyphs->horizontal);
-    if (keys->lines.count > keys->lines.height) {
-        char place[64];
-        snprintf(place, sizeof(place), " %zu-%zu of %zu ", keys->lines.top + 1,
-                 keys->lines.top + keys->lines.height, keys->lines.count);
-        canvas_right(canvas, x, y, width - 1, keys->focus_value ? STYLE_KEY : STYLE_DIM, place);
-    } else if (keys->focus_value) {
-        canvas_text(canvas, x, y, STYLE_KEY, canvas->glyphs->cursor);
-    }
-}
-
-static void draw_directory(const struct keys_view *keys, struct canvas *canvas)
-{
-    const struct key_node *node = selected_node(keys);
-    int x = keys->value_x, y = KEYS_HEADER, width = keys->value_width;
-    if (node == NULL) return;
-    canvas_put(canvas, x, y, width, STYLE_ACCENT, key_node_path(node));
-    char text[80];
-    snprintf(text, sizeof(text), "%s %s with this prefix",
-             node->count < 0 ? "?" : units_grouped(node->count).text, node->count == 1 ? "key" : "keys");
-    canvas_put(canvas, x, y + 1, width, STYLE_DIM, bytes_from_string(text));
-    canvas_put(canvas, x, y + 2, width, STYLE_DIM,
-               bytes_from_string(node->is_open ? "Enter closes, o looks at it alone"
-                                               : "Enter opens, o looks at it alone"));
-    view_sizes_draw_directory(sizes_of(keys), key_node_path(node), canvas, x, y + 4, width,
-                              canvas->height - y - 5);
-}
-
-static void draw_value(const struct keys_view *keys, struct canvas *canvas)
-{
-    if (keys->detail.state == KEY_DETAIL_NONE) {
-        draw_directory(keys, canvas);
-        return;
-    }
-    draw_value_header(keys, canvas);
-    for (size_t i = 0; i < keys->lines.height && keys->lines.top + i < keys->lines.count; i++)
-        canvas_put(canvas, keys->value_x, KEYS_HEADER + keys->pane_header + (int)i, keys->value_width,
-                   STYLE_NORMAL, value_lines_at(&keys->lines, keys->lines.top + i));
-}
-
-static void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas)
-{
-    const struct keys_view *keys = (const struct keys_view *)view;
-    draw_keys_header(keys, model, canvas);
-    if (keys->tree_width > 0) draw_tree(keys, model, canvas);
-    if (keys->tree_width > 0 && keys->value_width > 0)
-        for (int y = KEYS_HEADER; y < canvas->height - 1; y++)
-            canvas_text(canvas, keys->tree_width, y, STYLE_BORDER, canvas->glyphs->vertical);
-    if (keys->value_width > 0) draw_value(keys, canvas);
-    /* The tree has at least half of the rows, so that opening a directory seldom moves the panels. */
-    size_t rows = keyspace_row_count(keys->keyspace);
-    int below = rows >= keys->rows.height ? canvas->height : KEYS_HEADER + (int)rows + 1;
-    if (below < canvas->height / 2) below = canvas->height / 2;
-    panel_draw_activity(canvas, (struct panel){0, below, keys->tree_width, canvas->height - 1 - below}, model,
-                        true);
-}
-
 /* ---- Keys: moving ---- */
 
 static void move_by(struct view *view, long rows)
@@ -451,7 +234,7 @@ static void run_enter(struct view *view, struct app *app)
 {
     (void)app;
     struct keys_view *keys = keys_of(view);
-    struct key_node *node = selected_node(keys);
+    struct key_node *node = keys_selected_node(keys);
     if (keys->focus_value || node == NULL) return;
     if (node->is_directory)
         keyspace_open(keys->keyspace, node, !node->is_open);
@@ -463,7 +246,7 @@ static void run_enter(struct view *view, struct app *app)
 static void run_right(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    struct key_node *node = selected_node(keys);
+    struct key_node *node = keys_selected_node(keys);
     if (keys->focus_value || node == NULL || !node->is_directory) return;
     if (node->is_open)
         selection_move(&keys->rows, 1);
@@ -476,7 +259,7 @@ static void run_left(struct view *view, struct app *app)
 {
     (void)app;
     struct keys_view *keys = keys_of(view);
-    struct key_node *node = selected_node(keys);
+    struct key_node *node = keys_selected_node(keys);
     const struct key_row *row = selected_row(keys);
     if (keys->focus_value) {
         keys->focus_value = false;
@@ -517,7 +300,7 @@ static void run_reveal(struct view *view, struct app *app)
 
 static void run_sizes(struct view *view, struct app *app)
 {
-    const struct key_node *node = selected_node(keys_of(view));
+    const struct key_node *node = keys_selected_node(keys_of(view));
     if (node == NULL || !node->is_open)
         node = node != NULL ? node->parent : keyspace_root(keys_of(view)->keyspace);
     view_sizes_show(app_view(app, &view_sizes), app, key_node_path(node));
@@ -563,7 +346,7 @@ static void take_prefix(struct view *view, struct app *app, struct bytes text)
 static void run_open_prefix(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    const struct key_node *node = selected_node(keys);
+    const struct key_node *node = keys_selected_node(keys);
     struct bytes initial = key_node_path(keyspace_root(keys->keyspace));
     if (node != NULL && node->is_directory) initial = key_node_path(node);
     app_prompt(app, "prefix: ", initial, take_prefix);
@@ -572,7 +355,7 @@ static void run_open_prefix(struct view *view, struct app *app)
 static void run_copy(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    const struct key_node *node = selected_node(keys);
+    const struct key_node *node = keys_selected_node(keys);
     if (keys->detail.state == KEY_DETAIL_THERE) {
         const struct value_options options = value_options_of(keys);
         struct buf text = {0};
@@ -587,7 +370,7 @@ static void run_copy(struct view *view, struct app *app)
 
 static void run_copy_key(struct view *view, struct app *app)
 {
-    const struct key_node *node = selected_node(keys_of(view));
+    const struct key_node *node = keys_selected_node(keys_of(view));
     if (node == NULL) return;
     app_copy(app, key_node_path(node), "the key");
 }
@@ -710,7 +493,7 @@ static void count_to_delete(struct keys_view *keys, struct app *app)
         return;
     }
     keys->deletes_marked = count > 0;
-    if (count == 0) nodes[count++] = selected_node(keys);
+    if (count == 0) nodes[count++] = keys_selected_node(keys);
     prepare_change(keys, APP_DELETE_COUNTED,
                    keys->deletes_marked ? BYTES_LITERAL("the marked keys") : key_node_path(nodes[0]));
     for (size_t i = 0; i < count; i++)
@@ -721,7 +504,7 @@ static void count_to_delete(struct keys_view *keys, struct app *app)
 static void run_delete(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    const struct key_node *node = selected_node(keys);
+    const struct key_node *node = keys_selected_node(keys);
     struct buf key = {0};
     if (keyspace_marked(keys->keyspace, NULL, 0) > 0 || (node != NULL && node->is_directory)) {
         count_to_delete(keys, app);
@@ -741,7 +524,7 @@ static void run_delete(struct view *view, struct app *app)
 static void run_mark(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    struct key_node *node = selected_node(keys);
+    struct key_node *node = keys_selected_node(keys);
     (void)app;
     if (node == NULL) return;
     keyspace_mark(keys->keyspace, node, !node->is_marked);
@@ -755,7 +538,7 @@ static void run_transaction(struct view *view, struct app *app)
     const struct key_node *marked[MARKED_MAX];
     size_t count = keyspace_marked(keys->keyspace, marked, MARKED_MAX);
     if (count > MARKED_MAX) count = MARKED_MAX;
-    if (count == 0 && selected_node(keys) != NULL) marked[count++] = selected_node(keys);
+    if (count == 0 && keys_selected_node(keys) != NULL) marked[count++] = keys_selected_node(keys);
     view_transaction_clear(form);
     for (size_t i = 0; i < count; i++)
         view_transaction_add(form, key_node_path(marked[i]), marked[i]->is_directory);
@@ -764,7 +547,7 @@ static void run_transaction(struct view *view, struct app *app)
 
 static void run_watch(struct view *view, struct app *app)
 {
-    const struct key_node *node = selected_node(keys_of(view));
+    const struct key_node *node = keys_selected_node(keys_of(view));
     struct buf end = {0};
     if (node == NULL) {
         app_open(app, &view_watches);
@@ -784,7 +567,7 @@ static void run_deleted(struct view *view, struct app *app)
 static const char *hint(const struct view *view, const struct model *model, const struct binding *binding)
 {
     const struct keys_view *keys = (const struct keys_view *)view;
-    const struct key_node *node = selected_node(keys);
+    const struct key_node *node = keys_selected_node(keys);
     (void)model;
     if (binding->run == run_reveal)
         return keys->revealed.size > 0 ? "mask" : keys->lines.is_masked ? binding->label : NULL;
@@ -875,14 +658,14 @@ static void keys_click(struct view *view, struct app *app, int x, int y)
     bool again = at == keys->rows.selected;
     keys->has_moved = true;
     keys->rows.selected = at;
-    const struct key_node *node = selected_node(keys);
+    const struct key_node *node = keys_selected_node(keys);
     if (again && node != NULL && node->is_directory) run_enter(view, app);
 }
 
 static void keys_filter(struct view *view, const char *text)
 {
     struct keys_view *keys = keys_of(view);
-    const struct key_node *node = selected_node(keys);
+    const struct key_node *node = keys_selected_node(keys);
     /* When a search ends, its selected result stays selected. */
     if (node != NULL && keyspace_filter(keys->keyspace)[0] != 0 && text[0] == 0)
         want(keys, key_node_path(node), node->is_directory);

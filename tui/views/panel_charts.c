@@ -183,9 +183,14 @@ void panel_draw_sheet(const struct view *view, const struct model *model, struct
     panel_draw_charts(canvas, area, model, charts, in_front);
 }
 
+bool panel_shows_activity(struct panel area, const struct model *model)
+{
+    return model->begun != 0 && area.height >= 3 * BELOW_ROWS && area.width >= WIDE_COLUMNS;
+}
+
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model, bool of_keys)
 {
-    if (model->begun == 0 || area.height < 3 * BELOW_ROWS || area.width < WIDE_COLUMNS) return;
+    if (!panel_shows_activity(area, model)) return;
     struct panel top = panel_take_rows(&area, area.height * 2 / 5);
     if (of_keys)
         panel_draw_writers(canvas, top, model, true);

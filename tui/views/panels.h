@@ -50,6 +50,7 @@ void panel_draw_sheet(const struct view *view, const struct model *model, struct
 
 /* What clients do, for the rows that a short list leaves free on a large terminal. Draws nothing on a small one. */
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model, bool of_keys);
+bool panel_shows_activity(struct panel area, const struct model *model);
 /* Lays out a sheet with a pane for what belongs to its selected row: at the right of a wide terminal, else below it.
  * Returns the pane, which may have no rows. */
 struct panel panel_layout_sheet(struct view *view, const struct model *model, int width, int height);

@@ -1,0 +1,194 @@
+/* Draws the keys view: the tree, the pane beside it, and what clients do below them. */
+#include "triage/units.h"
+#include "tui/views/keys_internal.h"
+#include "tui/views/panels.h"
+#include "tui/views/sizes.h"
+
+#include <stdio.h>
+
+enum { COUNT_WIDTH = 6 };
+
+/* The verdict takes the end of the line. */
+static void draw_keys_header(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
+{
+    const struct key_node *root = keyspace_root(keys->keyspace);
+    const char *filter = keyspace_filter(keys->keyspace);
+    struct buf text = {0};
+    canvas_text(canvas, 1, 0, STYLE_TITLE, "keys");
+    int x = 7 + canvas_put(canvas, 7, 0, canvas->width / 3, STYLE_ACCENT,
+                           root->path_size == 0 ? BYTES_LITERAL("all") : key_node_path(root));
+    buf_printf(&text, "%s %s", root->count < 0 ? "?" : units_grouped(root->count).text,
+               root->count == 1 ? "key" : "keys");
+    x += 2 + canvas_text(canvas, x + 2, 0, STYLE_NORMAL, buf_string(&text));
+    buf_clear(&text);
+    int64_t revision = keyspace_revision(keys->keyspace);
+    if (revision < model->revision) revision = model->revision;
+    if (filter[0] != 0)
+        buf_printf(&text, "/%s (in %s keys%s)", filter,
+                   units_grouped((int64_t)keyspace_searched(keys->keyspace)).text,
+                   keyspace_is_searching(keys->keyspace) ? " so far" : "");
+    else if (revision > 0 &&
+             x + 6 + (int)strlen(units_grouped(revision).text) + VIEW_VERDICT_WIDTH <= canvas->width)
+        buf_printf(&text, "rev %s", units_grouped(revision).text);
+    canvas_put(canvas, x + 2, 0, canvas->width - x - 14, filter[0] != 0 ? STYLE_WARNING : STYLE_NORMAL,
+               buf_bytes(&text));
+    buf_deinit(&text);
+    view_draw_rule(canvas, 1);
+}
+
+/* Different keys must look different, so binary names are written as Go literals. */
+static void shown_name(struct bytes name, struct buf *out)
+{
+    if (name.size == 0)
+        buf_append_string(out, "(the prefix itself)");
+    else
+        value_format_line(name, out);
+}
+
+static void draw_node(const struct key_node *node, const struct key_sizes *sizes, struct canvas *canvas,
+                      int x, int y, int width)
+{
+    const struct glyphs *glyphs = canvas->glyphs;
+    const struct size_row *size = key_sizes_find(sizes, key_node_path(node), node->is_directory);
+    int size_x = width - 2 * COUNT_WIDTH - 1;
+    int room = size != NULL ? size_x - 2 : node->is_directory ? width - COUNT_WIDTH - 3 : width - 3;
+    if (node->is_directory)
+        canvas_text(canvas, x, y, STYLE_BORDER, node->is_open ? glyphs->opened : glyphs->closed);
+    struct buf name = {0};
+    shown_name(key_node_name(node), &name);
+    if (node->is_marked) canvas_text(canvas, x + 1, y, STYLE_WARNING, glyphs->mark);
+    canvas_put(canvas, x + 2, y, room - x,
+               node->is_marked      ? STYLE_WARNING
+               : node->is_directory ? STYLE_ACCENT
+                                    : STYLE_NORMAL,
+               buf_bytes(&name));
+    buf_deinit(&name);
+    if (size != NULL)
+        canvas_right(canvas, size_x, y, COUNT_WIDTH, STYLE_NORMAL,
+                     units_bytes((double)usage_size(&size->usage)).text);
+    if (!node->is_directory) return;
+    const char *count = node->count >= 0 ? units_count((double)node->count).text : "?";
+    canvas_right(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH, STYLE_DIM, count);
+    canvas_live(canvas, width - COUNT_WIDTH - 1, y, COUNT_WIDTH);
+}
+
+/* What stands for keys that were asked for and have not come. */
+static const char *wait_text(const struct model *model)
+{
+    if (model->members_up == 0 && model->finding_count > 0) return "no connection: t says why";
+    return model->verdict.reads == MODEL_NO ? "no read succeeds: t says why" : "loading";
+}
+
+static void draw_row(const struct key_row *row, const struct key_sizes *sizes, const char *waiting,
+                     struct canvas *canvas, int y, int width)
+{
+    int most = width - 2 * COUNT_WIDTH - 12;
+    int x = 2 + 2 * (int)row->depth;
+    if (x > most) x = most < 2 ? 2 : most; /* keeps deep rows readable */
+    switch (row->kind) {
+    case KEY_ROW_NODE:
+        draw_node(row->node, sizes, canvas, x, y, width);
+        break;
+    case KEY_ROW_MORE:
+        canvas_put(canvas, x + 2, y, width - x - 3, STYLE_DIM,
+                   bytes_from_string(
+                       row->node->wanted > row->node->child_count ? waiting : "more: move on to load it"));
+        break;
+    case KEY_ROW_FAILURE:
+        canvas_put(canvas, x, y, width - x - 1, STYLE_BAD, bytes_from_string("? "));
+        canvas_put(canvas, x + 2, y, width - x - 3, STYLE_BAD, bytes_from_string(row->node->failure));
+        break;
+    }
+}
+
+static void draw_tree(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
+{
+    size_t count = keyspace_row_count(keys->keyspace);
+    for (size_t i = 0; i < keys->rows.height && keys->rows.top + i < count; i++) {
+        int y = KEYS_HEADER + (int)i;
+        bool is_selected = keys->rows.top + i == keys->rows.selected;
+        draw_row(keyspace_row(keys->keyspace, keys->rows.top + i), keys_sizes(keys), wait_text(model), canvas,
+                 y, keys->tree_width);
+        if (!is_selected) continue;
+        canvas_text(canvas, 0, y, STYLE_NORMAL, canvas->glyphs->cursor);
+        if (!keys->focus_value) canvas_restyle(canvas, 0, y, keys->tree_width, STYLE_SELECTED);
+    }
+    if (count == 0) {
+        bool is_filtered = keyspace_filter(keys->keyspace)[0] != 0;
+        canvas_text(canvas, 2, KEYS_HEADER, STYLE_DIM, is_filtered ? "no key contains this" : "no keys");
+    }
+}
+
+static void draw_value_header(const struct keys_view *keys, struct canvas *canvas)
+{
+    int x = keys->value_x, y = KEYS_HEADER, width = keys->value_width;
+    canvas_put(canvas, x, y++, width, STYLE_ACCENT, buf_bytes(&keys->detail.key));
+    canvas_live(canvas, x, y, width);
+    enum style style = keys->detail.failure != NULL ? STYLE_BAD : STYLE_DIM;
+    for (size_t at = 0, start = 0; at < keys->facts.size; at++) {
+        if (keys->facts.data[at] != '\n') continue;
+        canvas_put(canvas, x, y++, width, style, bytes_of(keys->facts.data + start, at - start));
+        start = at + 1;
+        style = STYLE_DIM;
+    }
+    canvas_fill(canvas, x, y, width, STYLE_BORDER, canvas->glyphs->horizontal);
+    if (keys->lines.count > keys->lines.height) {
+        char place[64];
+        snprintf(place, sizeof(place), " %zu-%zu of %zu ", keys->lines.top + 1,
+                 keys->lines.top + keys->lines.height, keys->lines.count);
+        canvas_right(canvas, x, y, width - 1, keys->focus_value ? STYLE_KEY : STYLE_DIM, place);
+    } else if (keys->focus_value) {
+        canvas_text(canvas, x, y, STYLE_KEY, canvas->glyphs->cursor);
+    }
+}
+
+static void draw_directory(const struct keys_view *keys, struct canvas *canvas, int bottom)
+{
+    const struct key_node *node = keys_selected_node(keys);
+    int x = keys->value_x, y = KEYS_HEADER, width = keys->value_width;
+    if (node == NULL) return;
+    canvas_put(canvas, x, y, width, STYLE_ACCENT, key_node_path(node));
+    char text[80];
+    snprintf(text, sizeof(text), "%s %s with this prefix",
+             node->count < 0 ? "?" : units_grouped(node->count).text, node->count == 1 ? "key" : "keys");
+    canvas_put(canvas, x, y + 1, width, STYLE_DIM, bytes_from_string(text));
+    canvas_put(canvas, x, y + 2, width, STYLE_DIM,
+               bytes_from_string(node->is_open ? "Enter closes, o looks at it alone"
+                                               : "Enter opens, o looks at it alone"));
+    view_sizes_draw_directory(keys_sizes(keys), key_node_path(node), canvas, x, y + 4, width, bottom - y - 4);
+}
+
+static void draw_value(const struct keys_view *keys, struct canvas *canvas, int bottom)
+{
+    if (keys->detail.state == KEY_DETAIL_NONE) {
+        draw_directory(keys, canvas, bottom);
+        return;
+    }
+    draw_value_header(keys, canvas);
+    for (size_t i = 0; i < keys->lines.height && keys->lines.top + i < keys->lines.count; i++)
+        canvas_put(canvas, keys->value_x, KEYS_HEADER + keys->pane_header + (int)i, keys->value_width,
+                   STYLE_NORMAL, value_lines_at(&keys->lines, keys->lines.top + i));
+}
+
+void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    draw_keys_header(keys, model, canvas);
+    if (keys->tree_width > 0) draw_tree(keys, model, canvas);
+    /* The tree has at least half of the rows, so that opening a directory seldom moves the panels. */
+    size_t rows = keyspace_row_count(keys->keyspace);
+    int below = rows >= keys->rows.height ? canvas->height : KEYS_HEADER + (int)rows + 1;
+    if (below < canvas->height / 2) below = canvas->height / 2;
+    struct panel activity = {0, below, keys->tree_width, canvas->height - 1 - below};
+    /* They also take the rows that the pane does not need. */
+    size_t pane_rows =
+        keys->detail.state == KEY_DETAIL_NONE ? 0 : (size_t)keys->pane_header + keys->lines.count;
+    bool is_wide = panel_shows_activity(activity, model) && KEYS_HEADER + pane_rows < (size_t)below;
+    int bottom = is_wide ? below : canvas->height - 1;
+    if (is_wide) activity.width = canvas->width;
+    if (keys->tree_width > 0 && keys->value_width > 0)
+        for (int y = KEYS_HEADER; y < bottom; y++)
+            canvas_text(canvas, keys->tree_width, y, STYLE_BORDER, canvas->glyphs->vertical);
+    if (keys->value_width > 0) draw_value(keys, canvas, bottom);
+    panel_draw_activity(canvas, activity, model, true);
+}

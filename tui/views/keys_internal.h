@@ -1,0 +1,47 @@
+/* Shared by the files of the keys view: keys.c (state and commands) and keys_draw.c. */
+#ifndef TUI_VIEWS_KEYS_INTERNAL_H
+#define TUI_VIEWS_KEYS_INTERNAL_H
+
+#include "shell/present/value_text.h"
+#include "tui/app/app.h"
+#include "tui/data/key_detail.h"
+#include "tui/data/key_sizes.h"
+#include "tui/data/keyspace.h"
+#include "tui/data/value_lines.h"
+
+enum { KEYS_HEADER = 2 };
+
+struct keys_view {
+    struct view view;
+    struct keyspace *keyspace;
+    struct selection rows;
+    struct key_detail detail;
+    struct value_lines lines;
+    struct buf facts; /* lines about the selected key */
+    int pane_header;  /* rows above the value */
+    bool focus_value, with_history;
+    struct value_options values; /* as the user has started the program, but for the managed fields */
+    const char *arrow;
+    struct buf revealed; /* the key whose Secret is shown, as long as it stays selected */
+    bool wants_sizes;
+    bool has_moved;                       /* since the last page was loaded */
+    int tree_width, value_x, value_width; /* a width of 0: the pane is hidden */
+    /* The key and value that a question refers to. */
+    struct buf change_key, change_value;
+    int64_t change_revision;
+    int change_kind;
+    struct deletion deletion;
+    bool deletes_marked;
+    struct app *app; /* asks the user when the deletion is counted */
+    /* The path to select as soon as it is loaded; empty: none. */
+    struct buf wanted;
+    bool wants_directory;
+    size_t wanted_rounds; /* how often more rows were loaded to find it */
+};
+
+/* The selected key or directory; NULL on "more" and on an error line. */
+struct key_node *keys_selected_node(const struct keys_view *keys);
+struct key_sizes *keys_sizes(const struct keys_view *keys);
+void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas);
+
+#endif
