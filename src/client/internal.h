@@ -98,6 +98,7 @@ struct client {
     bool auth_disabled;        /* a server has reported that authentication is disabled */
     struct client_call *login; /* the login in progress */
     struct operation_list login_waiting;
+    uint64_t tokens_refused;
     LIST_HEAD(, login_request) login_requests; /* from client_login */
     struct operation_list waiting;             /* operations that wait for any connection */
     struct connection *failed;                 /* the balanced connection that failed last; may be NULL */

@@ -12,6 +12,7 @@
 #include "config.h"
 
 #include "client/internal.h"
+#include "client/refusals.h"
 
 #include "api/message.h"
 #include "base/container.h"
@@ -188,6 +189,11 @@ static bool may_repeat(const struct operation *operation, const struct client_er
     return operation->repeat == API_REPEAT_ANY_TIME && error->code == GRPC_UNAVAILABLE;
 }
 
+uint64_t client_tokens_refused(const struct client *client)
+{
+    return client->tokens_refused;
+}
+
 /* Decides what to do after a failed attempt. Takes over the error. */
 static void after_failure(struct operation *operation, struct client_error *error, bool unprocessed)
 {
@@ -201,6 +207,7 @@ static void after_failure(struct operation *operation, struct client_error *erro
                        operation->logins < LOGINS_MAX && client_error_wants_login(client, error);
     if (wants_login) {
         operation->logins++;
+        client->tokens_refused += error->known == API_ERROR_INVALID_AUTH_TOKEN;
         if (operation->token_generation == client->token_generation) client_forget_token(client);
     }
     if (wants_login || may_repeat(operation, error, unprocessed)) {

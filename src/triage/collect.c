@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/list.h"
 #include "client/endpoint.h"
+#include "client/refusals.h"
 #include "http/http1.h"
 #include "tls/tls.h"
 #include "triage/failure.h"
@@ -78,7 +79,9 @@ struct collector {
     struct traffic traffic;     /* seen by that watch */
     int64_t looked_at; /* the revision at the last look; while it stays, there are no writes to see */
     bool is_logging_in, login_was_slow;
-    struct tls *probe_tls; /* or NULL */
+    uint64_t tokens_refused; /* as the client has last counted them */
+    unsigned rounds_refused; /* bit i: that has happened i rounds ago */
+    struct tls *probe_tls;   /* or NULL */
     bool closed;
 };
 
@@ -226,6 +229,26 @@ static void take_failure(struct collector *collector, const struct question *que
     deliver(collector, question, (struct answer){.failure = failure});
 }
 
+static bool keeps_losing_tokens(const struct collector *collector)
+{
+    return (collector->rounds_refused & 6) == 6 || (collector->rounds_refused & 3) == 3;
+}
+
+/* The client logs in again where its token is refused, and then the call may succeed. That is normal when a token has
+ * expired, but not round after round. */
+static void notice_refused_tokens(struct collector *collector)
+{
+    uint64_t count = client_tokens_refused(collector->client);
+    bool is_new = count != collector->tokens_refused;
+    collector->tokens_refused = count;
+    collector->rounds_refused |= is_new;
+    if (!keeps_losing_tokens(collector) || (!is_new && !collector->model->access.good)) return;
+    collector->access_asked = 0;
+    take_failure(collector, &(struct question){.kind = ANSWER_ACCESS, .started = clock_monotonic()},
+                 (struct model_failure){MODEL_LOGIN_REFUSED,
+                                        "etcdserver: invalid auth token, again after each new login"});
+}
+
 static void on_reply(void *context, struct client_reply *reply)
 {
     struct question *question = context;
@@ -242,10 +265,14 @@ static void on_reply(void *context, struct client_reply *reply)
             failure = (struct model_failure){MODEL_HANGS, "context deadline exceeded"};
         if (failure.trouble == MODEL_HANGS && (collector->is_logging_in || collector->login_was_slow))
             failure.trouble = MODEL_LOGIN_SLOW;
+        /* A member or a proxy need not know our own call. */
+        if (kind == ANSWER_CONDITIONS && reply->error->code == GRPC_UNIMPLEMENTED)
+            failure.trouble = MODEL_FORBIDDEN;
         if (question->cancel_reason.size > 0)
             failure = (struct model_failure){question->trouble, buf_string(&question->cancel_reason)};
         take_failure(collector, question, failure);
     }
+    if (!collector->closed) notice_refused_tokens(collector);
     question->is_over = true;
     member = model_member_by_serial(collector->model, question->serial); /* the answer may have removed it */
     if (!collector->closed && kind == ANSWER_STATUS && was_silent && member != NULL)
@@ -401,7 +428,7 @@ static void ask_access(struct collector *collector, const char *endpoint)
 {
     const struct model_fetch *access = &collector->model->access;
     bool has_failed = !access->good && access->trouble != MODEL_LOGIN && access->trouble != MODEL_FORBIDDEN;
-    if (is_asked(collector, ANSWER_ACCESS, 0) ||
+    if (is_asked(collector, ANSWER_ACCESS, 0) || keeps_losing_tokens(collector) ||
         !(is_due(&collector->access_asked, ACCESS_PERIOD) || (has_failed && access->failures == 1)))
         return;
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -463,7 +490,14 @@ static void ask_hashes(struct collector *collector)
 {
     struct model *model = collector->model;
     int64_t revision = common_revision(model);
-    if (revision == 0 || model->member_count < 2 || !is_due(&collector->hash_asked, HASH_PERIOD)) return;
+    size_t hashed = 0, listed = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        listed += model->members[i]->listed;
+        hashed += model->members[i]->listed && model->members[i]->hash.revision > 0;
+    }
+    /* A member that is new or has come back is compared sooner. */
+    int64_t period = hashed > 0 && hashed < listed ? HASH_PERIOD / 4 : HASH_PERIOD;
+    if (revision == 0 || model->member_count < 2 || !is_due(&collector->hash_asked, period)) return;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!member->listed || is_asked(collector, ANSWER_HASH, member->serial)) continue;
@@ -782,9 +816,13 @@ static void on_metrics_timer(struct loop *loop, struct loop_timer *timer)
     ask_all_metrics((struct collector *)(void *)((char *)timer - offsetof(struct collector, metrics_timer)));
 }
 
+/* Behind a load balancer, a connection may lead to another member, whose pages the model ignores. */
 static bool waits_for_renewal(const struct collector *collector, const struct scraper *scraper)
 {
-    return clock_monotonic() - scraper->begun >= RENEWAL_PERIOD &&
+    const struct model_member *member = model_member_by_serial(collector->model, scraper->serial);
+    bool is_astray =
+        member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
+    return (is_astray || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
            !is_asked(collector, ANSWER_METRICS, scraper->serial);
 }
 
@@ -815,6 +853,7 @@ void collector_round(struct collector *collector)
     struct model *model = collector->model;
     collector->round_begun = clock_monotonic();
     loop_timer_set(collector->loop, &collector->metrics_timer, collector->round_begun + METRICS_PATIENCE);
+    collector->rounds_refused <<= 1;
     drop_scrapers(collector);
     finish_traffic(collector);
     client_connect_now(collector->client);

@@ -376,6 +376,8 @@ static void remember(struct model *model, struct triage *triage)
         /* These were meant for the time of the fault. */
         finding->command[0] = finding->brief[0] = finding->state[0] = 0;
         SAY(finding, text, "now and then, %s", episode->finding.text);
+        char *outdated = strstr(finding->text, TRIAGE_LAST_SPARE);
+        if (outdated != NULL) *outdated = 0;
         mark_intermittent(finding, episode, model->wall);
     }
 }

@@ -430,8 +430,10 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
         failure.why += size + 2;
     model_fail(&member->status, failure);
     forget_advertised(member);
-    member->hash = (struct model_hash){0};
-    if (failure.trouble == MODEL_REFUSED) experience_forget(&member->experience);
+    if (failure.trouble == MODEL_REFUSED) { /* it may come back with other data */
+        member->hash = (struct model_hash){0};
+        experience_forget(&member->experience);
+    }
     if (!model_member_is_foreign(model, member)) return;
     /* That it was a stranger says nothing about who answers there next. */
     if (member->listed)

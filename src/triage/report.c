@@ -136,20 +136,36 @@ static void say_verdict(const struct model *model, struct buf *out)
     buf_append_byte(out, '\n');
 }
 
+/* Returns how often the message was logged, if this is its newest condition; otherwise 0. */
+static uint64_t count_message(const Cetcdpb__Report *report, size_t at)
+{
+    const Cetcdpb__Condition *condition = report->conditions[at];
+    uint64_t count = 0;
+    for (size_t i = 0; i < report->n_conditions && condition->n_recent > 0; i++) {
+        const Cetcdpb__Condition *other = report->conditions[i];
+        if (other->n_recent == 0 || strcmp(other->message, condition->message) != 0) continue;
+        uint32_t age = other->recent[0]->age, own = condition->recent[0]->age;
+        if (age < own || (age == own && i < at)) return 0;
+        count += other->count;
+    }
+    return count;
+}
+
 /* All that members have logged lately, whether a finding has it or not. */
 static void say_logged(const struct model *model, struct buf *out)
 {
-    const char *heading = "\nwarnings and errors of the last ten minutes\n";
+    const char *heading = "\nlogged in the last ten minutes\n";
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         for (size_t k = 0; member->last_report != NULL && k < member->last_report->n_conditions; k++) {
             const Cetcdpb__Condition *condition = member->last_report->conditions[k];
-            if (condition->n_recent == 0) continue;
+            uint64_t count = count_message(member->last_report, k);
+            if (count == 0) continue;
             buf_append_string(out, heading);
             heading = "";
             say_text(out, model_member_label(member).text);
             buf_printf(
-                out, "  %" PRIu64 "x, last %s ago  ", condition->count,
+                out, "  %" PRIu64 "x, last %s ago  ", count,
                 units_age(model->now - member->reported + condition->recent[0]->age * MILLISECOND).text);
             say_text(out, condition->message);
             buf_append_string(out, condition->detail[0] != 0 ? ": " : "");

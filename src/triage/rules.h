@@ -9,6 +9,8 @@
 #define LABEL(member)  model_member_label(member).text
 #define RESOURCE(name) CETCDPB__RESOURCE__##name
 
+#define TRIAGE_LAST_SPARE ": no other member may fail now" /* ends the text of a finding */
+
 /* The state of one evaluation of all rules. */
 struct triage {
     const struct model *model;

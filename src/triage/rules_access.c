@@ -98,7 +98,7 @@ void rule_token_refused(struct triage *triage)
     struct model_finding *finding = triage_add(triage, which == 0 ? MODEL_WARNING : MODEL_ALERT, 0,
                                                "not all members accept this client's token");
     silent_show_all(triage, which, finding);
-    if (which == 0) triage_show(finding, "reading keys: %.120s", other->why);
+    if (which == 0) triage_show(finding, "%s", other->why);
     SAY(finding, cause,
         "the members differ in --auth-token or in the keys that it names, or a clock is wrong; or the token "
         "was given with --auth-jwt-token, and has expired");

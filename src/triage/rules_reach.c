@@ -234,6 +234,15 @@ static void warn_of_other_side(const struct triage *triage, uint64_t unclear, st
         beyond.text);
 }
 
+/* No member is left to confirm that the others are gone. */
+static void doubt_refusals(const struct model *model, struct model_finding *finding)
+{
+    SAY(finding, text, "quorum lost, as seen from here: 0 of %zu voters answer", model->voters);
+    SAY(finding, cause,
+        "too many members are down; unless they now listen at other addresses, or a tunnel or firewall on "
+        "the way refuses the connections");
+}
+
 void rule_quorum_lost(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -278,11 +287,11 @@ void rule_quorum_lost(struct triage *triage)
     silent_name_all(triage, (to_start & ~listening) != 0 ? to_start & ~listening : to_start, &down);
     silent_name_all(triage, unclear, &others);
     SAY(finding, advice,
-        "%s%s%s%s%s%s. Only if their data is lost for good: restore the newest snapshot, or restart a "
-        "survivor "
-        "with --force-new-cluster (operator.md)",
+        "%s%s%s%s%s%s. Only if their data is lost for good: restore the newest snapshot%s (operator.md)",
         down.count == 0 ? "" : "start etcd on ", down.text, down.count == 0 || unclear == 0 ? "" : "; ",
-        unclear == 0 ? "" : "bring back ", others.text, unclear == 0 ? "" : ", as the other findings say");
+        unclear == 0 ? "" : "bring back ", others.text, unclear == 0 ? "" : ", as the other findings say",
+        model->voters == 1 ? "" : ", or restart a survivor with --force-new-cluster");
+    if (model->members_up == 0) doubt_refusals(model, finding);
     warn_of_other_side(triage, unclear, finding);
     blame_unstarted(model, missing, finding);
     triage_command_to_all(model, finding, "endpoint status -w table");
@@ -318,7 +327,12 @@ void rule_nothing_reachable(struct triage *triage)
         : which == silent_members(triage, MODEL_HANGS)
             ? "connections are taken, so a process is there: it has started and waits for a majority of the "
               "members, it is stopped or stuck, or it is a proxy for such a member"
-            : "a wrong name or address, a firewall, or hosts that are down";
+            : "one of: hosts or members that are down, a wrong name or address, a firewall";
+    if (which == silent_members(triage, MODEL_OTHER_TROUBLE)) {
+        SAY(finding, text, "calls fail at %s: %s", names.text,
+            error_sign_words(model->members[__builtin_ctzll(which)]));
+        cause = "not identified: a member that refuses the call or is stopping, a proxy, or another program";
+    }
     SAY(finding, cause, "%s", cause);
     SAY(finding, advice,
         "compare --endpoints with the members' --listen-client-urls, then check etcd on a member's host: "
@@ -454,7 +468,7 @@ static struct model_finding *report_silent(struct triage *triage, const struct m
          is_lost = model->verdict.reads == MODEL_NO;
     struct model_finding *finding =
         triage_add(triage, at_risk ? MODEL_ALERT : MODEL_WARNING, member->serial, "%s %s%s", LABEL(member),
-                   what, at_risk && !is_lost ? ": no other member may fail now" : "");
+                   what, at_risk && !is_lost ? TRIAGE_LAST_SPARE : "");
     silent_show(finding, member);
     if (leader != NULL && leader != member && link_of(model, leader, member).state != LINK_UNKNOWN) {
         const char *error = link_of(model, leader, member).error;
@@ -620,7 +634,10 @@ void rule_member_unreachable(struct triage *triage)
                     : "its host or the network to it is down, or a firewall drops the packets");
         SAY(finding, advice, "%s",
             is_name ? "run getent hosts with the name"
-                    : "check that its host is up, then check the network path to it");
+            : member->is_connected || model->verdict.writes != MODEL_YES
+                ? "check that its host is up, then check the network path to it"
+                : "check that its host is up, then check the network path to it. If the host is gone for "
+                  "good, replace the member (operator.md)");
     }
     which = silent_members(triage, MODEL_OTHER_TROUBLE) & ~hidden_members(model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {

@@ -151,7 +151,8 @@ static bool is_quoted(const struct model_finding *finding, const Cetcdpb__Condit
     return is_found;
 }
 
-/* Causes come before effects, and of each the newest. NULL: none is left. */
+/* Causes come before effects, and of each the newest. Effects count while they go on, and not if they are about
+ * another member. NULL: none is left. */
 static const Cetcdpb__Condition *next_quote(const struct model_finding *finding,
                                             const Cetcdpb__Report *report)
 {
@@ -159,7 +160,7 @@ static const Cetcdpb__Condition *next_quote(const struct model_finding *finding,
     for (size_t i = 0; report != NULL && i < report->n_conditions; i++) {
         const Cetcdpb__Condition *condition = report->conditions[i];
         if (condition->n_recent == 0 || is_quoted(finding, condition) ||
-            (condition->is_effect && times_within(condition, REPORTED_WINDOW) == 0))
+            (condition->is_effect && (condition->peer != 0 || times_within(condition, REPEATED_WINDOW) == 0)))
             continue;
         if (best == NULL ||
             (best->is_effect != condition->is_effect ? best->is_effect
@@ -184,12 +185,11 @@ void triage_quote_log(const struct model *model, struct model_finding *finding)
 
 /* ---- Refusals ---- */
 
-/* One failure may be an election. A missing permission or an unknown call is no fault of the member. */
+/* One failure may be an election. A missing permission is no fault of the member. */
 static bool is_refused(const struct model_fetch *fetch)
 {
     return !fetch->good && fetch->failures >= 2 &&
-           (fetch->trouble == MODEL_OTHER_TROUBLE || fetch->trouble == MODEL_LOGIN_REFUSED) &&
-           strstr(fetch->why, "unknown service") == NULL && strstr(fetch->why, "unknown method") == NULL;
+           (fetch->trouble == MODEL_OTHER_TROUBLE || fetch->trouble == MODEL_LOGIN_REFUSED);
 }
 
 static void report_refusal(struct triage *triage, const struct model_member *member, const char *what,

@@ -35,7 +35,9 @@ const char *model_member_state(const struct model *model, const struct model_mem
         const struct model_finding *finding = &model->findings[i];
         if (finding->member == member->serial && finding->state[0] != 0) return finding->state;
     }
-    if (member->endpoint[0] == 0) return member->name[0] == 0 ? "added" : "unstarted";
+    if (member->endpoint[0] == 0) return "unstarted";
+    /* Another member answers at its address, which is that of a load balancer. */
+    if (member->is_connected && member->advertised.good) return "away";
     return troubles[member->trouble];
 }
 
@@ -80,15 +82,17 @@ static void derive_connections(struct model *model)
     }
 }
 
-/* The trouble that all silent members share; MODEL_OTHER_TROUBLE if they differ. */
-static enum model_trouble common_trouble(const struct model *model)
+/* The trouble for the top line. One that is an answer says most, since that member runs. */
+static enum model_trouble telling_trouble(const struct model *model)
 {
     enum model_trouble common = MODEL_ANSWERS;
     for (size_t i = 0; i < model->member_count; i++) {
         enum model_trouble trouble = model->members[i]->trouble;
         if (trouble == MODEL_ANSWERS) continue;
-        if (common != MODEL_ANSWERS && trouble != common) return MODEL_OTHER_TROUBLE;
-        common = trouble;
+        if (trouble != MODEL_REFUSED && trouble != MODEL_UNREACHABLE && trouble != MODEL_HANGS &&
+            trouble != MODEL_OTHER_TROUBLE)
+            return trouble;
+        common = common == MODEL_ANSWERS || trouble == common ? trouble : MODEL_HANGS;
     }
     return common;
 }
@@ -134,7 +138,7 @@ static void judge_without_answers(struct model *model, size_t refused)
         [MODEL_HANGS] = "nothing answers",
         [MODEL_TLS] = "TLS refused",
         [MODEL_LOGIN] = "login needed",
-        [MODEL_OTHER_TROUBLE] = "nothing answers",
+        [MODEL_OTHER_TROUBLE] = "calls fail",
         [MODEL_EXPIRED] = "certificate expired",
         [MODEL_LOGIN_REFUSED] = "login refused",
         [MODEL_FORBIDDEN] = "login refused",
@@ -147,7 +151,7 @@ static void judge_without_answers(struct model *model, size_t refused)
         verdict->writes = verdict->reads = MODEL_NO;
         if (model->member_list.answered != 0 || !all_wait(model)) verdict->spare = 0;
     } else {
-        verdict->why = why[common_trouble(model)];
+        verdict->why = why[telling_trouble(model)];
     }
 }
 

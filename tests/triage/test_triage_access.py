@@ -28,13 +28,14 @@ def test_token_keys_differ(sandbox):
     cluster = sandbox.cluster(3, "--bcrypt-cost=4", tokens("usual")).start()
     users.enable(cluster[0], "secret")
     token = users.User(cluster[0]).call("Auth/Authenticate", {1: b"root", 2: b"secret"}).fields[2][0].decode()
-    login = f"--auth-jwt-token={token}"  # with a password, the tool would log in again where it is refused
+    login = f"--auth-jwt-token={token}"
     cluster[2].kill()
     cluster[2].spawn(tokens("other"))
     comes(cluster, login, says=f"{cluster[2].name}: etcdserver: invalid auth token")
     found = rules(look(cluster, login))
     assert "token-refused" in found
     assert "login-needed" not in found
+    assert look(cluster, "--user=root:secret")["health"] != "HEALTHY"  # though each new login gets it in somewhere
 
 
 def serve_with_certificate(sandbox, release, end):

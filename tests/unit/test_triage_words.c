@@ -39,6 +39,23 @@ static void only_a_member_that_is_down_is_called_so(void **state)
     }
 }
 
+static void an_error_is_an_answer(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[0].failure = MODEL_REFUSED;
+    told[1].failure = told[2].failure = MODEL_LOGIN_REFUSED;
+    refresh(model);
+    assert_string_equal(model->verdict.why, "login refused");
+    for (size_t i = 0; i < MEMBERS; i++)
+        told[i] = (struct told){.failure = MODEL_OTHER_TROUBLE, .why = "too many requests"};
+    refresh(model);
+    assert_false(report_has(model, "nothing answers") || report_has(model, "firewall"));
+    assert_string_equal(model->findings[0].text, "calls fail at m1, m2, m3: too many requests");
+    model_free(model);
+}
+
 static void each_leader_of_a_split_is_called_one(void **state)
 {
     (void)state;
@@ -195,6 +212,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_member_that_is_down_is_called_so),
+        cmocka_unit_test(an_error_is_an_answer),
         cmocka_unit_test(each_leader_of_a_split_is_called_one),
         cmocka_unit_test(without_metrics_nothing_is_said_about_writes),
         cmocka_unit_test(clocks_that_differ_from_each_other_are_not_this_machines_fault),
