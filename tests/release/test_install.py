@@ -3,7 +3,7 @@ import re
 from pathlib import Path
 
 import pytest
-from harness.programs import installed, run
+from harness.programs import SOURCE, installed, run
 from installation import NAME, PROGRAMS, VERSION, cited_guides, make, put_trusting_the_system, take_first_steps
 
 PREFIX = "opt/elsewhere"  # not the one of configure
@@ -60,6 +60,17 @@ def test_completions_are_where_the_shells_look(root, program):
     assert offered(share / "bash-completion/completions" / program, program, "sna") == ["snapshot"]
     assert (share / f"zsh/site-functions/_{program}").read_text().startswith(f"#compdef {program}\n")
     assert f"complete -c {program} " in (share / f"fish/vendor_completions.d/{program}.fish").read_text()
+
+
+def test_debian_packages_account_for_each_installed_file(root):
+    """Otherwise `make deb` fails, which only the soak runs. debian/rules moves the completions for zsh."""
+    debian, folder = SOURCE / "packaging/debian", root / PREFIX
+    patterns = [line.removeprefix("usr/").replace("zsh/vendor-completions", "zsh/site-functions")
+                for listing in (*debian.glob("*.install"), debian / "not-installed") for line in listing.read_text().split()]
+    assert [pattern for pattern in patterns if not any(folder.glob(pattern))] == []
+    listed = {path for pattern in patterns for path in folder.glob(pattern)}
+    left = [str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file() and listed.isdisjoint((path, *path.parents))]
+    assert not left, f"add these to a list in packaging/debian: {' '.join(left)}"
 
 
 def test_renamed_programs_are_installed_and_uninstalled_whole(sandbox):
