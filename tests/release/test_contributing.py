@@ -1,4 +1,5 @@
 """What a newcomer meets first: the clone, quickstart, and the script that runs pytest."""
+import re
 import shutil
 
 import pytest
@@ -51,6 +52,13 @@ def test_pytest_takes_all_tests_unless_it_is_given_a_path(tmp_path, arguments, t
     passed = run(SOURCE / "tests/pytest", *arguments.split(), cwd=tmp_path, env={"PYTHON": "echo"}).stdout
     everything = f"{SOURCE / 'tests'} " if takes_all else ""
     assert passed == f"-m pytest {everything}{arguments}\n"
+
+
+def test_search_for_races_names_only_tests_that_exist():
+    """pytest runs nothing if one is missing, and only the soak would tell."""
+    names = re.findall(r"\S+\.py", (SOURCE / "tests/tiers/tsan.sh").read_text())
+    assert names
+    assert [name for name in names if not any((SOURCE / "tests").glob(name))] == []
 
 
 def test_distclean_removes_the_flags_for_editors():

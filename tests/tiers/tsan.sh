@@ -6,11 +6,13 @@ source=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
 cd "$1"
 [ -f Makefile ] || "$source/configure" --quiet CFLAGS="-O1 -g" --enable-sanitizers=thread
-MAKEFLAGS='' make -s -j"$(nproc)" etcd etcdctl etcdutl tests/unit/test_preload tests/harness/slow_link tests/bench/bench_load
+MAKEFLAGS='' make -s -j"$(nproc)" etcd etcdctl etcdutl tests/unit/test_preload tests/harness/slow_link tests/bench/bench_load \
+    tests/bolt/bolt_tool
 export TSAN_OPTIONS="suppressions=$source/tests/tiers/tsan.supp"
 for _ in $(seq "$2"); do
     tests/unit/test_preload
-    (cd "$source/tests" && BUILD_DIR=$OLDPWD ./pytest -q server/test_stop_under_load.py storage/test_page_cache.py security/test_auth*.py \
+    (cd "$source/tests" && BUILD_DIR=$OLDPWD ./pytest -q server/test_stop_under_load.py storage/test_page_cache.py \
+        security/test_logins.py security/test_users_in_clusters.py \
         cluster/test_failover.py cluster/test_serving.py cluster/test_rolling_restart.py cluster/test_long_apply.py \
         cluster/test_renewals.py cluster/test_catch_up.py cluster/test_bad_snapshots.py cluster/test_membership.py)
 done
