@@ -28,6 +28,38 @@ def test_quickstart_names_words_that_it_does_not_know(quickstart, tmp_path, word
     assert "./quickstart check" in result.stderr
 
 
+def build_without_two_packages(quickstart, tmp_path, **scripts):
+    """Runs `quickstart build` as a user whose PATH has hardly more than these scripts, and returns its messages.
+    It fails at the latest for lack of autoreconf."""
+    folder = tmp_path / "bin"
+    folder.mkdir()
+    for name in "bash", "dirname", "env", "sed":
+        (folder / name).symlink_to(shutil.which(name))
+    scripts |= {"id": "echo 1000", "dpkg_query": 'case "$*" in *llhttp* | *jansson*) ;; *) echo installed ;; esac'}
+    for name, text in scripts.items():
+        script = folder / name.replace("_", "-")
+        script.write_text(f"#!/bin/sh\n{text}\n")
+        script.chmod(0o755)
+    return run(folder / "bash", quickstart, "build", cwd=tmp_path, env={"PATH": str(folder)}, status=1).stderr
+
+
+@pytest.mark.parametrize("scripts, advice", [
+    ({"apt_get": "exit 100"}, "install them as root"),
+    ({"apt_get": "exit 100", "sudo": "exit 1"}, "apt-get update failed"),
+    ({}, "see README"),
+], ids=["no sudo", "sudo refuses", "no apt"])
+def test_quickstart_names_the_packages_that_it_cannot_install(quickstart, tmp_path, scripts, advice):
+    said = build_without_two_packages(quickstart, tmp_path, **scripts)
+    assert "missing packages: libllhttp-dev (or node-llhttp) libjansson-dev\n" in said
+    assert advice in said
+
+
+def test_quickstart_installs_what_is_offered_and_lets_systemd_start_nothing(quickstart, tmp_path):
+    said = build_without_two_packages(quickstart, tmp_path, sudo='exec "$@"', apt_cache='[ "$2" = libllhttp-dev ] || echo offered',
+                                      apt_get='echo "offline=$SYSTEMD_OFFLINE $*" >&2')
+    assert re.search(r"^offline=1 .* install -y node-llhttp libjansson-dev$", said, re.M)
+
+
 def test_git_that_converts_line_ends_leaves_our_files_alone(tmp_path):
     if not (SOURCE / ".git").exists():
         pytest.skip("this is no clone")
