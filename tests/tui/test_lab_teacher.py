@@ -70,16 +70,23 @@ def run_lab(*arguments, **options):
     return run(OURS.etcdtop, "lab", *arguments, env={"LC_ALL": "C.UTF-8"}, **options)
 
 
-@pytest.mark.skipif(not shutil.which("chromium"), reason="chromium is not installed")
+def browse(page, size, fragment=""):
+    return run(shutil.which("chromium"), "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking",
+               "--host-resolver-rules=MAP * ~NOTFOUND", f"--user-data-dir={page.parent}/profile", f"--window-size={size}",
+               "--dump-dom", page.as_uri() + fragment, timeout=240).stdout
+
+
+needs_chromium = pytest.mark.skipif(not shutil.which("chromium"), reason="chromium is not installed")
+
+
+@needs_chromium
 @pytest.mark.parametrize("phone", ["500,900", "740,420"], ids=["upright", "sideways"])
 def test_a_page_plays_in_a_browser_and_its_texts_stay_text(tmp_path, phone):
     (tmp_path / "own.lesson").write_text(LESSON)
     page = tmp_path / "own.html"
     run_lab("--lesson", tmp_path / "own.lesson", "--export", page)
     page.write_text(page.read_text(encoding="utf-8").replace("</body>", VISITOR + "</body>"), encoding="utf-8")
-    shown = run(shutil.which("chromium"), "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking",
-                "--host-resolver-rules=MAP * ~NOTFOUND", f"--user-data-dir={tmp_path}/profile", f"--window-size={phone}",
-                "--dump-dom", page.as_uri(), timeout=240).stdout
+    shown = browse(page, phone)
     result = json.loads(html.unescape(re.search("<pre>(.*)</pre>", shown)[1]))
     first, chosen, *steps, end, before_end, home = result["seen"]
     assert (result["marked"], result["ran"], result["overflows"]) == (0, False, False)
@@ -95,6 +102,15 @@ def test_a_page_plays_in_a_browser_and_its_texts_stay_text(tmp_path, phone):
     assert any("This is a majority: the entry is committed" in step["why"] for step in steps)
     assert all(part in end["ring"] + end["logs"] + end["page"] for part in ("LEADER", "put <i>=1OK", "2<i>=1", "It is stored."))
     assert "It is stored" not in before_end["page"]
+
+
+@needs_chromium
+def test_a_log_that_lags_far_behind_does_not_look_empty(tmp_path):
+    (tmp_path / "run").write_text("log plain\ntimeout S1\nuntil settled\ncut S3\n" + "put S1\n" * 12 + "until told x=12\n")
+    for name in ("run.txt", "run.html"):
+        run_lab("run", "--export", name, cwd=tmp_path)
+    assert re.search(r"S3 +ends at entry 1\n", (tmp_path / "run.txt").read_text(encoding="utf-8"))
+    assert re.search(r"S3</th><td[^>]*>ends at entry 1<", browse(tmp_path / "run.html", "500,900", "#9999"))
 
 
 def test_a_page_of_a_run_is_complete_and_overwrites_only_a_page(tmp_path):
@@ -455,6 +471,14 @@ def test_a_run_counts_although_the_pupils_copy_of_the_homework_had_another_name(
     assert re.fullmatch(r"ada +exam \(1\) +passed .* of another name", ada)
     assert re.fullmatch("bo +quiz +failed +it is a run of other homework", bo)
     terminal(OURS.etcdtop, "lab", exam, runs / "ada").wait("To hand it in", "of another name")
+
+
+def test_of_several_runs_in_a_file_the_last_is_graded_with_a_remark(tmp_path):
+    (tmp_path / "exam.lesson").write_text(EXAM)
+    first = "members 3\nseed 1\nformat 2\ntimers off\ntask other\n# saved at page 1.1 of 0 other\n"
+    (tmp_path / "ada").write_text(first + "And the exam:\nmembers 5\nseed 1\nformat 2\ntask exam\nbegin\nuntil leader\n")
+    table = run_lab("exam.lesson", "--grade", "ada", cwd=tmp_path).stdout
+    assert re.search(r"exam +passed +0 +\S+ +only the last run in a file counts", table)
 
 
 def test_several_files_and_folders_are_graded_in_one_table(tmp_path):

@@ -152,6 +152,8 @@ static bool fits_replication(const struct run *run, const struct lab_message *me
     case LAB_OLD_TERM:
         return is_same && said->index > a->commit && said->index_term < a->term &&
                has_term(&run->after, message->to, said->index, said->index_term);
+    case LAB_COPY_OF_LEARNER:
+        return is_same && match == message->index && a->commit < message->index;
     case LAB_TOO_FEW_COPIES:
         return is_same && (!is_majority || said->is_joint) && match == said->index;
     default:
@@ -491,6 +493,17 @@ static void two_of_four_in_a_joint_change_are_not_called_a_majority(void **state
                      RAFT_APP_RESP, 0, "a majority of the old voters and one of the new have entry 5");
 }
 
+static void a_learner_is_not_counted(void **state)
+{
+    (void)state;
+    assert_explained(BEGIN("log plain", "timeout S1", "until settled", "add", "run 1s", "cut S1,S4",
+                           "put x=1 S1", "until logged S4 x=1 and sending S4 S1"),
+                     RAFT_APP_RESP, 0, "But it is a learner");
+    assert_explained(BEGIN("log plain", "timeout S1", "until settled", "add", "run 1s", "cut S1,S2",
+                           "put x=1 S1", "until logged S2 x=1 and sending S2 S1"),
+                     RAFT_APP_RESP, 0, "2 of 3 voters have entry 3");
+}
+
 int main(int count, char **arguments)
 {
     if (count > 1) first_seed = strtoull(arguments[1], NULL, 10);
@@ -499,6 +512,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_vote_of_an_old_term_makes_no_leader),
         cmocka_unit_test(an_old_leader_gets_no_answer_without_pre_vote_and_check_quorum),
         cmocka_unit_test(two_of_four_in_a_joint_change_are_not_called_a_majority),
+        cmocka_unit_test(a_learner_is_not_counted),
         cmocka_unit_test(every_explanation_agrees_with_what_then_happens),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -104,6 +104,8 @@ static void a_session_opens_but_names_the_line_that_it_has_not_obeyed(void **sta
          "line 1, \"Ada Lovelace\": it is not part"},
         {"members 3\nseed 1\nformat 2\nheal\n# saved at page 1.1 of 0 x\nBye\n",
          "line 6, \"Bye\": it is not part"},
+        {"members 3\nseed 1\nformat 2\nmembers 5\nseed 1\nformat 2\n",
+         "line 1, \"members 3\": only the last run"},
         {"pre-vote off\nmembers 5\n",
          "line 2, \"members 5\": \"members\" starts the cluster again, which undoes line 1"},
     };
@@ -481,6 +483,24 @@ static void homework_is_solved_where_a_jump_in_time_has_passed_its_goal(void **s
     }
 }
 
+static void a_solution_that_runs_past_a_brief_goal_ends_there(void **state)
+{
+    (void)state;
+    char path[] = "/tmp/test-lab-XXXXXX";
+    write_file(path, "title: T\ndo: members 3\npage:\ntask: Wait.\ncheck: candidate\nshow: run 5s\n"
+                     "page:\ntext: {candidate} asks for votes.\n");
+    struct session *session = BEGIN("seed 1");
+    must(lesson_check(session, path, NULL));
+    uint64_t shown = session_frame(session)->event;
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_open_lesson(controller, path));
+    unlink(path);
+    must(controller_do(controller, "page 2"));
+    assert_true(holds(session, "candidate") && session_frame(session)->event == shown);
+    controller_free(controller);
+    session_free(session);
+}
+
 /* ---- options ---- */
 
 static void the_pager_cuts_no_line_of_the_help(void **state)
@@ -546,6 +566,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_lecture_goes_on_wherever_it_was_saved),
         cmocka_unit_test(grading_agrees_with_the_screen),
         cmocka_unit_test(homework_is_solved_where_a_jump_in_time_has_passed_its_goal),
+        cmocka_unit_test(a_solution_that_runs_past_a_brief_goal_ends_there),
         cmocka_unit_test(the_pager_cuts_no_line_of_the_help),
         cmocka_unit_test(an_option_without_effect_is_refused),
     };

@@ -186,6 +186,54 @@ static void keep_limits(struct controller *controller)
     if (limit != NULL) give_up(controller, SAY_DETOUR_LIMIT, limit);
 }
 
+/* Plays the present run in `replay`, and looks for the goal from the event `from` on. */
+static struct error *replay_to_goal(const struct controller *controller, const char *goal, uint64_t from,
+                                    struct session *replay)
+{
+    uint64_t end = session_frame(controller->session)->event;
+    struct buf text = {0};
+    history_write(session_history(controller->session), end, &text);
+    buf_printf(&text, "to %s\n", LAB_NUMBER(from));
+    struct error *error = session_read(replay, buf_string(&text));
+    buf_deinit(&text);
+    return error != NULL ? error : session_go_until(replay, end, goal);
+}
+
+static bool is_within_limits(const struct lesson *lesson, const struct lesson_page *page,
+                             const struct lab_frame *frame)
+{
+    return lesson_unmet(&page->limits, frame) == NULL && lesson_unmet(&lesson->must, frame) == NULL &&
+           lesson_lost(page, frame) == NULL;
+}
+
+/* Goes to the first moment of success since the event `from`. Returns false if none lies in the past. */
+static bool go_back_to_goal(struct controller *controller, const struct lesson_page *page, uint64_t from)
+{
+    uint64_t now = session_frame(controller->session)->event;
+    if (now <= from + 1) return false;
+    struct session *replay = NULL;
+    bool is_reached = false;
+    struct error *error = session_new(NULL, &replay);
+    if (error == NULL) error = replay_to_goal(controller, page->check, from, replay);
+    if (error == NULL) error = condition_test(page->check, session_frame(replay), &is_reached);
+    bool goes = is_reached && session_frame(replay)->event < now &&
+                is_within_limits(controller->lesson, page, session_frame(replay));
+    if (goes) {
+        char line[32];
+        snprintf(line, sizeof(line), "to %s", LAB_NUMBER(session_frame(replay)->event));
+        error = controller_run(controller, line);
+    }
+    error_free(error);
+    session_free(replay);
+    return goes;
+}
+
+/* A page's own solution, begun at the event `from`, may have run past a goal that holds only for a moment. */
+static void end_solution(struct controller *controller, const struct lesson_page *page, uint64_t from)
+{
+    if (page->check != NULL && !holds(controller, page->check)) go_back_to_goal(controller, page, from);
+}
+
 /* Runs the next commands of the page's own solution. While it waits, time runs visibly. */
 static void show_on(struct controller *controller)
 {
@@ -200,6 +248,7 @@ static void show_on(struct controller *controller)
     }
     if (!controller->shows || controller->play_until != NULL) return;
     controller->shows = false;
+    end_solution(controller, page, controller->opened);
     if (!holds(controller, page->check)) give_up(controller, SAY_DETOUR_SOLUTION, page->check);
 }
 
@@ -273,26 +322,6 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail)
     end_scene(controller);
 }
 
-/* Plays the present run in `replay`, and looks for the goal from the event `from` on. */
-static struct error *replay_to_goal(const struct controller *controller, uint64_t from,
-                                    struct session *replay)
-{
-    uint64_t end = session_frame(controller->session)->event;
-    struct buf text = {0};
-    history_write(session_history(controller->session), end, &text);
-    buf_printf(&text, "to %s\n", LAB_NUMBER(from));
-    struct error *error = session_read(replay, buf_string(&text));
-    buf_deinit(&text);
-    return error != NULL ? error : session_go_until(replay, end, controller_page_open(controller)->check);
-}
-
-static bool is_within_limits(const struct controller *controller, const struct lab_frame *frame)
-{
-    const struct lesson_page *page = controller_page_open(controller);
-    return lesson_unmet(&page->limits, frame) == NULL &&
-           lesson_unmet(&controller->lesson->must, frame) == NULL && lesson_lost(page, frame) == NULL;
-}
-
 void controller_return_to_goal(struct controller *controller, uint64_t from)
 {
     const struct lesson_page *page = controller_page_open(controller);
@@ -301,23 +330,10 @@ void controller_return_to_goal(struct controller *controller, uint64_t from)
     if (controller->lesson->is_homework && start == NULL) return;
     uint64_t earliest = controller->lesson->is_homework ? start->event : controller->opened;
     if (from < earliest) from = earliest;
-    if (controller->play_until != NULL || session_frame(controller->session)->event <= from + 1) return;
-    struct session *replay = NULL;
-    bool is_reached = false;
-    struct error *error = session_new(NULL, &replay);
-    if (error == NULL) error = replay_to_goal(controller, from, replay);
-    if (error == NULL) error = condition_test(page->check, session_frame(replay), &is_reached);
-    if (is_reached && session_frame(replay)->event < session_frame(controller->session)->event &&
-        is_within_limits(controller, session_frame(replay))) {
-        char line[32];
-        snprintf(line, sizeof(line), "to %s", LAB_NUMBER(session_frame(replay)->event));
-        error = controller_run(controller, line);
-        controller_look_at_lesson(controller, true);
-        if (controller->state == PAGE_DONE && controller->said[0] == 0)
-            controller_tell(controller, SAY_BACK_AT_GOAL);
-    }
-    error_free(error);
-    session_free(replay);
+    if (controller->play_until != NULL || !go_back_to_goal(controller, page, from)) return;
+    controller_look_at_lesson(controller, true);
+    if (controller->state == PAGE_DONE && controller->said[0] == 0)
+        controller_tell(controller, SAY_BACK_AT_GOAL);
 }
 
 /* ---- pages ---- */
@@ -407,7 +423,9 @@ static struct error *go_own_way(struct controller *controller, size_t number, bo
         const struct lesson_page *page = &lesson->pages[i];
         TRY(run_all(controller, &page->start));
         if (page->play != NULL) TRY(run_with(controller, "until", page->play));
+        uint64_t opened = session_frame(controller->session)->event;
         if (page->check != NULL) TRY(run_all(controller, &page->show));
+        end_solution(controller, page, opened);
     }
     open_page(controller, number);
     return NULL;

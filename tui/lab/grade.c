@@ -152,6 +152,11 @@ static void write_predictions(const struct lesson *lesson, const struct run *run
     if (asked > 0) buf_printf(out, "%u/%u", right, asked);
 }
 
+static void add_remark(struct row *row, const char *text)
+{
+    buf_printf(&row->cells[REMARK], "%s%s", row->cells[REMARK].size > 0 ? "; " : "", text);
+}
+
 /* `given` may be NULL. Returns whether it has passed. Each file has its own session, so none can spoil another. */
 static bool grade_file(const char *path, const struct lesson *given, struct row *row)
 {
@@ -179,8 +184,8 @@ static bool grade_file(const char *path, const struct lesson *given, struct row 
     bool has_passed = error == NULL;
     buf_append_string(&row->cells[TASK], run->task);
     lab_say(&row->cells[RESULT], has_passed ? SAY_GRADE_PASSED : SAY_GRADE_FAILED);
-    if (error != NULL && row->cells[REMARK].size > 0) buf_append_string(&row->cells[REMARK], "; ");
-    if (error != NULL) buf_append_string(&row->cells[REMARK], error->text);
+    if (error != NULL) add_remark(row, error->text);
+    if (history_has_several_in(buf_string(&text))) add_remark(row, lab_text(SAY_SEVERAL_RUNS));
     error_free(error);
     session_free(session);
     lesson_free(named);

@@ -275,8 +275,8 @@ static void write_words(struct buf *out)
         {"start", SAY_WEB_START},       {"back", SAY_KEY_BACK},         {"play", SAY_KEY_PLAY},
         {"pause", SAY_WEB_PAUSE},       {"step", SAY_KEY_STEP},         {"goOn", SAY_KEY_GO_ON},
         {"speed", SAY_WEB_SPEED},       {"time", SAY_WEB_TIME},         {"log", SAY_LOG},
-        {"client", SAY_CLIENT},         {"right", SAY_PREDICTED_RIGHT}, {"wrong", SAY_PREDICTED_WRONG},
-        {"predict", SAY_PREDICT_FIRST}, {"language", SAY_LANGUAGE_TAG}};
+        {"logEnds", SAY_LOG_ENDS},      {"client", SAY_CLIENT},         {"right", SAY_PREDICTED_RIGHT},
+        {"wrong", SAY_PREDICTED_WRONG}, {"predict", SAY_PREDICT_FIRST}, {"language", SAY_LANGUAGE_TAG}};
     buf_append_string(out, "\"words\":{");
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
         add_string(out, words[i].name, lab_text(words[i].text));

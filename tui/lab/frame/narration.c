@@ -143,6 +143,7 @@ static void fill_message(struct buf *out, enum lab_text text, const struct lab_m
         {"entryterm", LAB_NUMBER(outcome->index_term)},
         {"count", LAB_NUMBER(outcome->count)},
         {"voters", LAB_NUMBER(outcome->voters)},
+        {"members", lab_text(outcome->has_learners ? SAY_COUNTED_VOTERS : SAY_COUNTED_MEMBERS)},
     };
     lab_fill(out, lab_text(text), values, COUNT(values));
 }

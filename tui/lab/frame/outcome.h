@@ -33,6 +33,7 @@ struct lab_outcome {
     bool raises_term;       /* the receiver takes the message's term, and so is a follower */
     enum raft_role was;     /* its role before */
     bool is_joint;          /* it needs two majorities */
+    bool has_learners;      /* it knows members that are no voters */
     unsigned rules_missed;  /* a bit for each rule that is off and would have decided otherwise */
     uint64_t term;          /* its term before */
     int other;              /* the member that it has voted for, or follows */

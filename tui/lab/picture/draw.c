@@ -82,6 +82,15 @@ static void draw_cell(const struct lab_member *member, const struct lab_entry *e
         canvas_text(canvas, x + width - 1, y, STYLE_NORMAL, signs_of(canvas)->commit);
 }
 
+/* A log that ends before the first cell must not look empty. */
+static void draw_short_log(const struct lab_member *member, struct canvas *canvas, int x, int y, int width)
+{
+    struct buf text = {0};
+    lab_say(&text, SAY_LOG_ENDS, LAB_NUMBER(member->last));
+    canvas_put(canvas, x, y, width, STYLE_DIM, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
 /* Cells grow, up to CELL_WIDE, where the entries after this index would be cut: x=10 must not look like x=11. */
 static int fit_cells(const struct lab_frame *frame, const struct canvas *canvas, uint64_t after, int width)
 {
@@ -116,6 +125,7 @@ void draw_logs(const struct lab_frame *frame, struct canvas *canvas, struct area
                       condition_newest_leader(frame) == i ? canvas->glyphs->leader : "");
         draw_add_place(
             places, (struct lab_place){.x = area.x, .y = y, .width = area.width, .height = 1, .member = i});
+        if (member->last > 0 && member->last < first) draw_short_log(member, canvas, left, y, room);
         for (int cell = 0; cell < cells; cell++) {
             uint64_t index = first + (uint64_t)cell;
             if (index >= frame->first_entry && index - frame->first_entry < LAB_ENTRIES_MAX)

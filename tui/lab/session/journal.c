@@ -128,7 +128,7 @@ bool history_continues(const struct history *history, uint64_t event, const char
     return continues;
 }
 
-const char *history_start_in(const char *text)
+static const char *first_start_in(const char *text)
 {
     for (const char *at = strstr(text, "members "); at != NULL; at = strstr(at + 1, "members ")) {
         char head[64];
@@ -140,6 +140,18 @@ const char *history_start_in(const char *text)
     return NULL;
 }
 
+const char *history_start_in(const char *text)
+{
+    const char *last = NULL;
+    for (const char *at = first_start_in(text); at != NULL; at = first_start_in(at + 1)) last = at;
+    return last;
+}
+
+bool history_has_several_in(const char *text)
+{
+    return first_start_in(text) != history_start_in(text);
+}
+
 void bookmark_write(const struct bookmark *bookmark, struct buf *out)
 {
     buf_printf(out, BOOKMARK_START "%u.%u of %08x %s\n", bookmark->page, bookmark->part, bookmark->checksum,
@@ -148,7 +160,7 @@ void bookmark_write(const struct bookmark *bookmark, struct buf *out)
 
 const char *bookmark_read(const char *text, struct bookmark *bookmark)
 {
-    const char *line = strstr(text, BOOKMARK_START);
+    const char *start = history_start_in(text), *line = strstr(start != NULL ? start : text, BOOKMARK_START);
     int size = 0;
     if (line != NULL && sscanf(line, BOOKMARK_START "%3u.%1u of %8x %n", &bookmark->page, &bookmark->part,
                                &bookmark->checksum, &size) == 3) {

@@ -77,8 +77,10 @@ void history_switch(struct history *history, size_t branch);
 void history_write(const struct history *history, uint64_t event, struct buf *out);
 /* Whether the present course up to `event` has all of a text that history_write has made. */
 bool history_continues(const struct history *history, uint64_t event, const char *text);
-/* The line at which the text of history_write begins; NULL: the file was written by hand. */
+/* The line at which the text of history_write begins; NULL: the file was written by hand. Of several runs
+ * in one file, the last one counts. */
 const char *history_start_in(const char *text);
+bool history_has_several_in(const char *text);
 
 /* Where in a lesson a run was saved. It is a comment at the end of the file, so earlier releases pass over it. */
 struct bookmark {

@@ -426,6 +426,7 @@ struct error *session_read_with_slip(struct session *session, const char *text, 
 {
     struct bookmark bookmark;
     const char *first = history_start_in(text), *last = bookmark_read(text, &bookmark);
+    bool has_several = history_has_several_in(text);
     struct reading reading = {.has_rules = false};
     struct error *error = NULL;
     *first_slip = NULL;
@@ -435,7 +436,9 @@ struct error *session_read_with_slip(struct session *session, const char *text, 
         struct error *slip = NULL;
         grammar_narrow(line);
         if (strncmp(line, "task ", strlen("task ")) != 0) grammar_strip_comment(line); /* that names a file */
-        if (*line != 0 && is_remark(line, first != NULL && text < first, last != NULL && text > last))
+        if (*line != 0 && has_several && text < first)
+            slip = lab_error(ERROR_INVALID, SAY_SEVERAL_RUNS);
+        else if (*line != 0 && is_remark(line, first != NULL && text < first, last != NULL && text > last))
             slip = lab_error(ERROR_INVALID, SAY_OUTSIDE_RUN);
         else if (*line != 0)
             error = read_line(session, &reading, line, number, &slip);

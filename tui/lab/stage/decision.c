@@ -122,6 +122,7 @@ static enum lab_verdict of_acknowledgement(const struct step *step)
     }
     if (sender->match == step->seen->match) return LAB_KNEW_THAT;
     if (step->message->index <= step->raft->log.committed) return LAB_COMMITTED_BEFORE;
+    if (!raft_members_is_voter(&step->raft->members, step->message->from)) return LAB_COPY_OF_LEARNER;
     count_copies(step, step->seen->not_committed != 0 ? step->seen->not_committed : step->message->index);
     return step->seen->not_committed != 0 ? LAB_OLD_TERM : LAB_TOO_FEW_COPIES;
 }
@@ -203,10 +204,12 @@ struct lab_outcome decision_end(const struct decision *decision, const struct ra
 {
     const struct raft *before = &decision->before;
     bool has_won_pre_vote = decision->has_polled && decision->poll == RAFT_VOTE_WON;
+    uint64_t voters[RAFT_MEMBERS_MAX];
     struct lab_outcome outcome = {
         .raises_term = message->term > before->term && raft->term > before->term && !has_won_pre_vote,
         .was = before->role,
         .is_joint = raft_members_is_joint(&raft->members),
+        .has_learners = raft_members_voters(&raft->members, voters) < raft->members.count,
         .rules_missed = decision->rules_missed,
         .term = before->term,
     };
@@ -224,7 +227,8 @@ struct lab_outcome decision_end(const struct decision *decision, const struct ra
         outcome.verdict = LAB_CONTRADICTS;
     /* A rule that is off explains only what has happened, not what another rule has prevented. */
     bool is_refused = step.reply != NULL && step.reply->reject;
-    if (is_refused || outcome.verdict == LAB_CONTRADICTS || outcome.verdict == LAB_OLD_TERM)
+    if (is_refused || outcome.verdict == LAB_CONTRADICTS || outcome.verdict == LAB_OLD_TERM ||
+        outcome.verdict == LAB_COPY_OF_LEARNER)
         outcome.rules_missed = 0;
     *other = outcome.verdict == LAB_HAS_VOTED || (outcome.rules_missed >> LAB_RULE_ONE_VOTE & 1)
                  ? before->vote
