@@ -78,6 +78,9 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
     must(session_read(session, "members 1\nuntil settled\nput a-rather-long-key=and-its-value"));
     must(controller_do(controller, "until committed a-rather-long-key=and-its-value"));
     must_say(controller_do(controller, "remove S1"), "remove", "the last voter");
+    must(session_read(session, "members 5\nrule one-change off\ntimeout S1\nuntil settled\n"
+                               "remove S2\nremove S3\nremove S4\nremove S5"));
+    must_say(controller_do(controller, "remove S1"), "remove", "all voters but S1 are being removed");
     controller_free(controller);
     session_free(session);
 }

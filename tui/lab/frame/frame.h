@@ -84,6 +84,7 @@ struct lab_member {
     bool is_fenced; /* down for good, because it does not share the past of the others */
     /* in the newest applied configuration; neither: the member is not part of the cluster */
     bool is_learner, is_voter;
+    bool is_leaving; /* a client waits for its removal */
     enum raft_role role;
     uint64_t term;
     int vote, leader;                      /* a member, or LAB_NOBODY */

@@ -166,6 +166,14 @@ static struct error *check_key(const char *key, const struct lab_frame *frame)
     return lab_error(ERROR_INVALID, SAY_GET_NEEDS, key);
 }
 
+/* With the rule one-change on, the cluster itself drops all changes but the first. */
+static bool do_other_voters_leave(const struct lab_frame *frame, size_t member)
+{
+    for (size_t i = 0; i < frame->members; i++)
+        if (i != member && frame->member[i].is_voter && !frame->member[i].is_leaving) return false;
+    return (frame->rules_off >> LAB_RULE_ONE_CHANGE & 1) != 0;
+}
+
 static struct error *check_member(const struct lab_command *command, const char *name,
                                   const struct lab_frame *frame)
 {
@@ -180,6 +188,8 @@ static struct error *check_member(const struct lab_command *command, const char 
         objection = SAY_IS_FROZEN;
     else if (is_called(command, "remove") && member->is_voter && voters == 1)
         objection = SAY_IS_LAST_VOTER;
+    else if (is_called(command, "remove") && member->is_voter && do_other_voters_leave(frame, number))
+        objection = SAY_WILL_BE_LAST_VOTER;
     else if (is_called(command, "transfer") && (int)number == condition_newest_leader(frame))
         objection = SAY_IS_THE_LEADER;
     else if (is_called(command, "promote") && member->is_voter)

@@ -320,6 +320,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
     lab_notes_show(&stage->notes, frame);
     for (size_t i = 0; i < frame->call_count; i++)
         frame->calls[i] = stage->shown_calls[(stage->call_count - 1 - i) % LAB_CALLS_MAX];
+    for (size_t i = 0; i < frame->members; i++) frame->member[i].is_leaving = stage_awaits_removal(stage, i);
     if (frame->is_checked)
         memcpy(frame->violations, safety_violations(stage->safety), sizeof(frame->violations));
     renumber(frame, hidden_entries(stage));

@@ -240,6 +240,15 @@ struct error *stage_remove(struct stage *stage, size_t member)
     return ask_about(stage, member, NODE_MEMBER_REMOVE, &removal.base, &removal.id, "remove");
 }
 
+bool stage_awaits_removal(const struct stage *stage, size_t member)
+{
+    for (const struct stage_call *call = stage->calls; call != NULL; call = call->next)
+        if (call->request.operation == NODE_MEMBER_REMOVE &&
+            strstr(call->asked, lab_name((int)member)) != NULL)
+            return true;
+    return false;
+}
+
 struct error *stage_add_learner(struct stage *stage)
 {
     Etcdserverpb__MemberAddRequest add = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;

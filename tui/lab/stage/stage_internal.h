@@ -84,6 +84,7 @@ void stage_keep_remains(struct stage *stage, size_t member);
 void stage_apply_safeguards(struct stage *stage);
 /* Called by the cluster for each answer to a client. */
 void stage_on_reply(void *context, size_t member, struct node_request *request);
+bool stage_awaits_removal(const struct stage *stage, size_t member);
 void stage_free_calls(struct stage *stage);
 
 #endif
