@@ -92,7 +92,12 @@ static void add_change_events(struct model *model, struct model_member *member)
 {
     const char *label = model_member_label(member).text;
     if (member->was_up && !member->is_up) {
-        model_add_event(model, MODEL_ALERT, "%s does not answer", label);
+        bool is_silent = member->trouble == MODEL_REFUSED || member->trouble == MODEL_UNREACHABLE ||
+                         member->trouble == MODEL_HANGS || member->status.good;
+        if (is_silent)
+            model_add_event(model, MODEL_ALERT, "%s does not answer", label);
+        else
+            model_add_event(model, MODEL_ALERT, "%s cannot be asked: %s", label, member->status.why);
         member->down_since = model->wall;
     }
     if (!member->was_up && member->is_up && member->down_since != 0) {

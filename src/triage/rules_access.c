@@ -147,8 +147,10 @@ void rule_login_needed(struct triage *triage)
     silent_show_all(triage, which, finding);
     if (which == 0) triage_show(finding, "reading keys: %.120s", model->access.why);
     SAY(finding, cause, "%s", kinds[kind].cause);
-    SAY(finding, advice, "%s", kinds[kind].advice);
-    triage_command(triage, finding, "%sendpoint status -w table", kinds[kind].flag);
+    bool is_blocked = model->verdict.reads == MODEL_NO;
+    SAY(finding, advice, "%s%s", is_blocked ? "a login needs a quorum; once there is one, " : "",
+        kinds[kind].advice);
+    if (!is_blocked) triage_command(triage, finding, "%sendpoint status -w table", kinds[kind].flag);
     SAY(finding, check, "the top line shows the cluster's health");
     triage->explained |= which;
 }
@@ -177,6 +179,7 @@ void rule_login_blocked(struct triage *triage)
                    model->verdict.writes == MODEL_NO ? "quorum lost: there is no leader"
                                                      : "the members at the endpoints know no leader",
                    slow != 0 ? ", and a login needs one" : "");
+    SAY(finding, brief, "no leader there");
     for (size_t i = 0; i < model->member_count; i++)
         if ((waiting >> i & 1) != 0)
             triage_show(finding, "%s runs, and its metrics say that it has no leader",

@@ -324,8 +324,9 @@ void rule_nothing_reachable(struct triage *triage)
     const char *cause =
         which == silent_members(triage, MODEL_REFUSED)
             ? "etcd is not running there, or it listens on another address (--listen-client-urls)"
-        : which == silent_members(triage, MODEL_HANGS)
-            ? "connections are taken, so a process is there: it has started and waits for a majority of the "
+        : (which & silent_members(triage, MODEL_HANGS)) != 0
+            ? "where connections are taken, a process is there: it has started and waits for a majority of "
+              "the "
               "members, it is stopped or stuck, or it is a proxy for such a member"
             : "one of: hosts or members that are down, a wrong name or address, a firewall";
     if (which == silent_members(triage, MODEL_OTHER_TROUBLE)) {

@@ -24,9 +24,16 @@ bool triage_has_logged(const struct model_member *member, const char *words, dou
     return false;
 }
 
+/* The message tells what the member was doing, but its error may show that the process lacks something else. */
+static Cetcdpb__Resource resource_of(const Cetcdpb__Condition *condition)
+{
+    Cetcdpb__Resource lacking = triage_resource_of(condition->detail);
+    return lacking == RESOURCE(DESCRIPTORS) || lacking == RESOURCE(MEMORY) ? lacking : condition->resource;
+}
+
 static bool is_grave(const Cetcdpb__Condition *condition)
 {
-    return condition->resource == RESOURCE(DATA) || condition->resource == RESOURCE(DISK);
+    return resource_of(condition) == RESOURCE(DATA) || resource_of(condition) == RESOURCE(DISK);
 }
 
 static bool is_of_own_certificate(const Cetcdpb__Condition *condition)
@@ -52,8 +59,8 @@ static void report_error(struct triage *triage, const struct model_member *membe
         SAY(finding, advice,
             "put valid files in place now, a certificate together with its key: the member cannot start with "
             "these");
-    finding->resource = condition->resource;
-    if (condition->resource == RESOURCE(DISK))
+    finding->resource = resource_of(condition);
+    if (resource_of(condition) == RESOURCE(DISK))
         SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
     if (strstr(condition->message, "rejected connection") != NULL) {
         SAY(finding, cause, "%s",
@@ -65,7 +72,7 @@ static void report_error(struct triage *triage, const struct model_member *membe
                 : "the member refuses the caller's certificate or TLS settings, as the error says");
         SAY(finding, advice, "find the program at the address in the evidence, and correct its settings");
     }
-    if (condition->resource == RESOURCE(DATA))
+    if (resource_of(condition) == RESOURCE(DATA))
         SAY(finding, advice,
             "save a snapshot now, from another member if there is one. Then check that its volume is mounted "
             "and that nothing has removed or replaced its files; if they are lost, %s (operator.md)",
@@ -86,7 +93,7 @@ static bool is_worth_telling(const Cetcdpb__Condition *condition)
     /* These do not mend themselves, so they count for as long as the member remembers them. */
     if (is_grave(condition) || is_of_own_certificate(condition)) return true;
     /* Any stranger or typing error causes one refusal. */
-    if (condition->resource == RESOURCE(CLIENTS) || condition->resource == RESOURCE(CERTIFICATES))
+    if (resource_of(condition) == RESOURCE(CLIENTS) || resource_of(condition) == RESOURCE(CERTIFICATES))
         return times_within(condition, REPEATED_WINDOW) >= REPEATED;
     return times_within(condition, REPORTED_WINDOW) > 0;
 }
@@ -109,12 +116,12 @@ static bool is_worse(const Cetcdpb__Condition *a, const Cetcdpb__Condition *b)
 static bool is_said(const struct triage *triage, const struct model_member *member,
                     const Cetcdpb__Condition *condition)
 {
-    bool is_own = condition->resource == RESOURCE(DISK) || is_of_own_certificate(condition);
+    bool is_own = resource_of(condition) == RESOURCE(DISK) || is_of_own_certificate(condition);
     for (const struct model_finding *found = triage->found; found < triage->found + triage->count; found++) {
         const struct model_member *culprit = model_member_by_serial(triage->model, found->member);
         if (found->severity < severity_of(condition) || strcmp(found->id, triage->id) == 0) continue;
-        if (condition->resource != RESOURCE(UNSPECIFIED)
-                ? found->resource == condition->resource && (!is_own || culprit == member)
+        if (resource_of(condition) != RESOURCE(UNSPECIFIED)
+                ? found->resource == resource_of(condition) && (!is_own || culprit == member)
                 : found->can_explain &&
                       (culprit == member || (culprit != NULL && culprit->id == condition->peer)))
             return true;

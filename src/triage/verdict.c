@@ -97,6 +97,13 @@ static enum model_trouble telling_trouble(const struct model *model)
     return common;
 }
 
+static bool has_leader_by_metrics(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->has_metrics && model_scrape(model->members[i], 0)->has_leader > 0) return true;
+    return false;
+}
+
 /* A login needs a quorum, but the metrics need no login. They also tell how many members there are. */
 static bool lacks_leader_by_metrics(const struct model *model)
 {
@@ -146,7 +153,8 @@ static void judge_without_answers(struct model *model, size_t refused)
     };
     struct model_verdict *verdict = &model->verdict;
     if (lacks_leader_by_metrics(model) || all_wait(model) ||
-        (model->member_list.answered != 0 && refused > model->voters - model->voters / 2 - 1)) {
+        (model->member_list.answered != 0 && refused > model->voters - model->voters / 2 - 1 &&
+         !has_leader_by_metrics(model))) {
         verdict->health = MODEL_CRITICAL;
         verdict->writes = verdict->reads = MODEL_NO;
         if (model->member_list.answered != 0 || !all_wait(model)) verdict->spare = 0;
@@ -180,6 +188,8 @@ static bool is_dependable(const struct model_member *member)
     /* Such a member stops by itself within half a minute. */
     if (triage_has_logged(member, "cannot find the member's files", FILES_MISSED_SECONDS)) return false;
     if (!member->is_up) return member->is_connected && member->trouble != MODEL_HANGS;
+    /* It takes no new connection, so a tool that is started now would find it hanging. */
+    if (member->metrics.failures > 1 && member->metrics.trouble == MODEL_HANGS) return false;
     return !experience->cannot_read && !experience->writes_are_stuck &&
            !(experience->reads_are_bad && experience->reads_failed > 0);
 }

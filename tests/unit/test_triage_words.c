@@ -48,11 +48,35 @@ static void an_error_is_an_answer(void **state)
     told[1].failure = told[2].failure = MODEL_LOGIN_REFUSED;
     refresh(model);
     assert_string_equal(model->verdict.why, "login refused");
+    told[1].failure = MODEL_REFUSED;
+    told[2].page = ""; /* its metrics say that it has a leader, so the others have only moved */
+    refresh(model);
+    assert_string_equal(model->verdict.why, "login refused");
     for (size_t i = 0; i < MEMBERS; i++)
         told[i] = (struct told){.failure = MODEL_OTHER_TROUBLE, .why = "too many requests"};
     refresh(model);
     assert_false(report_has(model, "nothing answers") || report_has(model, "firewall"));
     assert_string_equal(model->findings[0].text, "calls fail at m1, m2, m3: too many requests");
+    model_free(model);
+}
+
+static void the_top_line_and_the_cause_fit_a_lone_survivor(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    model->member_list.answered = 0;
+    told[0].failure = MODEL_HANGS;
+    told[1].failure = told[2].failure = MODEL_REFUSED;
+    for (size_t i = 0; i < MEMBERS; i++) tell_status(model, i);
+    model_refresh(model, now, WALL + now);
+    assert_non_null(strstr(finding_of(model, "nothing-reachable")->cause, "waits for a majority"));
+    told[0] = (struct told){.failure = MODEL_LOGIN_SLOW, .page = ""};
+    told[1].failure = told[2].failure = MODEL_UNREACHABLE;
+    for (size_t i = 0; i < MEMBERS; i++) tell_status(model, i);
+    for (size_t i = 0; i < MEMBERS; i++) tell_metrics(model, i);
+    model_refresh(model, now, WALL + now);
+    assert_string_equal(model->verdict.why, "no leader there");
     model_free(model);
 }
 
@@ -120,6 +144,12 @@ static void what_a_member_has_logged_is_quoted_in_any_finding_about_it(void **st
     refresh(model);
     assert_int_equal(model->finding_count, 0);
     assert_true(report_has(model, "m2  1x, last 1s ago  nobody has listed this"));
+    logged.is_effect = false;
+    logged.resource = CETCDPB__RESOURCE__DISK;
+    logged.detail = (char *)(uintptr_t) "Too many open files";
+    model_apply_conditions(model, 2, &response, now);
+    refresh(model);
+    assert_int_equal(finding_of(model, "errors-reported")->resource, CETCDPB__RESOURCE__DESCRIPTORS);
     told[1].failure = MODEL_REFUSED;
     told[0].active[1] = told[2].active[1] = 0;
     refresh(model);
@@ -165,6 +195,10 @@ static void a_port_that_takes_no_new_connections_is_noticed(void **state)
         model_refresh(model, now, WALL + now);
         assert_int_equal(finding_of(model, "client-path") != NULL, times);
     }
+    assert_int_equal(model->verdict.spare, 1);
+    model_fail_metrics(model, 2, (struct model_failure){MODEL_HANGS, "context deadline exceeded"});
+    model_refresh(model, now, WALL + now);
+    assert_int_equal(model->verdict.spare, 0);
     model_free(model);
 }
 
@@ -213,6 +247,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_member_that_is_down_is_called_so),
         cmocka_unit_test(an_error_is_an_answer),
+        cmocka_unit_test(the_top_line_and_the_cause_fit_a_lone_survivor),
         cmocka_unit_test(each_leader_of_a_split_is_called_one),
         cmocka_unit_test(without_metrics_nothing_is_said_about_writes),
         cmocka_unit_test(clocks_that_differ_from_each_other_are_not_this_machines_fault),

@@ -41,11 +41,7 @@ static void say_status(struct page *page, const struct model *model, const struc
     bool fresh = member->is_fresh;
     page_heading(page, "status");
     page_since(page, model, "answered", &member->status);
-    const char *role = !fresh                        ? "?"
-                       : member->is_learner          ? "learner"
-                       : member->id == model->leader ? "leader"
-                                                     : "follower";
-    page_say(page, "role", role);
+    page_say(page, "role", fresh ? model_member_state(model, member) : "?");
     page_say(page, "version", fresh ? member->version : "?");
     page_say(page, "raft term", fresh ? units_grouped((int64_t)member->term).text : "?");
     page_say(page, "raft index", fresh ? units_grouped((int64_t)member->index).text : "?");
@@ -56,7 +52,7 @@ static void say_status(struct page *page, const struct model *model, const struc
     page_say(page, "in use", fresh ? units_bytes((double)member->db_in_use).text : "?");
     page_say(page, "quota used", units_percent(member->quota_used).text);
     page_say(page, "round trip", fresh ? units_seconds((double)member->round_trip / 1e9).text : "?");
-    page_say(page, "reported errors", !fresh ? "?" : member->errors[0] == 0 ? "none" : member->errors);
+    page_say(page, "errors in status", !fresh ? "?" : member->errors[0] == 0 ? "none" : member->errors);
 }
 
 static void say_metrics(struct page *page, const struct model *model, const struct model_member *member)

@@ -33,10 +33,10 @@ static const struct kind {
 } kinds[CHARTS] = {
     [CHART_READS] = {"read latency", "read latency", "no read was measured", EACH(read_history), SECONDS},
     [CHART_REQUESTS] = {"requests/s", "requests/s", UNREAD, 0, COUNTS},
-    [CHART_WRITES] = {"write latency p99", "write p99", "no client has written", EACH(write_history),
+    [CHART_WRITES] = {"write latency p99", "write p99", "no write was measured", EACH(write_history),
                       SECONDS},
-    [CHART_FSYNC] = {"WAL fsync p99", "fsync p99", "nothing was written", EACH(fsync_history), SECONDS},
-    [CHART_COMMIT] = {"backend commit p99", "commit p99", "nothing was written", EACH(commit_history),
+    [CHART_FSYNC] = {"WAL fsync p99", "fsync p99", "no write was measured", EACH(fsync_history), SECONDS},
+    [CHART_COMMIT] = {"backend commit p99", "commit p99", "no write was measured", EACH(commit_history),
                       SECONDS},
     [CHART_PROPOSALS] = {"proposals/s", "proposals/s", UNREAD, 0, COUNTS},
     [CHART_LAG] = {"entries behind the leader", "lag", "no leader answers", EACH(lag_history), COUNTS},
