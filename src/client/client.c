@@ -44,7 +44,7 @@ static void on_state(void *context, enum grpc_channel_state state, const struct 
         connection->failure = error_new(error->kind, "%s", error->text);
         if (connection->balanced) client->failed = connection;
     }
-    if (state == GRPC_CHANNEL_IDLE && !connection->retired)
+    if (state == GRPC_CHANNEL_IDLE && (!connection->retired || !TAILQ_EMPTY(&connection->waiting)))
         grpc_channel_connect(connection->channel); /* stay connected */
     if (state != GRPC_CHANNEL_READY) return;
     error_free(connection->failure);
@@ -108,6 +108,9 @@ struct connection *client_connection_to(struct client *client, const char *text,
         return found;
     }
     endpoint_deinit(&endpoint);
+    /* That to a former endpoint does not stay connected by itself. */
+    if (found != NULL && grpc_channel_state(found->channel) == GRPC_CHANNEL_IDLE)
+        grpc_channel_connect(found->channel);
     if (found == NULL)
         *error =
             client_error_new(GRPC_RESOURCE_EXHAUSTED, BYTES_LITERAL("too many endpoints for one client"));

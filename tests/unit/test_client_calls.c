@@ -707,10 +707,28 @@ static void other_endpoints_serve_new_calls_and_let_old_ones_end(void **state)
     stop_client();
 }
 
+static void a_call_to_a_former_endpoint_connects_again(void **state)
+{
+    (void)state;
+    static const char *const others[] = {"b:1"};
+    struct outcome old = {0}, pinned = {0};
+    start_plain(2);
+    fake_up(fake_channel("a:1"));
+    start_range(NULL, &old); /* keeps the connection from being freed */
+    client_set_endpoints(client, others, 1);
+    answer_range(1);
+    fake_down(fake_channel("a:1"));
+    assert_int_equal(grpc_channel_state(fake_channel("a:1")), GRPC_CHANNEL_IDLE);
+    start_range(&(struct client_call_options){.endpoint = "a:1"}, &pinned);
+    assert_int_equal(grpc_channel_state(fake_channel("a:1")), GRPC_CHANNEL_CONNECTING);
+    stop_client();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_endpoints_serve_new_calls_and_let_old_ones_end),
+        cmocka_unit_test(a_call_to_a_former_endpoint_connects_again),
         cmocka_unit_test(a_call_waits_for_a_connection),
         cmocka_unit_test(calls_take_turns_on_the_open_connections),
         cmocka_unit_test(a_deadline_ends_a_call_with_etcdctls_text),
