@@ -193,7 +193,8 @@ static void say_member(const struct model *model, const struct model_member *mem
         buf_printf(out, "  read %s",
                    member->experience.cannot_read ? "fails"
                                                   : units_seconds(member->experience.read_typical).text);
-    if (member->is_up && member->experience.failed_share > 0)
+    /* One or two may be our own logins. */
+    if (member->is_up && member->experience.failed_share * member->experience.calls > 2.5)
         buf_printf(out, "  %s of calls fail (%s)", units_percent(member->experience.failed_share).text,
                    grpc_code_name(member->experience.failed_code));
     for (size_t i = 0; i < model->member_count; i++) {
