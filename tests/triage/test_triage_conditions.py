@@ -42,7 +42,7 @@ def test_a_lack_of_inodes_is_told_in_time(sandbox):
     for number in range(375):
         (member.data / f"junk-{number}").touch()
     comes([member], says="runs out of inodes")
-    first_is("disk-full", [member], health="DEGRADED", says="runs out of inodes")
+    first_is("disk-full", [member], health="DEGRADED", says=f"it is the disk of {member.data}")
 
 
 def test_the_volume_of_a_linked_database_is_watched(sandbox):
