@@ -473,12 +473,26 @@ def test_a_run_counts_although_the_pupils_copy_of_the_homework_had_another_name(
     terminal(OURS.etcdtop, "lab", exam, runs / "ada").wait("To hand it in", "of another name")
 
 
-def test_of_several_runs_in_a_file_the_last_is_graded_with_a_remark(tmp_path):
-    (tmp_path / "exam.lesson").write_text(EXAM)
-    first = "members 3\nseed 1\nformat 2\ntimers off\ntask other\n# saved at page 1.1 of 0 other\n"
-    (tmp_path / "ada").write_text(first + "And the exam:\nmembers 5\nseed 1\nformat 2\ntask exam\nbegin\nuntil leader\n")
-    table = run_lab("exam.lesson", "--grade", "ada", cwd=tmp_path).stdout
-    assert re.search(r"exam +passed +0 +\S+ +only the last run in a file counts", table)
+def test_each_piece_of_homework_in_a_file_gets_a_row(tmp_path):
+    first, second = ((SOURCE / f"tests/tui/lab/format-2/{name}.lab").read_text() for name in ("stale-read", "silent-commit"))
+    given_up = second[:second.index("\nto ")] + "\n"
+    (tmp_path / "ada").write_text(given_up + textwrap.indent(first, "    ") + second)
+    (tmp_path / "bo").write_text(first + given_up + "nonsense\n")
+    _, *rows, _, total = run_lab("--grade", tmp_path).stdout.splitlines()
+    assert re.fullmatch("ada +silent-commit +passed .* the last counts", rows[0])
+    assert re.match("ada +stale-read +passed", rows[1])
+    assert re.match("bo +stale-read +passed", rows[2])
+    assert f'line {len((first + given_up).splitlines()) + 1}, "nonsense"' in rows[3]
+    assert total == "3 of 4 passed"
+
+
+def test_a_run_in_a_formatted_document_is_refused_with_advice(tmp_path):
+    (tmp_path / "ada.rtf").write_text("{\\rtf1\\ansi\nmembers 3\\\ntask stale-read\\\n}")
+    (tmp_path / "bo.html").write_text("<p>members 3<br>\ntask stale-read<br>\n")
+    assert run_lab("--grade", tmp_path).stdout.count("save a document as plain text") == 2
+    for arguments, advice in ((["ada.rtf", "--export", "x"], "save it as plain text"), (["bo.html", "--export", "x"], "for a browser"),
+                              (["--lesson", "ada.rtf", "--check"], "save it as plain text")):
+        assert advice in run_lab(*arguments, cwd=tmp_path, status=2).stderr
 
 
 def test_several_files_and_folders_are_graded_in_one_table(tmp_path):

@@ -32,6 +32,8 @@ static struct error *read_lines(struct text_file *file, struct buf *text)
         if (line.size == 0) return NULL;
         if (memchr(line.data, 0, line.size) != NULL)
             return error_new(ERROR_INVALID, "%s is no text: save it as UTF-8", file->name);
+        if (text->size == 0 && bytes_starts_with(line, BYTES_LITERAL("{\\rtf")))
+            return error_new(ERROR_INVALID, "%s is rich text (RTF): save it as plain text", file->name);
         clean_lines(line, text);
     }
     return error_new(ERROR_LIMIT, "%s has more than %d bytes", file->name, FILE_SIZE_MAX);

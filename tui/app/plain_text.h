@@ -6,7 +6,7 @@
 #include "base/error.h"
 
 /* Appends the file as UTF-8 without a byte order mark. Lines end in LF with no blank before it, and tabs and
- * no-break spaces become blanks. Fails if the file is no text or has more than a MiB. */
+ * no-break spaces become blanks. Fails if the file is no plain text or has more than a MiB. */
 struct error *plain_text_read(const char *path, struct buf *text) __attribute__((warn_unused_result));
 
 #endif

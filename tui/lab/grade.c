@@ -19,6 +19,12 @@ enum column { FILE_NAME, TASK, RESULT, ACTIONS, SECONDS, PREDICTIONS, REMARK, CO
 
 struct row {
     struct buf cells[COLUMNS];
+    bool has_passed;
+};
+
+struct table {
+    struct row *rows; /* the first has the headings */
+    size_t count;
 };
 
 /* What a file has left in the session. */
@@ -35,27 +41,27 @@ struct run {
 /* Pupils hand in all kinds of files. A run begins as history_write does, or names its homework. */
 static struct error *read_text(const char *path, struct buf *text)
 {
+    struct stat status;
+    if (access(path, R_OK) != 0) return error_system(errno, "%s", path);
+    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode))
+        return lab_error(ERROR_INVALID, S_ISDIR(status.st_mode) ? SAY_GRADE_EMPTY_FOLDER : SAY_GRADE_NO_FILE);
     struct error *error = plain_text_read(path, text);
     if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
     const char *lines = buf_string(text);
-    bool is_run = error == NULL && (bytes_starts_with(buf_bytes(text), BYTES_LITERAL("members ")) ||
-                                    bytes_starts_with(buf_bytes(text), BYTES_LITERAL("task ")) ||
-                                    strstr(lines, "\ntask ") != NULL);
+    bool is_run = error == NULL &&
+                  (bytes_starts_with(buf_bytes(text), BYTES_LITERAL("members ")) ||
+                   bytes_starts_with(buf_bytes(text), BYTES_LITERAL("task ")) ||
+                   history_start_in(lines) != NULL || (lines[0] != '<' && strstr(lines, "\ntask ") != NULL));
     bool is_empty = error == NULL && text->size == 0;
     error_free(error);
     return is_run ? NULL : lab_error(ERROR_INVALID, is_empty ? SAY_EMPTY_FILE : SAY_GRADE_NO_RUN);
 }
 
-static struct error *read_run(struct session *session, const char *path, struct buf *text, struct run *run)
+static struct error *read_run(struct session *session, const char *text, struct run *run)
 {
     const struct history *history = session_history(session);
-    struct stat status;
-    if (access(path, R_OK) != 0) return error_system(errno, "%s", path);
-    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode))
-        return lab_error(ERROR_INVALID, S_ISDIR(status.st_mode) ? SAY_GRADE_EMPTY_FOLDER : SAY_GRADE_NO_FILE);
-    TRY(read_text(path, text));
-    TRY(session_read(session, buf_string(text)));
-    bookmark_read(buf_string(text), &run->bookmark);
+    TRY(session_read(session, text));
+    bookmark_read(text, &run->bookmark);
     run->journal = history->journal;
     memcpy(run->task, history->task, sizeof(run->task));
     memcpy(run->predictions, history->predictions, sizeof(run->predictions));
@@ -157,15 +163,23 @@ static void add_remark(struct row *row, const char *text)
     buf_printf(&row->cells[REMARK], "%s%s", row->cells[REMARK].size > 0 ? "; " : "", text);
 }
 
-/* `given` may be NULL. Returns whether it has passed. Each file has its own session, so none can spoil another. */
-static bool grade_file(const char *path, const struct lesson *given, struct row *row)
+/* Takes ownership of the error; NULL: the run has passed. */
+static void write_result(struct error *error, struct row *row)
+{
+    row->has_passed = error == NULL;
+    lab_say(&row->cells[RESULT], row->has_passed ? SAY_GRADE_PASSED : SAY_GRADE_FAILED);
+    if (error != NULL) add_remark(row, error->text);
+    error_free(error);
+}
+
+/* `given` may be NULL. Each run has its own session, so none can spoil another. */
+static void grade_run(const char *text, const struct lesson *given, struct row *row)
 {
     struct run *run = mem_zalloc(1, sizeof(*run));
     struct lesson *named = NULL;
-    struct buf text = {0};
     struct session *session = NULL;
     struct error *error = session_new(NULL, &session);
-    if (error == NULL) error = read_run(session, path, &text, run);
+    if (error == NULL) error = read_run(session, text, run);
     if (error == NULL && given == NULL) error = open_installed(run, &named);
     const struct lesson *lesson = given != NULL ? given : named;
     if (error == NULL && lesson != NULL) {
@@ -181,17 +195,60 @@ static bool grade_file(const char *path, const struct lesson *given, struct row 
         error = replay(session, lesson, run);
         write_effort(session_frame(session), row);
     }
-    bool has_passed = error == NULL;
     buf_append_string(&row->cells[TASK], run->task);
-    lab_say(&row->cells[RESULT], has_passed ? SAY_GRADE_PASSED : SAY_GRADE_FAILED);
-    if (error != NULL) add_remark(row, error->text);
-    if (history_has_several_in(buf_string(&text))) add_remark(row, lab_text(SAY_SEVERAL_RUNS));
-    error_free(error);
+    write_result(error, row);
     session_free(session);
     lesson_free(named);
-    buf_deinit(&text);
     free(run);
-    return has_passed;
+}
+
+/* ---- one file ---- */
+
+static struct row *add_row(struct table *table, const char *name)
+{
+    table->rows = mem_realloc(table->rows, (table->count + 1) * sizeof(*table->rows));
+    struct row *row = &table->rows[table->count++];
+    *row = (struct row){.has_passed = false};
+    buf_append_string(&row->cells[FILE_NAME], name);
+    return row;
+}
+
+/* The last row takes the place of one from `first` on that is about the same homework. */
+static void replace_earlier_try(struct table *table, size_t first)
+{
+    struct row *last = &table->rows[table->count - 1];
+    for (struct row *row = &table->rows[first]; row < last; row++) {
+        if (!bytes_equal(buf_bytes(&row->cells[TASK]), buf_bytes(&last->cells[TASK]))) continue;
+        for (size_t k = 0; k < COLUMNS; k++) buf_deinit(&row->cells[k]);
+        *row = *last;
+        add_remark(row, lab_text(SAY_SAME_TASK_TWICE));
+        table->count--;
+        return;
+    }
+}
+
+/* Each piece of homework in the file gets a row. */
+static void grade_file(const char *path, const char *name, const struct lesson *given, struct table *table)
+{
+    struct buf text = {0};
+    struct error *error = read_text(path, &text);
+    const char *rest = error == NULL ? buf_string(&text) : NULL;
+    size_t first = table->count, lines = 0;
+    if (error != NULL) write_result(error, add_row(table, name));
+    while (rest != NULL) {
+        const char *next = history_second_in(rest);
+        struct bytes own = next != NULL ? bytes_of(rest, (size_t)(next - rest)) : bytes_from_string(rest);
+        struct buf run = {0};
+        /* Errors name the lines of the file. */
+        for (size_t i = 0; i < lines; i++) buf_append_byte(&run, '\n');
+        for (size_t i = 0; i < own.size; i++) lines += own.data[i] == '\n';
+        buf_append_bytes(&run, own);
+        grade_run(buf_string(&run), given, add_row(table, name));
+        replace_earlier_try(table, first);
+        buf_deinit(&run);
+        rest = next;
+    }
+    buf_deinit(&text);
 }
 
 /* ---- the table ---- */
@@ -310,21 +367,19 @@ static void grade_all(struct listing *listing, const struct lesson *given, FILE 
                                                     SAY_GRADE_SECONDS, SAY_GRADE_PREDICTIONS,
                                                     SAY_GRADE_REMARK};
     const char *paths = buf_string(&listing->paths), *folder = listing->folder;
-    size_t count = listing->count,
-           common = folder == NULL ? 0 : strlen(folder) + strlen(separator_after(folder));
-    struct row *rows = mem_zalloc(count + 1, sizeof(*rows));
-    size_t passed = 0;
-    for (size_t k = 0; k < COLUMNS; k++) lab_say(&rows[0].cells[k], headings[k]);
-    for (size_t i = 1; i <= count; i++, paths += strlen(paths) + 1) {
-        buf_append_string(&rows[i].cells[FILE_NAME], paths + common);
-        passed += grade_file(paths, given, &rows[i]);
-    }
+    size_t common = folder == NULL ? 0 : strlen(folder) + strlen(separator_after(folder)), passed = 0;
+    struct table table = {.count = 0};
+    struct row *head = add_row(&table, "");
+    for (size_t k = 0; k < COLUMNS; k++) lab_say(&head->cells[k], headings[k]);
+    for (size_t i = 0; i < listing->count; i++, paths += strlen(paths) + 1)
+        grade_file(paths, paths + common, given, &table);
+    for (size_t i = 0; i < table.count; i++) passed += table.rows[i].has_passed;
     struct buf sum = {0};
-    lab_say(&sum, SAY_GRADE_SUM, LAB_NUMBER(passed), LAB_NUMBER(count));
-    print_table(rows, count + 1, out);
+    lab_say(&sum, SAY_GRADE_SUM, LAB_NUMBER(passed), LAB_NUMBER(table.count - 1));
+    print_table(table.rows, table.count, out);
     fprintf(out, "\n%s\n", buf_string(&sum));
     buf_deinit(&sum);
-    free(rows);
+    free(table.rows);
 }
 
 struct error *grade_runs(const struct words *paths, const char *name, FILE *out)

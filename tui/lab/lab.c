@@ -62,10 +62,11 @@ static struct error *open_file(struct session *session, const char *path, struct
         if (text.size == 0) *warning = lab_error(ERROR_INVALID, SAY_EMPTY_FILE);
         if (*warning != NULL) *warning = error_wrap(*warning, "%s", path);
     }
+    bool is_page = buf_string(&text)[0] == '<';
     buf_deinit(&text);
-    if (error == NULL || !is_lesson(path)) return error;
+    if (error == NULL || (!is_page && !is_lesson(path))) return error;
     error_free(error);
-    return lab_error(ERROR_INVALID, SAY_IS_A_LESSON, path);
+    return lab_error(ERROR_INVALID, is_page ? SAY_IS_A_PAGE : SAY_IS_A_LESSON, path);
 }
 
 /* Brings the cluster to where a lesson would take it over. *warning is to be freed, also after an error. */

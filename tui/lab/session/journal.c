@@ -131,25 +131,27 @@ bool history_continues(const struct history *history, uint64_t event, const char
 static const char *first_start_in(const char *text)
 {
     for (const char *at = strstr(text, "members "); at != NULL; at = strstr(at + 1, "members ")) {
-        char head[64];
+        char head[128];
         int size = 0;
         snprintf(head, sizeof(head), "%.*s", (int)sizeof(head) - 1, at);
         sscanf(head, "members %*[0-9] seed %*[0-9] format%n", &size);
-        if (size > 0 && (at == text || at[-1] == '\n')) return at;
+        const char *line = at;
+        while (line > text && line[-1] == ' ') line--;
+        if (size > 0 && (line == text || line[-1] == '\n')) return line;
     }
     return NULL;
 }
 
-const char *history_start_in(const char *text)
+const char *history_second_in(const char *text)
 {
-    const char *last = NULL;
-    for (const char *at = first_start_in(text); at != NULL; at = first_start_in(at + 1)) last = at;
-    return last;
+    const char *first = first_start_in(text);
+    return first == NULL ? NULL : first_start_in(first + strcspn(first, "\n"));
 }
 
-bool history_has_several_in(const char *text)
+const char *history_start_in(const char *text)
 {
-    return first_start_in(text) != history_start_in(text);
+    for (const char *next; (next = history_second_in(text)) != NULL;) text = next;
+    return first_start_in(text);
 }
 
 void bookmark_write(const struct bookmark *bookmark, struct buf *out)

@@ -80,7 +80,8 @@ bool history_continues(const struct history *history, uint64_t event, const char
 /* The line at which the text of history_write begins; NULL: the file was written by hand. Of several runs
  * in one file, the last one counts. */
 const char *history_start_in(const char *text);
-bool history_has_several_in(const char *text);
+/* The line at which a second such text begins, or NULL. */
+const char *history_second_in(const char *text);
 
 /* Where in a lesson a run was saved. It is a comment at the end of the file, so earlier releases pass over it. */
 struct bookmark {

@@ -426,7 +426,7 @@ struct error *session_read_with_slip(struct session *session, const char *text, 
 {
     struct bookmark bookmark;
     const char *first = history_start_in(text), *last = bookmark_read(text, &bookmark);
-    bool has_several = history_has_several_in(text);
+    bool has_several = history_second_in(text) != NULL;
     struct reading reading = {.has_rules = false};
     struct error *error = NULL;
     *first_slip = NULL;
