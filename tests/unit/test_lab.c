@@ -474,6 +474,98 @@ static void a_lesson_that_does_not_work_is_detected(void **state)
     buf_deinit(&text);
 }
 
+static void the_cluster_is_not_settled_before_it_has_acted_on_a_command(void **state)
+{
+    static const char *const cases[][2] = {
+        {"put x=1", "told x=1"},
+        {"put x=1 S2", "told x=1"},
+        {"get x S2", "answered no such key"},
+        {"add", "learner S4"},
+        {"remove S3", "voters 2"},
+        {"transfer S2", "leader S2"},
+        {"timeout S2", "term 3"},
+        {"get x S1", "answered no such key"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct session *session =
+            BEGIN("log plain", "extensions off", "timeout S1", "until settled", cases[i][0], "until settled");
+        if (!holds(session, cases[i][1])) fail_msg("settled too early after %s", cases[i][0]);
+        session_free(session);
+    }
+}
+
+static void a_timeout_starts_an_election_whenever_the_next_heartbeat_arrives(void **state)
+{
+    (void)state;
+    for (int wait = 10; wait <= 100; wait += 10) {
+        char pause[32];
+        snprintf(pause, sizeof(pause), "run %dms", wait);
+        struct session *session = BEGIN("log plain", "extensions off", "until settled", "run 200ms", pause,
+                                        "timeout follower", "run 150ms");
+        assert_true(holds(session, "term 3"));
+        session_free(session);
+    }
+}
+
+static void conditions_know_entries_and_keys_beyond_the_picture(void **state)
+{
+    (void)state;
+    for (int snapshots = 0; snapshots < 2; snapshots++) {
+        struct session *session =
+            BEGIN(snapshots ? "snapshots 2" : "snapshots 0", "until settled", "put z=1");
+        for (int i = 0; i < (snapshots ? 10 : LAB_ENTRIES_MAX); i++) {
+            char line[32];
+            snprintf(line, sizeof(line), "put %c=1", 'a' + i % 20);
+            must(session_do(session, line));
+            if (snapshots) must(session_do(session, "run 200ms"));
+        }
+        must(session_do(session, "run 1s"));
+        assert_true(
+            holds(session, "not logged z=1 and committed z=1 and not committed z=2 and applied S1 z=1"));
+        session_free(session);
+    }
+}
+
+static void a_removed_member_keeps_its_log(void **state)
+{
+    (void)state;
+    struct session *session =
+        BEGIN("timeout S1", "until settled", "put x=1", "until settled", "remove S3", "until removed S3");
+    assert_true(holds(session, "logged S3 x=1"));
+    session_free(session);
+}
+
+static void the_story_tells_that_a_snapshot_has_arrived(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("log plain", "snapshots 2", "timeout S1", "until settled", "crash S3");
+    for (int i = 0; i < 6; i++) {
+        must(session_do(session, "put"));
+        must(session_do(session, "run 200ms"));
+    }
+    must(session_do(session, "restart S3"));
+    must(session_do(session, "until applied S3 x=6"));
+    const struct lab_frame *frame = session_frame(session);
+    assert_int_equal(frame->notes[0].kind, LAB_NOTE_INSTALLS);
+    assert_int_equal(frame->notes[0].index, frame->member[2].first - 1);
+    session_free(session);
+}
+
+static void a_second_leader_of_a_term_is_refused_with_that_reason(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("timers off", "extensions off", "rule one-vote off", "timeout S1",
+                                    "timeout S2", "until broken", "run 500ms", "until sending S2 S3");
+    session_foresee(session);
+    const struct lab_frame *frame = session_frame(session);
+    size_t refused = 0;
+    for (size_t i = 0; i < lab_messages_shown(frame); i++)
+        refused += frame->messages[i].outcome.verdict == LAB_SECOND_LEADER;
+    assert_true(refused > 0);
+    session_free(session);
+}
+
 int main(void)
 {
     if (setlocale(LC_CTYPE, "C.UTF-8") == NULL) return 77;
@@ -490,6 +582,12 @@ int main(void)
         cmocka_unit_test(any_size_can_be_drawn),
         cmocka_unit_test(a_step_of_the_plain_picture_passes_over_heartbeats_and_is_undone_by_one),
         cmocka_unit_test(conditions_have_alternatives_and_counts),
+        cmocka_unit_test(the_cluster_is_not_settled_before_it_has_acted_on_a_command),
+        cmocka_unit_test(a_timeout_starts_an_election_whenever_the_next_heartbeat_arrives),
+        cmocka_unit_test(conditions_know_entries_and_keys_beyond_the_picture),
+        cmocka_unit_test(a_removed_member_keeps_its_log),
+        cmocka_unit_test(the_story_tells_that_a_snapshot_has_arrived),
+        cmocka_unit_test(a_second_leader_of_a_term_is_refused_with_that_reason),
         cmocka_unit_test(the_catalogues_have_the_same_texts),
         cmocka_unit_test(every_explanation_fits_its_two_lines),
         cmocka_unit_test(every_lesson_runs_to_its_end),

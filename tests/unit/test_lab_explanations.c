@@ -213,6 +213,8 @@ static bool fits(const struct run *run, const struct lab_message *message)
         return is_same && said->term == a->term && message->term < a->term;
     case LAB_ONLY_TERM:
         return said->raises_term && a->commit == b->commit;
+    case LAB_SECOND_LEADER:
+        return is_same && a->term == message->term && a->leader == said->other && a->leader != message->from;
     case LAB_FENCES:
         return !run->is_fair;
     case LAB_UNKNOWN:

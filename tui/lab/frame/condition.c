@@ -142,7 +142,12 @@ static bool are_same(const struct question *question)
 
 static bool is_settled(const struct question *question)
 {
-    return question->frame->message_count == 0 && are_same(question);
+    const struct lab_frame *frame = question->frame;
+    for (size_t i = 0; i < frame->members; i++) {
+        const struct lab_member *member = &frame->member[i];
+        if (is_awake(member) && member->is_prompted && (member->is_voter || member->is_learner)) return false;
+    }
+    return frame->message_count == 0 && are_same(question);
 }
 
 static bool believes_to_lead(const struct question *question)
@@ -240,6 +245,8 @@ static bool is_committed(const struct question *question)
             if (entry->term == 0 || frame->first_entry + k > frame->member[i].commit) continue;
             if (is_text(entry->text, question->text)) return true;
         }
+    for (size_t i = 0; i < frame->older_count; i++)
+        if (is_text(frame->older[i], question->text)) return true;
     return false;
 }
 

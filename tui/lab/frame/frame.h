@@ -13,7 +13,8 @@ enum {
     LAB_NOBODY = -1,
     LAB_ENTRIES_MAX = 48, /* visible entries of each log, beginning with lab_frame.first_entry */
     LAB_MESSAGES_MAX = 48,
-    LAB_KEYS_MAX = 6,
+    LAB_OLDER_MAX = 200, /* committed entries that are remembered beyond the logs */
+    LAB_KEYS_MAX = 32,
     LAB_NOTES_MAX = 24,
     LAB_CALLS_MAX = 3,
     LAB_COMMANDS_MAX = 32, /* kinds of actions */
@@ -84,7 +85,8 @@ struct lab_member {
     bool is_fenced; /* down for good, because it does not share the past of the others */
     /* in the newest applied configuration; neither: the member is not part of the cluster */
     bool is_learner, is_voter;
-    bool is_leaving; /* a client waits for its removal */
+    bool is_leaving;  /* a client waits for its removal */
+    bool is_prompted; /* it has not yet acted on a request or on the command `timeout` */
     enum raft_role role;
     uint64_t term;
     int vote, leader;                      /* a member, or LAB_NOBODY */
@@ -135,6 +137,7 @@ enum lab_note_kind {
     LAB_NOTE_FENCED,
     LAB_NOTE_REMOVED,  /* the member has learnt that it was removed */
     LAB_NOTE_SNAPSHOT, /* the member sends a snapshot to `peer` */
+    LAB_NOTE_INSTALLS, /* the member takes a snapshot that ends with `index` */
     LAB_NOTE_JOINT,    /* the member has entered a joint configuration */
     LAB_NOTE_LEFT_JOINT,
     LAB_NOTE_BROKEN, /* `property` is violated */
@@ -181,8 +184,10 @@ struct lab_frame {
     struct lab_call calls[LAB_CALLS_MAX]; /* newest first */
     size_t call_count;
     struct lab_tally tally;
-    uint64_t first_entry;                          /* index of entries[0] for every member */
-    uint64_t committed;                            /* highest committed index of any member */
+    uint64_t first_entry;                /* index of entries[0] for every member */
+    uint64_t committed;                  /* highest committed index of any member */
+    char older[LAB_OLDER_MAX][LAB_TEXT]; /* committed entries before first_entry, or in a snapshot */
+    size_t older_count;
     struct lab_message messages[LAB_MESSAGES_MAX]; /* sorted by arrival */
     size_t message_count;                          /* number of all messages in flight */
     struct lab_note notes[LAB_NOTES_MAX];          /* newest first */

@@ -242,6 +242,7 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
         [LAB_NOTE_FENCED] = SAY_NOTE_FENCED,
         [LAB_NOTE_REMOVED] = SAY_NOTE_REMOVED,
         [LAB_NOTE_SNAPSHOT] = SAY_NOTE_SNAPSHOT,
+        [LAB_NOTE_INSTALLS] = SAY_NOTE_INSTALLS,
         [LAB_NOTE_JOINT] = SAY_NOTE_JOINT,
         [LAB_NOTE_LEFT_JOINT] = SAY_NOTE_LEFT_JOINT,
     };

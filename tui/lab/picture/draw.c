@@ -69,15 +69,15 @@ static void draw_rule(struct canvas *canvas, int y, const char *title)
 static void draw_cell(const struct lab_member *member, const struct lab_entry *entry, uint64_t index,
                       struct canvas *canvas, int x, int y, int width)
 {
-    if (entry->term == 0) {
-        if (index < member->first) canvas_text(canvas, x, y, STYLE_DIM, canvas->glyphs->note);
-        return;
-    }
+    if (entry->term == 0 && index >= member->first) return;
     bool is_committed = index <= member->commit, is_stored = index <= member->stored;
-    log_cell_draw(canvas, x, y, width, entry->term, entry->text,
-                  is_committed ? LOG_CELL_COMMITTED
-                  : is_stored  ? LOG_CELL_STORED
-                               : LOG_CELL_SENT);
+    if (entry->term == 0)
+        canvas_text(canvas, x, y, STYLE_DIM, canvas->glyphs->note);
+    else
+        log_cell_draw(canvas, x, y, width, entry->term, entry->text,
+                      is_committed ? LOG_CELL_COMMITTED
+                      : is_stored  ? LOG_CELL_STORED
+                                   : LOG_CELL_SENT);
     if (index == member->commit)
         canvas_text(canvas, x + width - 1, y, STYLE_NORMAL, signs_of(canvas)->commit);
 }

@@ -108,7 +108,7 @@ static bool look_at_member(struct stage *stage, size_t member)
                   (before.last <= status.last_index && raft_term_at(raft, before.last) == before.last_term);
     if (!has_it) stage_note(stage, LAB_NOTE_CUT_LOG, member)->index = before.last;
     if (status.hard_state.commit > stage->committed) {
-        stage->committed = status.hard_state.commit;
+        stage_keep_committed(stage, raft);
         bool is_hidden = stage->options.log != LAB_LOG_FULL && stage->committed <= stage->options.members;
         if (!is_hidden) stage_note(stage, LAB_NOTE_COMMIT, member)->index = stage->committed;
     }

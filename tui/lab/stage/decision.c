@@ -199,6 +199,12 @@ static enum lab_verdict of_message(const struct step *step)
     }
 }
 
+static bool is_from_second_leader(const struct raft *raft, const struct raft_message *message)
+{
+    return raft_message_type_is_from_leader(message->type) && message->term == raft->term &&
+           raft->lead != RAFT_NONE && raft->lead != message->from;
+}
+
 struct lab_outcome decision_end(const struct decision *decision, const struct raft *raft,
                                 const struct raft_message *message, enum raft_result result, uint64_t *other)
 {
@@ -224,11 +230,11 @@ struct lab_outcome decision_end(const struct decision *decision, const struct ra
     else if (result == RAFT_OK || result == RAFT_PROPOSAL_DROPPED)
         outcome.verdict = of_message(&step);
     else
-        outcome.verdict = LAB_CONTRADICTS;
+        outcome.verdict = is_from_second_leader(before, message) ? LAB_SECOND_LEADER : LAB_CONTRADICTS;
     /* A rule that is off explains only what has happened, not what another rule has prevented. */
     bool is_refused = step.reply != NULL && step.reply->reject;
-    if (is_refused || outcome.verdict == LAB_CONTRADICTS || outcome.verdict == LAB_OLD_TERM ||
-        outcome.verdict == LAB_COPY_OF_LEARNER)
+    if (is_refused || outcome.verdict == LAB_CONTRADICTS || outcome.verdict == LAB_SECOND_LEADER ||
+        outcome.verdict == LAB_OLD_TERM || outcome.verdict == LAB_COPY_OF_LEARNER)
         outcome.rules_missed = 0;
     *other = outcome.verdict == LAB_HAS_VOTED || (outcome.rules_missed >> LAB_RULE_ONE_VOTE & 1)
                  ? before->vote

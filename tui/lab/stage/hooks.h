@@ -12,6 +12,7 @@ struct joint_history;
 
 struct hooks {
     unsigned rules_off;          /* a bit for each enum lab_rule */
+    bool is_guest;               /* another program sets the timers */
     bool holds_timers;           /* no election timer runs out by itself */
     bool is_without_bookkeeping; /* members log neither their names nor the cluster's version */
     struct raft_ids started;     /* without bookkeeping: those that would have logged their names */
@@ -25,5 +26,7 @@ struct hooks {
 
 /* The hooks for all members in this process; NULL: none, so they behave as in the server. */
 void hooks_use(struct hooks *hooks);
+/* Whether the command `timeout` has shortened a follower's timer, so that its next tick starts an election. */
+bool hooks_is_timing_out(const struct raft *raft);
 
 #endif

@@ -154,6 +154,19 @@ void stage_keep_remains(struct stage *stage, size_t member)
     observe_entries(stage, raft, first, remains);
 }
 
+void stage_keep_committed(struct stage *stage, const struct raft *raft)
+{
+    for (uint64_t commit = raft_status(raft).hard_state.commit; stage->committed < commit;) {
+        uint64_t index = ++stage->committed;
+        char *text = stage->committed_texts[index % LAB_OLDER_MAX];
+        struct raft_entries entries = {0};
+        text[0] = 0;
+        if (raft_entries_between(raft, index, index + 1, RAFT_NO_LIMIT, &entries) == RAFT_OK)
+            describe_entry(stage, &entries.items[0], text);
+        raft_entries_deinit(&entries);
+    }
+}
+
 /* Copies the entries that are in the frame's window. */
 static void observe_remains(const struct stage *stage, size_t member, uint64_t first,
                             struct lab_member *shown)
@@ -231,6 +244,7 @@ static void observe_members(const struct stage *stage, struct lab_frame *frame)
         shown->vote = shown->leader = shown->transfer_to = LAB_NOBODY;
         if (raft == NULL) continue;
         observe_roles(stage, raft, shown);
+        shown->is_prompted = stage->is_asked[i] || hooks_is_timing_out(raft);
         observe_keys(sim_cluster_member(stage->cluster, i), shown);
         if (shown->last > last) last = shown->last;
     }
@@ -244,6 +258,18 @@ static void observe_members(const struct stage *stage, struct lab_frame *frame)
         else
             observe_remains(stage, i, frame->first_entry, &frame->member[i]);
     }
+}
+
+static void observe_older(const struct stage *stage, struct lab_frame *frame)
+{
+    uint64_t end = frame->first_entry;
+    for (size_t i = 0; i < frame->members; i++)
+        if (frame->member[i].first > end) end = frame->member[i].first;
+    for (uint64_t index = stage->committed;
+         index > hidden_entries(stage) && index + LAB_OLDER_MAX > stage->committed; index--)
+        if (index < end)
+            memcpy(frame->older[frame->older_count++], stage->committed_texts[index % LAB_OLDER_MAX],
+                   LAB_TEXT);
 }
 
 static void observe_links(const struct stage *stage, struct lab_frame *frame)
@@ -315,6 +341,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
         .trace = sim_cluster_trace(stage->cluster),
     };
     observe_members(stage, frame);
+    observe_older(stage, frame);
     observe_links(stage, frame);
     observe_messages(stage, frame);
     lab_notes_show(&stage->notes, frame);

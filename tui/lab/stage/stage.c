@@ -44,7 +44,11 @@ static void on_outcome(void *context, const struct raft_message *message, const 
     int member = stage_place_of(stage, message->to);
     stage->outcome = *outcome;
     stage->outcome.other = stage_place_of(stage, other);
-    if (outcome->verdict == LAB_FENCES && member != LAB_NOBODY) stage_keep_remains(stage, (size_t)member);
+    if (member == LAB_NOBODY) return;
+    if (stage_awaits_read(stage)) stage->is_asked[member] = true; /* a read leaves no other trace in it */
+    if (outcome->verdict == LAB_FENCES) stage_keep_remains(stage, (size_t)member);
+    if (outcome->verdict == LAB_INSTALLS)
+        stage_note(stage, LAB_NOTE_INSTALLS, (size_t)member)->index = message->snapshot->index;
 }
 
 void stage_on_event(void *context, const struct sim_event *event)
@@ -71,6 +75,11 @@ void stage_on_event(void *context, const struct sim_event *event)
         snprintf(stage_note(stage, event->is_fenced ? LAB_NOTE_FENCED : LAB_NOTE_FAILED, event->member)->text,
                  LAB_ANSWER, "%s", event->text);
         break;
+    case SIM_EVENT_RUN:
+        stage->is_asked[event->member] = false;
+        if (sim_member_is_removed(sim_cluster_member(stage->cluster, event->member)))
+            stage_keep_remains(stage, event->member);
+        break;
     case SIM_EVENT_STOP:
         stage_note(stage, LAB_NOTE_REMOVED, event->member);
         break;
@@ -86,7 +95,8 @@ static struct stage *allocate(const struct stage_options *options)
     struct stage *stage = mem_zalloc(1, sizeof(*stage));
     stage->options = *options;
     stage->sight_ends = -1;
-    stage->hooks = (struct hooks){.holds_timers = options->holds_timers,
+    stage->hooks = (struct hooks){.is_guest = options->guest != NULL,
+                                  .holds_timers = options->holds_timers,
                                   .is_without_bookkeeping = options->log != LAB_LOG_FULL,
                                   .joints = &stage->joints,
                                   .on_outcome = on_outcome,

@@ -150,6 +150,7 @@ static struct error *ask(struct stage *stage, size_t member, enum node_operation
     stage->calls = call;
     call->number = stage->call_count++;
     stage->shown_calls[call->number % LAB_CALLS_MAX] = shown_call(call, member);
+    stage->is_asked[member] = true;
     sim_cluster_submit(stage->cluster, member, &call->request);
     return NULL;
 }
@@ -238,6 +239,13 @@ struct error *stage_remove(struct stage *stage, size_t member)
 {
     Etcdserverpb__MemberRemoveRequest removal = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
     return ask_about(stage, member, NODE_MEMBER_REMOVE, &removal.base, &removal.id, "remove");
+}
+
+bool stage_awaits_read(const struct stage *stage)
+{
+    for (const struct stage_call *call = stage->calls; call != NULL; call = call->next)
+        if (call->request.operation == NODE_RANGE) return true;
+    return false;
 }
 
 bool stage_awaits_removal(const struct stage *stage, size_t member)

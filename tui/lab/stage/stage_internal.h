@@ -46,12 +46,14 @@ struct stage {
     struct lab_call shown_calls[LAB_CALLS_MAX]; /* call n is at n % LAB_CALLS_MAX */
     size_t call_count;
     bool is_fenced[LAB_MEMBERS_MAX];
+    bool is_asked[LAB_MEMBERS_MAX];             /* it has not run since a request has reached it */
     unsigned numbers;                           /* counts puts without a value, which store the next number */
     bool wants_to_join;                         /* a member was added and waits for its start */
     struct stage_member known[LAB_MEMBERS_MAX]; /* after the last event, to detect changes */
     struct lab_member remains[LAB_MEMBERS_MAX]; /* for members that are down: the content of their disk */
     uint64_t remains_from[LAB_MEMBERS_MAX];     /* index of entries[0] of each */
     uint64_t committed;
+    char committed_texts[LAB_OLDER_MAX][LAB_TEXT]; /* entry n is at n % LAB_OLDER_MAX */
     struct stage_flight flights[STAGE_FLIGHTS_MAX];
     size_t flight_count;
     uint64_t newest_flight;
@@ -77,6 +79,8 @@ struct raft *stage_raft(const struct stage *stage, size_t member);
 const struct stage_flight *stage_flight(const struct stage *stage, uint64_t number);
 /* Called after each event: records changes in the notes. Returns whether something visible has changed. */
 bool stage_look(struct stage *stage);
+/* Moves stage->committed on to the commit index of this member. */
+void stage_keep_committed(struct stage *stage, const struct raft *raft);
 /* Must be called before a member goes down. */
 void stage_keep_remains(struct stage *stage, size_t member);
 
@@ -84,6 +88,7 @@ void stage_keep_remains(struct stage *stage, size_t member);
 void stage_apply_safeguards(struct stage *stage);
 /* Called by the cluster for each answer to a client. */
 void stage_on_reply(void *context, size_t member, struct node_request *request);
+bool stage_awaits_read(const struct stage *stage);
 bool stage_awaits_removal(const struct stage *stage, size_t member);
 void stage_free_calls(struct stage *stage);
 
