@@ -21,7 +21,7 @@ struct occurrences {
     uint64_t count;
 };
 
-/* One place in the source that logs, and one peer. */
+/* One place in the source that logs, one row of warnings.def, and one peer. */
 struct condition {
     const char *file; /* NULL: the row is free */
     int line;
@@ -72,16 +72,21 @@ static int64_t last_time(const struct occurrences *occurrences)
 /* ---- From the log ---- */
 
 static const struct warning {
-    const char *text;
+    const char *text, *error; /* parts of the message, and of its error if not NULL */
+    const char *ended;        /* not NULL: the message is no warning, and ends those with this part */
     Cetcdpb__Resource resource;
     bool is_effect, is_ignored;
 } warnings[] = {
-#define CAUSE(text_, resource_) {.text = (text_), .resource = CETCDPB__RESOURCE__##resource_},
+#define WITH(text_, error_)     text_, .error = error_
+#define ENDS(text_, ended_)     {.text = text_, .ended = ended_},
+#define CAUSE(text_, resource_) {.text = text_, .resource = CETCDPB__RESOURCE__##resource_},
 #define EFFECT(text_, resource_)                                                                             \
-    {.text = (text_), .resource = CETCDPB__RESOURCE__##resource_, .is_effect = true},
-#define NO_CONDITION(text_, why) {.text = (text_), .is_ignored = true},
+    {.text = text_, .resource = CETCDPB__RESOURCE__##resource_, .is_effect = true},
+#define NO_CONDITION(text_, why) {.text = text_, .is_ignored = true},
 #include "server/conditions/warnings.def"
     EFFECT("", UNSPECIFIED)
+#undef WITH
+#undef ENDS
 #undef CAUSE
 #undef EFFECT
 #undef NO_CONDITION
@@ -122,14 +127,30 @@ static uint64_t peer_of(const struct log_record *record)
     return strtoull(hex, NULL, 16);
 }
 
-static struct condition *condition_of(const struct log_record *record, uint64_t peer)
+static const struct warning *warning_of(const struct log_record *record)
+{
+    static const char *const keys[] = {"error", NULL};
+    char error[400] = "";
+    append_field(error, sizeof(error), record, keys);
+    const struct warning *row = warnings;
+    while (strstr(record->message, row->text) == NULL ||
+           (row->error != NULL && strstr(error, row->error) == NULL))
+        row++;
+    return row;
+}
+
+static struct condition *condition_of(const struct log_record *record, const struct warning *warning,
+                                      uint64_t peer)
 {
     struct condition *quietest = &state.conditions[0];
     for (struct condition *row = state.conditions; row < state.conditions + CONDITIONS_MAX; row++) {
-        if (row->file == record->file && row->line == record->line && row->peer == peer) return row;
+        if (row->file == record->file && row->line == record->line && row->warning == warning &&
+            row->peer == peer)
+            return row;
         if (last_time(&row->occurrences) < last_time(&quietest->occurrences)) quietest = row;
     }
-    *quietest = (struct condition){.file = record->file, .line = record->line, .peer = peer};
+    *quietest =
+        (struct condition){.file = record->file, .line = record->line, .peer = peer, .warning = warning};
     return quietest;
 }
 
@@ -140,16 +161,14 @@ static void raise_condition(const struct log_record *record)
     static const char *const files[] = {"path", NULL};
     static const char *const reasons[] = {"error", "response type", "too-many", NULL};
     static const char *const times[] = {"took", "time spent", "exceeded-duration", NULL};
-    const struct warning *warning = warnings;
-    while (strstr(record->message, warning->text) == NULL) warning++;
+    const struct warning *warning = warning_of(record);
     if (warning->is_ignored) return;
     const struct log_field *took = find_field(record, times);
     uint64_t peer = peer_of(record);
     pthread_mutex_lock(&state.mutex);
     bool is_serving = state.vitals.arena != NULL && state.vitals.report->is_serving;
     if (warning->text[0] == 0 && (record->level >= LOG_ERROR || is_serving)) warning = &unlisted_cause;
-    struct condition *condition = condition_of(record, peer);
-    condition->warning = warning;
+    struct condition *condition = condition_of(record, warning, peer);
     snprintf(condition->message, sizeof(condition->message), "%s", record->message);
     condition->detail[0] = 0;
     append_field(condition->detail, sizeof(condition->detail), record,
@@ -159,10 +178,24 @@ static void raise_condition(const struct log_record *record)
     pthread_mutex_unlock(&state.mutex);
 }
 
+static void end_conditions(const struct log_record *record)
+{
+    /* These rows come first. */
+    for (const struct warning *row = warnings; row->ended != NULL; row++) {
+        if (strstr(record->message, row->text) == NULL) continue;
+        pthread_mutex_lock(&state.mutex);
+        for (size_t i = 0; i < CONDITIONS_MAX; i++)
+            if (strstr(state.conditions[i].message, row->ended) != NULL)
+                state.conditions[i] = (struct condition){0};
+        pthread_mutex_unlock(&state.mutex);
+    }
+}
+
 static void emit(void *context, const struct log_record *record)
 {
     (void)context;
     if (record->level >= LOG_WARN) raise_condition(record);
+    if (record->level == LOG_INFO) end_conditions(record);
     if (log_wants(state.log, record->level)) state.log->emit(state.log->context, record);
 }
 
@@ -170,7 +203,7 @@ const struct logger *conditions_open(const struct logger *log)
 {
     state.log = log;
     state.opened = clock_monotonic();
-    state.logger = (struct logger){.level = log->level < LOG_WARN ? log->level : LOG_WARN,
+    state.logger = (struct logger){.level = log->level < LOG_INFO ? log->level : LOG_INFO,
                                    .name = log->name,
                                    .emit = emit};
     return &state.logger;

@@ -51,13 +51,61 @@ static void any_warning_raises_a_condition_though_the_log_is_off(void **state)
     assert_true(listed->resource == CETCDPB__RESOURCE__DISK && !listed->is_effect);
     log_error(logger, "nobody has listed this error");
     assert_false(conditions_report(arena)->conditions[2]->is_effect);
-    log_warn(logger, "failed auto periodic compaction");
+    log_warn(logger, "failed to send traces");
     assert_false(conditions_report(arena)->conditions[3]->is_effect);
     Cetcdpb__Report vitals = CETCDPB__REPORT__INIT;
     vitals.is_serving = true;
     conditions_set_vitals(&vitals);
     log_warn(logger, "nobody has listed this, and the start is over");
     assert_false(conditions_report(arena)->conditions[4]->is_effect);
+}
+
+static const Cetcdpb__Report *report_after(const char *message, const char *error)
+{
+    log_warn(logger, message, LOG_STRING("error", error));
+    return conditions_report(arena);
+}
+
+static void callers_that_go_away_are_not_counted_with_refused_ones(void **state)
+{
+    (void)state;
+    const char *rejected = "rejected connection on client endpoint";
+    report_after(rejected, "unexpected EOF");
+    report_after(rejected, "tls: handshake timed out");
+    assert_int_equal(report_after(rejected, "read tcp a->b: read: connection reset by peer")->n_conditions,
+                     0);
+    report_after(rejected, "tls: failed to verify certificate: x509: certificate has expired");
+    report_after(rejected, "tls: client didn't provide a certificate");
+    report_after(rejected, "tls: first record does not look like a TLS handshake");
+    const Cetcdpb__Report *report =
+        report_after("rejected connection on peer endpoint", "x509: certificate has expired");
+    assert_int_equal(report->n_conditions, 4);
+    for (size_t i = 0; i < 4; i++)
+        assert_int_equal(report->conditions[i]->resource,
+                         i == 0 ? CETCDPB__RESOURCE__CERTIFICATES : CETCDPB__RESOURCE__CLIENTS);
+}
+
+static void what_a_change_of_leader_breaks_off_is_no_cause(void **state)
+{
+    (void)state;
+    const char *failed = "failed to save incoming database snapshot";
+    report_after("failed auto periodic compaction", "etcdserver: leader changed");
+    report_after(failed, "failed to save KV snapshot (unexpected EOF)");
+    const Cetcdpb__Report *report =
+        report_after(failed, "failed to save KV snapshot (No space left on device)");
+    assert_int_equal(report->n_conditions, 3);
+    for (size_t i = 0; i < 3; i++) assert_int_equal(report->conditions[i]->is_effect, i < 2);
+}
+
+static void a_renewal_ends_the_warning_about_a_half_written_pair(void **state)
+{
+    (void)state;
+    report_after("cannot use the new certificate; keeping the previous one",
+                 "tls: private key does not match");
+    log_info(logger, "the trusted authorities were renewed; new connections use them");
+    assert_int_equal(conditions_report(arena)->n_conditions, 1);
+    log_info(logger, "the certificate was renewed; new connections use it");
+    assert_int_equal(conditions_report(arena)->n_conditions, 0);
 }
 
 static void a_report_stays_small_and_keeps_the_newest(void **state)
@@ -135,6 +183,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(any_warning_raises_a_condition_though_the_log_is_off, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(callers_that_go_away_are_not_counted_with_refused_ones, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(what_a_change_of_leader_breaks_off_is_no_cause, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_renewal_ends_the_warning_about_a_half_written_pair, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_report_stays_small_and_keeps_the_newest, set_up, tear_down),
         cmocka_unit_test_setup_teardown(last_words_are_not_replaced_by_an_older_report, set_up, tear_down),
