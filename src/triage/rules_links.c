@@ -177,7 +177,7 @@ static void report(struct triage *triage, size_t at, enum fault fault)
     const struct model_member *member = model->members[at];
     uint64_t links = faulty_links(triage, at, fault);
     struct triage_names others = {.count = 0};
-    bool is_dialed = true, is_refused = false, is_told = member->report != NULL;
+    bool is_dialed = true, is_refused = false, lacks_ports = false, is_told = member->report != NULL;
     /* A distance is a choice, as long as clients are served. */
     enum model_severity severity = fault == SLOW ? MODEL_NOTE
                                    : model->leader == 0 || (model->verdict.spare == 0 && fault <= CUT)
@@ -192,6 +192,8 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         is_dialed &= link_of(model, model->members[i], member).state < LINK_ONE_WAY;
         is_told |= model->members[i]->report != NULL;
         is_refused |= strstr(link_of(model, model->members[i], member).error, "refused") != NULL;
+        lacks_ports |=
+            strstr(link_of(model, member, model->members[i]).error, "assign requested address") != NULL;
         show_link(model, finding, model->members[i], member);
         show_link(model, finding, member, model->members[i]);
     }
@@ -205,6 +207,12 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         finding->resource = RESOURCE(SETTINGS);
         SAY(finding, cause,
             "its host answers, but nothing listens at that URL; or a firewall rejects connections to it");
+    }
+    if (lacks_ports) {
+        SAY(finding, cause, "its host has no local port left, or no address to connect from");
+        SAY(finding, advice,
+            "on its host, compare ss -s with sysctl net.ipv4.ip_local_port_range, and find who holds the "
+            "ports with ss -tanp; then look at ip address");
     }
     if (fault == OTHER_CLUSTER && member->name[0] == 0) {
         SAY(finding, cause,

@@ -41,6 +41,32 @@ static bool is_of_own_certificate(const Cetcdpb__Condition *condition)
     return strstr(condition->message, "cannot use the new") != NULL;
 }
 
+/* A port scanner or a health check causes the same words as a client with wrong settings. */
+static bool may_be_of_a_stranger(const Cetcdpb__Condition *condition)
+{
+    return condition->resource == RESOURCE(CLIENTS) &&
+           (strstr(condition->message, "reject") != NULL || strstr(condition->message, "violates") != NULL);
+}
+
+static void explain_refusal(struct model_finding *finding, const Cetcdpb__Condition *condition)
+{
+    if (!may_be_of_a_stranger(condition)) {
+        SAY(finding, cause, "%s",
+            strstr(condition->detail, "remote error") != NULL
+                ? "the caller refuses the member's certificate: it lacks the authority, or uses a name that "
+                  "is not in it"
+                : "the member refuses the caller's certificate, as the error says");
+        SAY(finding, advice, "find the program at the address in the evidence, and correct its settings");
+        return;
+    }
+    SAY(finding, cause, "a port scanner, a health check, or a program that %s",
+        strstr(condition->detail, "does not look like") != NULL ? "does not use TLS"
+                                                                : "has wrong settings, as the error says");
+    SAY(finding, advice,
+        "nothing, unless the program at the address in the evidence should get in; then correct its "
+        "settings");
+}
+
 static void report_error(struct triage *triage, const struct model_member *member,
                          enum model_severity severity, const char *text, const Cetcdpb__Condition *condition)
 {
@@ -52,26 +78,20 @@ static void report_error(struct triage *triage, const struct model_member *membe
     triage_command_to(finding, member, "endpoint status -w json");
     SAY(finding, check, "this finding disappears within a minute");
     if (condition == NULL) return;
-    if (is_grave(condition) || is_of_own_certificate(condition))
+    if (is_grave(condition))
         SAY(finding, check,
             "the member does not say it again; this finding disappears ten minutes after the last time");
-    if (is_of_own_certificate(condition))
+    if (is_of_own_certificate(condition)) {
+        SAY(finding, check, "the log says \"renewed\", and this finding disappears");
         SAY(finding, advice,
             "put valid files in place now, a certificate together with its key: the member cannot start with "
             "these");
+    }
     finding->resource = resource_of(condition);
     if (resource_of(condition) == RESOURCE(DISK))
         SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
-    if (strstr(condition->message, "rejected connection") != NULL) {
-        SAY(finding, cause, "%s",
-            strstr(condition->detail, "remote error") != NULL
-                ? "the caller refuses the member's certificate: it lacks the authority, or uses a name that "
-                  "is not in it"
-            : strstr(condition->detail, "does not look like") != NULL
-                ? "the caller does not use TLS"
-                : "the member refuses the caller's certificate or TLS settings, as the error says");
-        SAY(finding, advice, "find the program at the address in the evidence, and correct its settings");
-    }
+    if (may_be_of_a_stranger(condition) || strstr(condition->message, "rejected connection") != NULL)
+        explain_refusal(finding, condition);
     if (resource_of(condition) == RESOURCE(DATA))
         SAY(finding, advice,
             "save a snapshot now, from another member if there is one. Then check that its volume is mounted "
@@ -100,6 +120,7 @@ static bool is_worth_telling(const Cetcdpb__Condition *condition)
 
 static enum model_severity severity_of(const Cetcdpb__Condition *condition)
 {
+    if (may_be_of_a_stranger(condition)) return MODEL_NOTE;
     bool goes_on = times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0;
     return goes_on || (is_grave(condition) && times_within(condition, REPORTED_WINDOW) > 0) ? MODEL_WARNING
                                                                                             : MODEL_NOTE;
@@ -120,6 +141,7 @@ static bool is_said(const struct triage *triage, const struct model_member *memb
     for (const struct model_finding *found = triage->found; found < triage->found + triage->count; found++) {
         const struct model_member *culprit = model_member_by_serial(triage->model, found->member);
         if (found->severity < severity_of(condition) || strcmp(found->id, triage->id) == 0) continue;
+        if (may_be_of_a_stranger(condition) && found->resource == RESOURCE(CERTIFICATES)) return true;
         if (resource_of(condition) != RESOURCE(UNSPECIFIED)
                 ? found->resource == resource_of(condition) && (!is_own || culprit == member)
                 : found->can_explain &&

@@ -402,6 +402,25 @@ static void heavy_loads_and_other_problems_are_found(void **state)
     finds(model, "metrics-unread", "m2");
 }
 
+static Cetcdpb__Report healthy_report(uint64_t member_id)
+{
+    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
+    report.member_id = member_id;
+    report.is_serving = true;
+    report.uptime = 3600000;
+    report.disk_available = UINT64_C(1) << 40;
+    return report;
+}
+
+static void hear(struct model *model, Cetcdpb__Report *report)
+{
+    Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
+    response.report = report;
+    refresh(model);
+    model_apply_conditions(model, report->member_id, &response, now);
+    refresh(model);
+}
+
 /* The finding about m2, which has logged this once, some seconds ago, and something harmless twice. */
 static const struct model_finding *finding_of_logged(struct model *model, const char *message,
                                                      Cetcdpb__Resource resource, uint32_t seconds)
@@ -409,8 +428,7 @@ static const struct model_finding *finding_of_logged(struct model *model, const 
     Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT, *recent[] = {&once, &once};
     Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, harmless = CETCDPB__CONDITION__INIT,
                        *conditions[] = {&harmless, &logged};
-    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
-    Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
+    Cetcdpb__Report report = healthy_report(2);
     once.age = seconds * 1000;
     logged.message = (char *)(uintptr_t)message;
     logged.resource = resource;
@@ -419,15 +437,9 @@ static const struct model_finding *finding_of_logged(struct model *model, const 
     harmless.message = (char *)(uintptr_t) "failed to send traces";
     harmless.resource = CETCDPB__RESOURCE__SETTINGS;
     harmless.count = harmless.n_recent = 2;
-    report.member_id = 2;
-    report.is_serving = true;
-    report.disk_available = UINT64_C(1) << 40;
     report.conditions = conditions;
     report.n_conditions = 2;
-    response.report = &report;
-    refresh(model);
-    model_apply_conditions(model, 2, &response, now);
-    refresh(model);
+    hear(model, &report);
     assert_int_equal(model->finding_count, 1);
     assert_non_null(strstr(model->findings[0].text, message));
     return &model->findings[0];
@@ -444,6 +456,45 @@ static void a_grave_report_comes_first_and_stays_as_a_note(void **state)
                                              CETCDPB__RESOURCE__CERTIFICATES, 400)
                                ->advice,
                            "cannot start"));
+    model_free(model);
+}
+
+static void refusals_that_a_scanner_may_cause_are_only_a_note(void **state)
+{
+    (void)state;
+    Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT, *recent[] = {&once, &once, &once};
+    Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
+    Cetcdpb__Report report = healthy_report(2);
+    logged.message = (char *)(uintptr_t) "rejected connection on client endpoint";
+    logged.recent = recent;
+    logged.count = logged.n_recent = 3;
+    report.conditions = conditions;
+    report.n_conditions = 1;
+    struct model *model = new_cluster();
+    logged.resource = CETCDPB__RESOURCE__CLIENTS;
+    hear(model, &report);
+    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    assert_non_null(strstr(model->findings[0].cause, "port scanner"));
+    logged.resource = CETCDPB__RESOURCE__CERTIFICATES;
+    hear(model, &report);
+    assert_int_equal(model->verdict.health, MODEL_DEGRADED);
+    model_free(model);
+}
+
+static void a_host_without_local_ports_is_no_firewall(void **state)
+{
+    (void)state;
+    Cetcdpb__Link link = CETCDPB__LINK__INIT, *links[] = {&link};
+    Cetcdpb__Report report = healthy_report(2);
+    link.peer = 1;
+    link.age = 60000;
+    link.dial_error = (char *)(uintptr_t) "dial tcp h1:2380: connect: cannot assign requested address";
+    report.links = links;
+    report.n_links = 1;
+    struct model *model = new_cluster();
+    hear(model, &report);
+    assert_int_equal(model->finding_count, 1);
+    assert_non_null(strstr(model->findings[0].cause, "no local port"));
     model_free(model);
 }
 
@@ -731,6 +782,8 @@ int main(void)
         cmocka_unit_test(wrong_clocks_and_expiring_certificates_are_found),
         cmocka_unit_test(heavy_loads_and_other_problems_are_found),
         cmocka_unit_test(a_grave_report_comes_first_and_stays_as_a_note),
+        cmocka_unit_test(refusals_that_a_scanner_may_cause_are_only_a_note),
+        cmocka_unit_test(a_host_without_local_ports_is_no_firewall),
         cmocka_unit_test(a_full_disk_does_not_hide_the_error_of_another),
         cmocka_unit_test(endpoints_beyond_the_limit_are_told),
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),
