@@ -180,7 +180,7 @@ static void nonsense_is_refused_with_a_reason(void **state)
         {"put =1", "at least one character"},
         {"rule nice off", "no rule"},
         {"log short", "none of these"},
-        {"format 3", "newer release"},
+        {"format 4", "newer release"},
         {"until count same > 1", "cannot be counted"},
         {"until actions", "needs a comparison"},
         {"until broken heart", "no property"},
@@ -508,6 +508,26 @@ static void a_timeout_starts_an_election_whenever_the_next_heartbeat_arrives(voi
     }
 }
 
+/* In these runs a heartbeat undoes the timeout, and what was recorded after it relies on that. */
+static void a_run_of_an_earlier_format_keeps_its_course_also_when_saved_again(void **state)
+{
+    static const char *const formats[] = {"", "format 2\n", "format 3\n"};
+    (void)state;
+    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+        struct buf text = {0};
+        buf_printf(&text, "members 3\nseed 1\n%sextensions off\nto 212\ntimeout S3\nrun 150ms\n", formats[i]);
+        for (int pass = 0; pass < 2; pass++) {
+            struct session *session = BEGIN("reset");
+            must(session_read(session, buf_string(&text)));
+            assert_int_equal(holds(session, "term 3"), i == 2);
+            buf_clear(&text);
+            history_write(session_history(session), session_frame(session)->event, &text);
+            session_free(session);
+        }
+        buf_deinit(&text);
+    }
+}
+
 static void conditions_know_entries_and_keys_beyond_the_picture(void **state)
 {
     (void)state;
@@ -584,6 +604,7 @@ int main(void)
         cmocka_unit_test(conditions_have_alternatives_and_counts),
         cmocka_unit_test(the_cluster_is_not_settled_before_it_has_acted_on_a_command),
         cmocka_unit_test(a_timeout_starts_an_election_whenever_the_next_heartbeat_arrives),
+        cmocka_unit_test(a_run_of_an_earlier_format_keeps_its_course_also_when_saved_again),
         cmocka_unit_test(conditions_know_entries_and_keys_beyond_the_picture),
         cmocka_unit_test(a_removed_member_keeps_its_log),
         cmocka_unit_test(the_story_tells_that_a_snapshot_has_arrived),

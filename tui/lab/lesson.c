@@ -317,7 +317,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     add_to_checksum(lesson, key, value);
     lesson->sources = mem_realloc(lesson->sources, (lesson->source_count + 1) * sizeof(*lesson->sources));
     lesson->sources[lesson->source_count++] = (struct lesson_source){value, line};
-    return lesson->format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
+    return lesson->format <= LESSON_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
 }
 
 /* Lines are joined by a blank, except after Chinese, and between a sign such as ” and Chinese. */

@@ -23,7 +23,7 @@
 #include "tui/lab/frame/frame.h"
 #include "tui/lab/words/words.h"
 
-enum { LESSON_PAGES_MAX = 64, LESSON_LINES_MAX = 32, LESSON_PHRASES_MAX = 4 };
+enum { LESSON_FORMAT = 2, LESSON_PAGES_MAX = 64, LESSON_LINES_MAX = 32, LESSON_PHRASES_MAX = 4 };
 
 /* One text in all languages. */
 struct lab_phrase {

@@ -108,10 +108,15 @@ static struct error *run_reset(struct player *player, struct lab_words *words)
 
 static struct error *run_format(struct player *player, struct lab_words *words)
 {
+    const struct journal *journal = &player_history(player)->journal;
+    struct stage_options options = journal->options;
     uint64_t format;
-    (void)player;
     TRY(lab_parse_number(lab_word(words, 0), 1, &format));
-    return format <= JOURNAL_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, LAB_NUMBER(format));
+    if (format > JOURNAL_FORMAT) return lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, LAB_NUMBER(format));
+    options.has_soft_timeouts = format <= JOURNAL_SOFT_FORMAT;
+    bool has_begun = journal->count > 0 || journal->end > 0;
+    if (has_begun || options.has_soft_timeouts == journal->options.has_soft_timeouts) return NULL;
+    return begin_anew(player, &options);
 }
 
 static struct error *run_task(struct player *player, struct lab_words *words)

@@ -4,7 +4,7 @@
  *
  *     members 3
  *     seed 42
- *     format 2
+ *     format 3
  *     to 118
  *     crash S1
  *     to 240
@@ -16,7 +16,8 @@
 #include "tui/lab/stage/stage.h"
 
 enum {
-    JOURNAL_FORMAT = 2, /* of sessions and lessons; files that name none have format 1 */
+    JOURNAL_FORMAT = 3,      /* saved runs that name none have format 1 */
+    JOURNAL_SOFT_FORMAT = 2, /* the last one with stage_options.has_soft_timeouts */
     JOURNAL_ACTIONS_MAX = 2000,
     JOURNAL_LINE_MAX = 160,
     JOURNAL_BRANCHES_MAX = 9,
@@ -80,6 +81,8 @@ bool history_continues(const struct history *history, uint64_t event, const char
 /* The line at which the text of history_write begins; NULL: the file was written by hand. Of several runs
  * in one file, the last one counts. */
 const char *history_start_in(const char *text);
+/* Whether the text was saved before runs named their format. */
+bool history_has_first_format(const char *text);
 /* The line at which a second such text begins, or NULL. */
 const char *history_second_in(const char *text);
 

@@ -428,7 +428,7 @@ struct error *session_read_with_slip(struct session *session, const char *text, 
     const char *first = history_start_in(text), *last = bookmark_read(text, &bookmark);
     bool has_several = history_second_in(text) != NULL;
     struct reading reading = {.has_rules = false};
-    struct error *error = NULL;
+    struct error *error = history_has_first_format(text) ? session_do(session, "format 1") : NULL;
     *first_slip = NULL;
     for (unsigned number = 1; *text != 0 && error == NULL; number++) {
         size_t size = strcspn(text, "\n"), start = strspn(text, " \t");

@@ -215,7 +215,7 @@ bool hooks_is_timing_out(const struct raft *raft)
 /* A heartbeat between the command `timeout` and this tick has set the timer back, but must not undo the command. */
 void hook_raft_tick(struct raft *raft)
 {
-    if (hooks != NULL && !hooks->is_guest && hooks_is_timing_out(raft))
+    if (hooks != NULL && hooks->insists_on_timeouts && hooks_is_timing_out(raft))
         raft_set_randomized_election_timeout(raft, raft->election_elapsed + 1);
     real_raft_tick(raft);
     if (hooks != NULL && hooks->holds_timers) raft_set_randomized_election_timeout(raft, UINT32_MAX);

@@ -12,7 +12,7 @@ struct joint_history;
 
 struct hooks {
     unsigned rules_off;          /* a bit for each enum lab_rule */
-    bool is_guest;               /* another program sets the timers */
+    bool insists_on_timeouts;    /* no heartbeat undoes the command `timeout` */
     bool holds_timers;           /* no election timer runs out by itself */
     bool is_without_bookkeeping; /* members log neither their names nor the cluster's version */
     struct raft_ids started;     /* without bookkeeping: those that would have logged their names */

@@ -95,12 +95,13 @@ static struct stage *allocate(const struct stage_options *options)
     struct stage *stage = mem_zalloc(1, sizeof(*stage));
     stage->options = *options;
     stage->sight_ends = -1;
-    stage->hooks = (struct hooks){.is_guest = options->guest != NULL,
-                                  .holds_timers = options->holds_timers,
-                                  .is_without_bookkeeping = options->log != LAB_LOG_FULL,
-                                  .joints = &stage->joints,
-                                  .on_outcome = on_outcome,
-                                  .context = stage};
+    stage->hooks =
+        (struct hooks){.insists_on_timeouts = options->guest == NULL && !options->has_soft_timeouts,
+                       .holds_timers = options->holds_timers,
+                       .is_without_bookkeeping = options->log != LAB_LOG_FULL,
+                       .joints = &stage->joints,
+                       .on_outcome = on_outcome,
+                       .context = stage};
     hooks_use(&stage->hooks);
     return stage;
 }
