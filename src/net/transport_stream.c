@@ -228,8 +228,11 @@ struct transport *transport_stream_new(struct loop *loop, int file_descriptor)
     struct sockaddr_storage local = {0}, peer = {0};
     socklen_t local_size = sizeof(local), peer_size = sizeof(peer);
     (void)!getsockname(file_descriptor, (struct sockaddr *)&local, &local_size);
-    if (getpeername(file_descriptor, (struct sockaddr *)&peer, &peer_size) != 0)
+    if (getpeername(file_descriptor, (struct sockaddr *)&peer, &peer_size) != 0) {
+        /* Unlike getpeername, this also answers after a reset. It refuses a buffer longer than the address. */
         peer = local, peer_size = local_size;
+        (void)!getsockopt(file_descriptor, SOL_SOCKET, SO_PEERNAME, &peer, &peer_size);
+    }
     stream->transport.local_address = address_text(&local, local_size);
     stream->transport.peer_address = address_text(&peer, peer_size);
     int status;

@@ -8,9 +8,12 @@
 #include "base/memory.h"
 #include "base/rng.h"
 
+#include <netinet/in.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -471,6 +474,40 @@ static void status_text_is_percent_encoded_and_reads_back(void **state)
     buf_deinit(&decoded);
 }
 
+/* ---- transport ---- */
+
+static void note_freed(void *is_freed)
+{
+    *(bool *)is_freed = true;
+}
+
+static void a_connection_that_was_reset_keeps_its_remote_address(void **state)
+{
+    (void)state;
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof(address);
+    int server = socket(AF_INET, SOCK_STREAM, 0), caller = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(bind(server, (struct sockaddr *)&address, size), 0);
+    assert_int_equal(listen(server, 1), 0);
+    assert_int_equal(getsockname(server, (struct sockaddr *)&address, &size), 0);
+    assert_int_equal(connect(caller, (struct sockaddr *)&address, size), 0);
+    struct pollfd accepted = {.fd = accept4(server, NULL, NULL, SOCK_NONBLOCK)};
+    const struct linger reset = {.l_onoff = 1};
+    assert_int_equal(setsockopt(caller, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)), 0);
+    close(caller);
+    assert_int_equal(poll(&accepted, 1, -1), 1);
+    struct loop *loop = loop_new();
+    struct transport *transport = transport_stream_new(loop, accepted.fd);
+    assert_string_not_equal(transport->peer_address, transport->local_address);
+    bool is_freed = false;
+    transport->on_free = note_freed;
+    transport->on_free_context = &is_freed;
+    transport_close(transport, NULL);
+    while (!is_freed) loop_run_once(loop, 0);
+    loop_free(loop);
+    close(server);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -489,6 +526,7 @@ int main(void)
         cmocka_unit_test(gzip_round_trips_and_keeps_its_limit),
         cmocka_unit_test(timeouts_parse_as_in_grpc_go),
         cmocka_unit_test(status_text_is_percent_encoded_and_reads_back),
+        cmocka_unit_test(a_connection_that_was_reset_keeps_its_remote_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
