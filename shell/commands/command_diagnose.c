@@ -223,8 +223,9 @@ static void pack_host(struct host *host, const struct model *model, const struct
 {
     host_scan(host);
     for (size_t i = 0; i < model->member_count; i++) {
+        const struct postmortem_subject subject = postmortem_subject_of(model, model->members[i]);
         const struct host_member *member =
-            host_member_at(host, model->members[i]->endpoint, model->members[i]->peer_url);
+            host_member_at(host, subject.endpoint, subject.name, subject.peer_url);
         if (member != NULL) pack_local(host, member, packing);
     }
 }

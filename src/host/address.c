@@ -154,7 +154,8 @@ static bool listens_at(const struct host_member *member, enum host_setting setti
     return false;
 }
 
-const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *peer_url)
+const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *name,
+                                         const char *peer_url)
 {
     struct arena *arena = arena_new();
     struct host_url client = host_url_parse(arena, endpoint), peer = host_url_parse(arena, peer_url);
@@ -164,8 +165,10 @@ const struct host_member *host_member_at(const struct host *host, const char *en
     const struct host_member *found = NULL;
     for (size_t i = 0; i < host->count && found == NULL; i++) {
         const struct host_member *member = &host->members[i];
-        bool has_client = endpoint[0] != 0 && (listens_at(member, HOST_LISTEN_URLS, arena, &client) ||
-                                               listens_at(member, HOST_ADVERTISE_URLS, arena, &client));
+        bool has_name = name[0] == 0 || strcmp(member->settings[HOST_NAME], name) == 0;
+        bool has_client = endpoint[0] != 0 && has_name &&
+                          (listens_at(member, HOST_LISTEN_URLS, arena, &client) ||
+                           listens_at(member, HOST_ADVERTISE_URLS, arena, &client));
         /* A member on another host may call itself localhost, too. */
         bool has_peer = peer_url[0] != 0 && !host_is_loopback(peer.name) &&
                         listens_at(member, HOST_PEER_URLS, arena, &peer);

@@ -80,8 +80,9 @@ void host_scan(struct host *host);
 
 const char *host_setting_name(enum host_setting setting);
 /* The member that has the port of this endpoint or of this peer URL; NULL: none of this host. Either may be "".
- * It may ask the resolver. */
-const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *peer_url);
+ * Unless `name` is "", only a member of that name counts for the endpoint. It may ask the resolver. */
+const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *name,
+                                         const char *peer_url);
 
 /* How to connect. Texts are in the arena; "": none. */
 struct host_access {

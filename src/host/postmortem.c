@@ -4,6 +4,7 @@
 #include "host/host_internal.h"
 #include "host/member_log.h"
 #include "net/loop.h"
+#include "triage/error_signs.h"
 #include "triage/units.h"
 
 #include <dirent.h>
@@ -101,6 +102,8 @@ static const struct reason hindrances[] = {
      "renew --peer-cert-file on each member, and --cert-file and the authority if they are as old; "
      "openssl x509 -noout -enddate -in FILE tells. The data need no repair",
      false},
+    {ERROR_SIGN_TLS_VERSIONS, "no TLS version or cipher suite suits both it and other members",
+     "compare --tls-min-version, --tls-max-version and --cipher-suites on all members", false},
     {"x509|tls: |server gave HTTP response", "TLS fails between it and other members",
      "compare the schemes of the peer URLs, and check that each peer certificate is valid, has its member's "
      "address, "
@@ -698,6 +701,10 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
     subject.is_silent |= subject.is_unstarted;
     memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));
     memcpy(subject.peer_url, member->peer_url, sizeof(subject.peer_url));
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i] != member && member->endpoint[0] != 0 &&
+            model_same_endpoint(model->members[i]->client_url, member->endpoint))
+            memcpy(subject.name, member->name, sizeof(member->name));
     return subject;
 }
 
@@ -706,7 +713,8 @@ void postmortem_write(const struct host *host, const struct postmortem_subject *
 {
     if (!subject->is_guess) obstacle = NULL;
     if (!subject->is_silent) return;
-    const struct host_member *member = host_member_at(host, subject->endpoint, subject->peer_url);
+    const struct host_member *member =
+        host_member_at(host, subject->endpoint, subject->name, subject->peer_url);
     /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */
     bool has_others =
         host->denied != NULL || host->mistake != NULL || (host->count > 0 && host->members[0].pid != 0);

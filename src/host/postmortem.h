@@ -15,13 +15,14 @@
 struct postmortem_subject {
     uint64_t serial;
     char endpoint[MODEL_TEXT], peer_url[MODEL_TEXT];
-    bool is_silent;    /* otherwise there is nothing to explain */
-    bool is_refused;   /* nothing listens there */
-    bool is_mute;      /* something does, but it has never answered as a member does */
-    bool is_late;      /* what listens there says nothing at all */
-    bool may_wait;     /* no member answers, and this one may be waiting for the others after its start */
-    bool is_unstarted; /* it is in the member list, and has never served */
-    bool is_guess;     /* it is an endpoint from the command line, and no member answers */
+    char name[MODEL_TEXT]; /* if other members advertise the endpoint, too; otherwise "" */
+    bool is_silent;        /* otherwise there is nothing to explain */
+    bool is_refused;       /* nothing listens there */
+    bool is_mute;          /* something does, but it has never answered as a member does */
+    bool is_late;          /* what listens there says nothing at all */
+    bool may_wait;         /* no member answers, and this one may be waiting for the others after its start */
+    bool is_unstarted;     /* it is in the member list, and has never served */
+    bool is_guess;         /* it is an endpoint from the command line, and no member answers */
 };
 
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member);

@@ -42,8 +42,7 @@ static const struct error_sign of_tls[] = {
     {"remote error: tls: internal error", "TLS refused", "the member cannot use its own certificate",
      "its --cert-file or --key-file is missing or unreadable, or only one of the two was replaced",
      "its log names the file; put the pair right" NO_RESTART, false},
-    {"protocol version|tls: handshake failure|insufficient security", "TLS refused",
-     "no TLS version or cipher suite suits both sides",
+    {ERROR_SIGN_TLS_VERSIONS, "TLS refused", "no TLS version or cipher suite suits both sides",
      "the member's --tls-min-version, --tls-max-version or --cipher-suites, or those of a proxy before it",
      "openssl s_client -connect ADDRESS shows what the port accepts", false},
     {" is before ", "certificate too new", "the member's certificate is not valid yet",
@@ -95,7 +94,7 @@ static const struct error_sign only_pages = {
         "not forward gRPC",
     .advice = USE_CLIENT_URL};
 
-static bool has_sign(const char *error, const char *signs)
+bool error_sign_matches(const char *error, const char *signs)
 {
     for (size_t size;; signs += size + 1) {
         size = strcspn(signs, "|");
@@ -119,6 +118,6 @@ const struct error_sign *error_sign_of(const struct model_member *member)
         if (member->metrics.good) return &only_metrics;
         if (strstr(member->metrics.why, FAILURE_HTTP_STATUS) != NULL) return &only_pages;
     }
-    while (!has_sign(error_sign_words(member), row->parts)) row++;
+    while (!error_sign_matches(error_sign_words(member), row->parts)) row++;
     return row;
 }

@@ -5,6 +5,10 @@
 
 #include "triage/model.h"
 
+#define ERROR_SIGN_TLS_VERSIONS                                                                              \
+    "protocol version|unsupported versions|tls: handshake failure|insufficient security"
+#define ERROR_SIGN_OWN_LIMIT "connect: too many open files"
+
 struct error_sign {
     const char *parts; /* parts of the error, separated by | */
     const char *brief; /* for the top line */
@@ -13,6 +17,8 @@ struct error_sign {
     bool is_our_check; /* this client refuses the member's certificate, and would get in without that check */
 };
 
+/* Whether the error contains one of these parts, which are separated by |. */
+bool error_sign_matches(const char *error, const char *signs);
 /* The last error at the member's address. If the member answers on an old connection, that of a new one. */
 const char *error_sign_words(const struct model_member *member);
 /* The same pointer for members with the same fault. Its text is NULL if the errors say no more than the

@@ -30,6 +30,7 @@ static const struct {
     {"same-name", rule_same_name, RESOURCE(SETTINGS), false},
     {"two-leaders", rule_two_leaders, RESOURCE(DATA), true},
     {"member-removed", rule_member_removed, RESOURCE(SETTINGS), true},
+    {"own-limit", rule_own_limit, RESOURCE(UNSPECIFIED), false},
     {"local-member", rule_local_member, RESOURCE(PROCESS), true},
     {"token-refused", rule_token_refused, RESOURCE(SETTINGS), true},
     {"login-needed", rule_login_needed, RESOURCE(UNSPECIFIED), false},

@@ -110,7 +110,7 @@ bool triage_has_load(const struct model *model);
 rule_fn rule_two_clusters, rule_token_refused, rule_login_needed, rule_login_blocked, rule_login_slow,
     rule_certificate_expired, rule_certificate_refused;
 /* rules_reach.c: which members answer us. */
-rule_fn rule_local_member, rule_members_unknown, rule_quorum_lost, rule_nothing_reachable,
+rule_fn rule_own_limit, rule_local_member, rule_members_unknown, rule_quorum_lost, rule_nothing_reachable,
     rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted, rule_client_path,
     rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out, rule_endpoint_dead;
 /* rules_links.c: which members reach each other. One analysis serves all of its rows. */

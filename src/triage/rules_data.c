@@ -11,6 +11,7 @@
 #define QUOTA_FULL       0.95
 #define REQUEST_LARGEST  (1.5 * 1024 * 1024)
 #define FREE_LEAST       0.30 /* of the file, to be worth a finding */
+#define COPY_SHARE       1.125 /* of the part in use: what a defragmentation needs on the disk, with its reserve */
 #define FREE_WORTH       0.10 /* of the file, for defragmenting to help before compaction */
 #define FREE_SOME        0.01 /* of the file: it has not been defragmented since its last write */
 #define SHRINKABLE_BYTES (16.0 * 1024 * 1024)
@@ -189,6 +190,36 @@ static void command_defrag(struct triage *triage, struct model_finding *finding)
     buf_deinit(&answering);
 }
 
+/* A member whose disk may have no room for the copy that a defragmentation writes; NULL: there is none.
+ * Of two disks, a member tells only the fuller one. */
+static const struct model_member *cramped_member(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->is_up && member->has_metrics &&
+            model_scrape(member, 0)->disk_space < COPY_SHARE * (double)member->db_in_use)
+            return member;
+    }
+    return NULL;
+}
+
+static void advise_defrag(struct triage *triage, struct model_finding *finding, const char *advice)
+{
+    const struct model_member *cramped = cramped_member(triage->model);
+    if (cramped == NULL) {
+        SAY(finding, advice, "%s%s", advice, while_defragmenting(triage->model));
+        command_defrag(triage, finding);
+        return;
+    }
+    SAY(finding, advice,
+        "make room on the disk of %s, then run defrag --cluster: it writes a copy of about %s beside the "
+        "database, "
+        "and %s are left. If that disk holds only the WAL (--wal-dir), run it at once",
+        LABEL(cramped), units_bytes((double)cramped->db_in_use).text,
+        units_bytes(model_scrape(cramped, 0)->disk_space).text);
+    triage_command_to(finding, cramped, "endpoint status -w table");
+}
+
 static void show_share(struct model_finding *finding, const char *what, const struct model_share *share,
                        const struct usage *total)
 {
@@ -287,9 +318,7 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
         triage_command(triage, finding, "endpoint status --cluster -w table");
     } else if (in_use < room && free_part(member) >= FREE_WORTH) {
         SAY(finding, cause, "free pages: they count until the database is defragmented");
-        SAY(finding, advice, "defragment to return the free pages to the file system; %s",
-            while_defragmenting(model));
-        command_defrag(triage, finding);
+        advise_defrag(triage, finding, "defragment to return the free pages to the file system; ");
     } else if (compaction_helps && kept > 0) {
         SAY(finding, cause, "%s",
             size > 0 || kept > HISTORY_MANY * model->keys
@@ -305,7 +334,7 @@ static void advise_space(struct triage *triage, struct model_finding *finding,
             "restart the members one by one with a higher --quota-backend-bytes; or delete keys that nobody "
             "needs, then compact and defragment%s",
             may_be_free ? ". If you have just compacted, defragment now: freed pages are counted late" : "");
-        if (may_be_free)
+        if (may_be_free && cramped_member(model) == NULL)
             command_defrag(triage, finding);
         else if (size > 0)
             triage_command(triage, finding, "du");
@@ -411,9 +440,7 @@ void rule_fragmented(struct triage *triage)
     triage_show(finding, "free pages on %s", names.text);
     SAY(finding, cause,
         "keys or old revisions were deleted; the file keeps its size and reuses its free pages");
-    SAY(finding, advice, "defragment at a quiet time, one member after another: %s",
-        while_defragmenting(model));
-    command_defrag(triage, finding);
+    advise_defrag(triage, finding, "defragment at a quiet time, one member after another: ");
     SAY(finding, check, "the database is hardly larger than its part in use");
 }
 

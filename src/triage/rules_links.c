@@ -1,5 +1,6 @@
 /* Rules about which members reach each other. A fault of one member shows on all of its links, so the member with
  * the most bad links of a kind is blamed, and then the next one. */
+#include "triage/error_signs.h"
 #include "triage/links.h"
 #include "triage/rules.h"
 #include "triage/units.h"
@@ -39,6 +40,19 @@ static const struct {
     [SLOW] = {"a congested link, or members that are far apart",
               "run ping between the hosts, and look for other traffic there. If the distance is intended, "
               "--heartbeat-interval should be about one round trip"},
+};
+
+/* Errors of a member's links that tell more than their kind of fault. */
+static const struct {
+    const char *parts, *cause, *advice;
+} known_errors[] = {
+    {"assign requested address", "its host has no local port left, or no address to connect from",
+     "on its host, compare ss -s with sysctl net.ipv4.ip_local_port_range, and find who holds the "
+     "ports with ss -tanp; then look at ip address"},
+    {ERROR_SIGN_TLS_VERSIONS, "no TLS version or cipher suite suits both sides",
+     "compare --tls-min-version, --tls-max-version and --cipher-suites on both sides; openssl s_client "
+     "-connect "
+     "ADDRESS shows what a peer port accepts"},
 };
 
 static enum fault fault_of_error(const char *error)
@@ -171,13 +185,39 @@ static void say_what(struct model_finding *finding, enum fault fault, const stru
     if (fault == SLOW) SAY(finding, text, "the network is slow between %s and %s", name.text, others);
 }
 
+static void say_known_error(struct model_finding *finding, const char *error)
+{
+    for (size_t i = 0; i < sizeof(known_errors) / sizeof(known_errors[0]); i++) {
+        if (!error_sign_matches(error, known_errors[i].parts)) continue;
+        SAY(finding, cause, "%s", known_errors[i].cause);
+        SAY(finding, advice, "%s", known_errors[i].advice);
+    }
+}
+
+static bool has_host_name(const char *url)
+{
+    const char *sign = strstr(url, "://");
+    if (sign == NULL || strncmp(url, "http", 4) != 0) return false;
+    const char *host = sign + strlen("://");
+    return host[0] != '[' && host[strspn(host, "0123456789.")] != ':';
+}
+
+/* A name that leads to the wrong host causes the same refusals as a wrong data directory, and is checked sooner. */
+static void suspect_name(struct model_finding *finding, const struct model_member *member)
+{
+    SAY(finding, cause, "the name in its peer URL %.80s leads to another host; or %s", member->peer_url,
+        words[OTHER_CLUSTER].cause);
+    SAY(finding, advice, "run getent hosts with that name on the others' hosts. If the address is right, %s",
+        words[OTHER_CLUSTER].advice);
+}
+
 static void report(struct triage *triage, size_t at, enum fault fault)
 {
     const struct model *model = triage->model;
     const struct model_member *member = model->members[at];
     uint64_t links = faulty_links(triage, at, fault);
     struct triage_names others = {.count = 0};
-    bool is_dialed = true, is_refused = false, lacks_ports = false, is_told = member->report != NULL;
+    bool is_dialed = true, is_refused = false, is_told = member->report != NULL;
     /* A distance is a choice, as long as clients are served. */
     enum model_severity severity = fault == SLOW ? MODEL_NOTE
                                    : model->leader == 0 || (model->verdict.spare == 0 && fault <= CUT)
@@ -192,8 +232,6 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         is_dialed &= link_of(model, model->members[i], member).state < LINK_ONE_WAY;
         is_told |= model->members[i]->report != NULL;
         is_refused |= strstr(link_of(model, model->members[i], member).error, "refused") != NULL;
-        lacks_ports |=
-            strstr(link_of(model, member, model->members[i]).error, "assign requested address") != NULL;
         show_link(model, finding, model->members[i], member);
         show_link(model, finding, member, model->members[i]);
     }
@@ -208,11 +246,12 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         SAY(finding, cause,
             "its host answers, but nothing listens at that URL; or a firewall rejects connections to it");
     }
-    if (lacks_ports) {
-        SAY(finding, cause, "its host has no local port left, or no address to connect from");
-        SAY(finding, advice,
-            "on its host, compare ss -s with sysctl net.ipv4.ip_local_port_range, and find who holds the "
-            "ports with ss -tanp; then look at ip address");
+    if (fault == OTHER_CLUSTER && has_host_name(member->peer_url)) suspect_name(finding, member);
+    for (size_t i = 0; i < model->member_count; i++) {
+        if ((links >> i & 1) == 0) continue;
+        say_known_error(finding, link_of(model, member, model->members[i]).error);
+        /* Both sides get an error of TLS, but a member that waits for the others does not report its own. */
+        if (fault == CERTIFICATE) say_known_error(finding, link_of(model, model->members[i], member).error);
     }
     if (fault == OTHER_CLUSTER && member->name[0] == 0) {
         SAY(finding, cause,

@@ -300,6 +300,13 @@ void rule_leader_flaps(struct triage *triage)
     SAY(finding, advice,
         "fix the slowest of these first; if the members are far apart, raise --heartbeat-interval and "
         "--election-timeout on all of them");
+    if (count_restarts(model) == 0) return;
+    SAY(finding, cause,
+        "one of: calls of move-leader, which a member forgets when it restarts; heartbeats that arrive too "
+        "late "
+        "because of a slow disk, too little CPU or the network");
+    SAY(finding, advice,
+        "if the term still grows and nobody runs move-leader, fix the slowest disk, CPU or network first");
 }
 
 /* NAN: unknown. */

@@ -13,6 +13,34 @@
 #define REPORT_LATE 1500 /* ms; members tell each other every second */
 #define STARTING    30   /* seconds */
 
+/* A connection that this program cannot even try says nothing about the member. */
+void rule_own_limit(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    struct triage_names names = {.count = 0};
+    uint64_t which = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if ((member->is_up && member->metrics.good) ||
+            !error_sign_matches(error_sign_words(member), ERROR_SIGN_OWN_LIMIT))
+            continue;
+        which |= UINT64_C(1) << i;
+    }
+    if (which == 0) return;
+    silent_name_all(triage, which, &names);
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, 0, "this program has no file descriptors left to examine %s",
+                   names.text);
+    silent_show_all(triage, which, finding);
+    SAY(finding, brief, "too many open files");
+    SAY(finding, cause,
+        "the limit of open files on this machine is too low, or used up; the members may be well");
+    SAY(finding, advice,
+        "raise ulimit -n, and run this again; if that is high already, look at sysctl fs.file-nr");
+    SAY(finding, check, "this finding disappears");
+    triage->explained |= which;
+}
+
 /* ---- The member on this host ---- */
 
 /* Whether a silent endpoint can be no member's: its member has left the list, or all of the list answer elsewhere. */

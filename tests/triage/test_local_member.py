@@ -523,6 +523,16 @@ def test_a_member_that_was_started_by_hand_is_remembered_when_it_dies(host, term
     top.send("t").wait(f"{victim.name} is down on this host: it ended without a word")
 
 
+def test_a_member_is_not_taken_for_another_that_advertises_the_same_url(sandbox, host):
+    shared = f"--advertise-client-urls=http://localhost:{sandbox.port()}"
+    cluster = sandbox.cluster(3, shared).start()
+    victim, local = cluster.followers()
+    host.process(812, [*map(str, local.command()), shared])
+    victim.kill()
+    done = host.ctl("--endpoints", ",".join(member.address for member in cluster), "diagnose", status=1)
+    assert "process 812" not in done.stdout
+
+
 def test_a_member_elsewhere_is_not_explained_by_this_host(sandbox, host):
     set_up(host, f"127.0.0.1:{sandbox.port()}")
     assert "this host" not in first_finding(host, f"127.0.0.1:{sandbox.port()}")["text"]

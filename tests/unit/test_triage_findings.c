@@ -481,21 +481,31 @@ static void refusals_that_a_scanner_may_cause_are_only_a_note(void **state)
     model_free(model);
 }
 
-static void a_host_without_local_ports_is_no_firewall(void **state)
+static void the_cause_fits_the_error_of_a_link(void **state)
 {
     (void)state;
-    Cetcdpb__Link link = CETCDPB__LINK__INIT, *links[] = {&link};
-    Cetcdpb__Report report = healthy_report(2);
-    link.peer = 1;
-    link.age = 60000;
-    link.dial_error = (char *)(uintptr_t) "dial tcp h1:2380: connect: cannot assign requested address";
-    report.links = links;
-    report.n_links = 1;
-    struct model *model = new_cluster();
-    hear(model, &report);
-    assert_int_equal(model->finding_count, 1);
-    assert_non_null(strstr(model->findings[0].cause, "no local port"));
-    model_free(model);
+    static const struct {
+        const char *error, *cause;
+    } cases[] = {
+        {"dial tcp h1:2380: connect: cannot assign requested address", "no local port"},
+        {"remote error: tls: protocol version not supported", "no TLS version"},
+        {"remote error: tls: bad certificate", "a peer certificate"},
+        {"answered with status 412", "http://h1:2379 leads to another host"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        Cetcdpb__Link link = CETCDPB__LINK__INIT, *links[] = {&link};
+        Cetcdpb__Report report = healthy_report(2);
+        link.peer = 1;
+        link.age = 60000;
+        link.dial_error = (char *)(uintptr_t)cases[i].error;
+        report.links = links;
+        report.n_links = 1;
+        struct model *model = new_cluster();
+        hear(model, &report);
+        assert_int_equal(model->finding_count, 1);
+        assert_non_null(strstr(model->findings[0].cause, cases[i].cause));
+        model_free(model);
+    }
 }
 
 static void a_full_disk_does_not_hide_the_error_of_another(void **state)
@@ -783,7 +793,7 @@ int main(void)
         cmocka_unit_test(heavy_loads_and_other_problems_are_found),
         cmocka_unit_test(a_grave_report_comes_first_and_stays_as_a_note),
         cmocka_unit_test(refusals_that_a_scanner_may_cause_are_only_a_note),
-        cmocka_unit_test(a_host_without_local_ports_is_no_firewall),
+        cmocka_unit_test(the_cause_fits_the_error_of_a_link),
         cmocka_unit_test(a_full_disk_does_not_hide_the_error_of_another),
         cmocka_unit_test(endpoints_beyond_the_limit_are_told),
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),

@@ -242,6 +242,48 @@ static void a_full_quota_without_history_is_not_to_be_compacted(void **state)
     model_free(model);
 }
 
+static void no_defragmentation_is_advised_that_has_no_room(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].size = 90;
+    refresh(model);
+    assert_non_null(strstr(finding_of(model, "quota-high")->command, "defrag"));
+    told[2].disk_space = 40 << 20;
+    refresh(model);
+    assert_null(strstr(finding_of(model, "quota-high")->command, "defrag"));
+    assert_true(report_has(model, "make room on the disk of m3"));
+    model_free(model);
+}
+
+static void this_programs_limit_is_no_members_fault(void **state)
+{
+    (void)state;
+    for (size_t count = 1; count <= MEMBERS; count++) {
+        struct model *model = new_cluster();
+        refresh(model);
+        for (size_t i = MEMBERS - count; i < MEMBERS; i++) {
+            told[i].failure = MODEL_UNREACHABLE;
+            told[i].why = "dial tcp h:2379: connect: too many open files";
+        }
+        finds(model, "own-limit", "m3");
+    }
+}
+
+static void a_restart_may_hide_who_has_moved_the_leader(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[0].started = -290;
+    told[0].leader_changes = 9;
+    refresh(model);
+    assert_null(strstr(finding_of(model, "leader-flaps")->cause, "move-leader"));
+    told[1].started = -20;
+    refresh(model);
+    assert_non_null(strstr(finding_of(model, "leader-flaps")->cause, "move-leader"));
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +300,9 @@ int main(void)
         cmocka_unit_test(without_a_quorum_no_command_needs_one),
         cmocka_unit_test(a_command_avoids_a_member_that_is_cut_off),
         cmocka_unit_test(a_full_quota_without_history_is_not_to_be_compacted),
+        cmocka_unit_test(no_defragmentation_is_advised_that_has_no_room),
+        cmocka_unit_test(this_programs_limit_is_no_members_fault),
+        cmocka_unit_test(a_restart_may_hide_who_has_moved_the_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

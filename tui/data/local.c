@@ -51,8 +51,8 @@ static void read_log(struct local *local)
     const struct host_member *members[MODEL_MEMBERS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < local->count; i++) {
-        members[count] =
-            host_member_at(&local->host, local->subjects[i].endpoint, local->subjects[i].peer_url);
+        members[count] = host_member_at(&local->host, local->subjects[i].endpoint, local->subjects[i].name,
+                                        local->subjects[i].peer_url);
         count += members[count] != NULL;
     }
     local->log = (struct local_log){.members = count};
