@@ -495,6 +495,16 @@ def test_a_run_in_a_formatted_document_is_refused_with_advice(tmp_path):
         assert advice in run_lab(*arguments, cwd=tmp_path, status=2).stderr
 
 
+def test_the_teachers_own_files_are_no_pupils(tmp_path):
+    for name in ("exam.lesson", "bo.lesson"):
+        (tmp_path / name).write_text(EXAM)
+    (tmp_path / "ada").write_text("members 5\ntask exam\nbegin\nuntil leader\n")
+    run("sh", "-c", '"$0" lab --lesson exam.lesson --grade . > grades.txt', OURS.etcdtop, cwd=tmp_path, env={"LC_ALL": "C.UTF-8"})
+    _, ada, bo, _, total = (tmp_path / "grades.txt").read_text().splitlines()
+    assert ada.startswith("ada") and total == "1 of 2 passed"
+    assert bo.startswith("bo.lesson") and "the file of a lesson, not a run" in bo
+
+
 def test_several_files_and_folders_are_graded_in_one_table(tmp_path):
     (tmp_path / "exam.lesson").write_text(EXAM)
     for folder in ("monday", "friday"):
@@ -507,7 +517,7 @@ def test_several_files_and_folders_are_graded_in_one_table(tmp_path):
                 for line in run_lab(*arguments, cwd=tmp_path).stdout.splitlines()[1:-2]]
 
     assert results("--grade", "ada", "exam.lesson", "friday", "monday/") == ["ada passed", "friday", "monday/bo passed"]
-    assert results("--lesson", "exam.lesson", "--grade", "ada", "exam.lesson") == ["ada passed", "exam.lesson"]
+    assert results("--lesson", "exam.lesson", "--grade", "ada", "exam.lesson") == ["ada passed"]
     assert results("exam.lesson", "--grade", "monday/") == ["bo passed"]
     assert results("exam.lesson", "--grade", "monday", "./monday/bo", "ada", "ada") == ["monday/bo passed", "ada passed"]
     assert "sunday: No such file" in run_lab("--grade", "monday", "sunday", cwd=tmp_path, status=2).stderr

@@ -38,6 +38,15 @@ struct run {
 
 /* ---- one run ---- */
 
+static bool is_lesson(const char *text)
+{
+    struct lesson *lesson = NULL;
+    struct error *error = lesson_parse(text, &lesson);
+    if (error == NULL) lesson_free(lesson);
+    error_free(error);
+    return error == NULL;
+}
+
 /* Pupils hand in all kinds of files. A run begins as history_write does, or names its homework. */
 static struct error *read_text(const char *path, struct buf *text)
 {
@@ -52,9 +61,11 @@ static struct error *read_text(const char *path, struct buf *text)
                   (bytes_starts_with(buf_bytes(text), BYTES_LITERAL("members ")) ||
                    bytes_starts_with(buf_bytes(text), BYTES_LITERAL("task ")) ||
                    history_start_in(lines) != NULL || (lines[0] != '<' && strstr(lines, "\ntask ") != NULL));
-    bool is_empty = error == NULL && text->size == 0;
+    bool is_text = error == NULL;
     error_free(error);
-    return is_run ? NULL : lab_error(ERROR_INVALID, is_empty ? SAY_EMPTY_FILE : SAY_GRADE_NO_RUN);
+    if (is_run) return NULL;
+    if (is_text && text->size == 0) return lab_error(ERROR_INVALID, SAY_EMPTY_FILE);
+    return lab_error(ERROR_INVALID, is_text && is_lesson(lines) ? SAY_GRADE_IS_LESSON : SAY_GRADE_NO_RUN);
 }
 
 static struct error *read_run(struct session *session, const char *text, struct run *run)
@@ -292,7 +303,21 @@ struct listing {
     const char *folder; /* the only one that was named, which the table leaves out of the paths; NULL: none */
     struct buf places;  /* of the paths, without links and dots, each between zero bytes */
     size_t earlier;     /* size of those that earlier names on the command line have brought */
+    struct stat homework, table; /* the teacher's own files; zero: there is none */
 };
+
+static bool is_same_file(const struct stat *one, const struct stat *other)
+{
+    return one->st_dev == other->st_dev && one->st_ino == other->st_ino;
+}
+
+/* The homework and the table may lie among the runs. They are no pupil's work. */
+static bool is_teachers_own(const struct listing *listing, const char *path)
+{
+    struct stat status;
+    return lstat(path, &status) == 0 &&
+           (is_same_file(&status, &listing->homework) || is_same_file(&status, &listing->table));
+}
 
 /* Names may overlap, as "class" and "class/ada" do. A link to another pupil's file keeps its own row. */
 static void add_once(struct listing *listing, const char *path)
@@ -330,12 +355,12 @@ static struct error *list_files(const char *path, const struct visit *outer, str
     struct dirent **entries = NULL;
     bool exists = stat(path, &visit.status) == 0;
     for (const struct visit *at = outer; exists && at != NULL; at = at->outer)
-        if (at->status.st_dev == visit.status.st_dev && at->status.st_ino == visit.status.st_ino) return NULL;
+        if (is_same_file(&at->status, &visit.status)) return NULL;
     bool is_folder = exists && S_ISDIR(visit.status.st_mode);
     int found = is_folder ? scandir(path, &entries, is_visible, alphasort) : 0;
     bool is_whole_class = path == listing->folder;
     struct error *error = found < 0 && is_whole_class ? error_system(errno, "%s", path) : NULL;
-    if (found <= 0 && !is_whole_class) add_once(listing, path);
+    if (found <= 0 && !is_whole_class && !is_teachers_own(listing, path)) add_once(listing, path);
     for (int i = 0; i < found; i++) {
         char *inner = mem_printf("%s%s%s", path, separator_after(path), entries[i]->d_name);
         if (error == NULL) error = list_files(inner, &visit, listing);
@@ -387,6 +412,8 @@ struct error *grade_runs(const struct words *paths, const char *name, FILE *out)
     struct lesson *given = NULL;
     if (name[0] != 0) TRY(lesson_open(name, &given));
     struct listing listing = {.count = 0};
+    if (given != NULL) (void)stat(given->path, &listing.homework);
+    (void)fstat(fileno(out), &listing.table);
     struct error *error = given != NULL && !given->is_homework
                               ? lab_error(ERROR_INVALID, SAY_NO_HOMEWORK, name)
                               : list_all(paths, &listing);
