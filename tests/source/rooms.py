@@ -70,7 +70,7 @@ tui/data         base api value host fs net client triage shell/present shell/co
 tui/app          base api value host fs net http client triage shell/base shell/commands tui/screen tui/data
 tui/views        base api value host accounting triage shell/present tui/screen tui/data tui/app
 tui/lab/words    base shell/base
-tui/lab/frame    base api raft tui/screen tui/lab/words
+tui/lab/frame    base api raft cluster tui/screen tui/lab/words
 tui/lab/stage    base api raft mvcc cluster node sim tui/lab/words tui/lab/frame
 tui/lab/live     base api wal net client tui/lab/words tui/lab/frame
 tui/lab/picture  base tui/screen tui/lab/frame

@@ -56,7 +56,7 @@ def test_the_mouse_does_what_keys_do(lab):
     session.send("P").wait("match")
     session.mouse(0, 40, 3)
     session.mouse(0, session.wait("▸S2").split("\n")[23].index("next change"), 23)
-    session.wait("hears no leader")
+    session.wait("stops waiting for a leader")
     session.mouse(65, 10, 10, times=2)  # the wheel moves through time
     later = event(session.wait("pre-vote?"))
     session.mouse(64, 10, 10)

@@ -572,6 +572,59 @@ static void the_story_tells_that_a_snapshot_has_arrived(void **state)
     session_free(session);
 }
 
+static void the_story_tells_an_action_before_its_effects(void **state)
+{
+    (void)state;
+    const char *const actions[] = {"crash S1", "wipe S1", "pre-vote off"};
+    for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
+        struct session *session = BEGIN("timeout S1", "until leader S1 and settled", "put x=1", "get x");
+        const struct lab_frame *frame = session_frame(session);
+        uint64_t before = frame->notes_in_all;
+        must(session_do(session, actions[i]));
+        uint64_t effects = frame->notes_in_all - before - 1;
+        assert_true(effects > 0);
+        assert_string_equal(frame->notes[effects].text, actions[i]);
+        must(session_do(session, "to 0"));
+        must(session_do(session, "to end"));
+        assert_string_equal(frame->notes[effects].text, actions[i]);
+        session_free(session);
+    }
+}
+
+static void the_story_says_whom_and_what_an_action_has_meant(void **state)
+{
+    (void)state;
+    const char *const told[][2] = {
+        {"cut leader,follower S3", "cut leader,follower S3 (S1, S2)"},
+        {"put x=a,leader follower", "put x=a,leader follower (S2)"},
+        {"get leader S2", "get leader S2"},
+        {"rule majority", "rule majority (off)"},
+        {"rule majority", "rule majority (on)"},
+        {"rule majority off", "rule majority off"},
+        {"crash follower", "crash follower (S2)"},
+        {"restart down", "restart down (S2)"},
+    };
+    struct session *session = BEGIN("timeout S1", "until leader S1 and settled");
+    const struct lab_frame *frame = session_frame(session);
+    for (size_t i = 0; i < sizeof(told) / sizeof(told[0]); i++) {
+        uint64_t before = frame->notes_in_all;
+        must(session_do(session, told[i][0]));
+        assert_string_equal(frame->notes[frame->notes_in_all - before - 1].text, told[i][1]);
+    }
+    session_free(session);
+}
+
+static void a_promotion_does_not_read_like_an_addition(void **state)
+{
+    (void)state;
+    struct session *session =
+        BEGIN("until leader and settled", "add", "until learner S4 and settled", "run 1s");
+    assert_true(holds(session, "committed +S4 and logged +S1 and not logged ^S4"));
+    must(session_do(session, "promote S4"));
+    must(session_do(session, "until committed ^S4"));
+    session_free(session);
+}
+
 static void a_second_leader_of_a_term_is_refused_with_that_reason(void **state)
 {
     (void)state;
@@ -608,6 +661,9 @@ int main(void)
         cmocka_unit_test(conditions_know_entries_and_keys_beyond_the_picture),
         cmocka_unit_test(a_removed_member_keeps_its_log),
         cmocka_unit_test(the_story_tells_that_a_snapshot_has_arrived),
+        cmocka_unit_test(the_story_tells_an_action_before_its_effects),
+        cmocka_unit_test(the_story_says_whom_and_what_an_action_has_meant),
+        cmocka_unit_test(a_promotion_does_not_read_like_an_addition),
         cmocka_unit_test(a_second_leader_of_a_term_is_refused_with_that_reason),
         cmocka_unit_test(the_catalogues_have_the_same_texts),
         cmocka_unit_test(every_explanation_fits_its_two_lines),

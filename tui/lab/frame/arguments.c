@@ -161,3 +161,44 @@ struct error *lab_parse_get(struct lab_words *words, struct lab_request *request
     if (*how == 0 || strcmp(how, "serializable") == 0) return NULL;
     return lab_error(ERROR_INVALID, SAY_NO_WAY_TO_READ, how);
 }
+
+/* ---- actions in the story ---- */
+
+static bool is_command(const char *line, const char *name)
+{
+    line += strspn(line, " ");
+    return strcspn(line, " ") == strlen(name) && strncmp(line, name, strlen(name)) == 0;
+}
+
+bool lab_action_needs_frame(const char *line)
+{
+    return is_command(line, "rule") || strstr(line, "leader") != NULL || strstr(line, "follower") != NULL ||
+           strstr(line, "down") != NULL;
+}
+
+/* Adds the members that a group names by their roles. */
+static void add_meant_members(const struct lab_frame *frame, char *group, struct buf *meant)
+{
+    for (char *name; (name = strsep(&group, ",")) != NULL;) {
+        int member = condition_member(name, frame);
+        if (member != LAB_NOBODY && lab_action_needs_frame(name))
+            buf_printf(meant, "%s%s", meant->size > 0 ? ", " : "", lab_name(member));
+    }
+}
+
+void lab_action_text(const struct lab_frame *frame, const char *line, char text[LAB_ANSWER])
+{
+    struct lab_words words;
+    struct buf meant = {0};
+    lab_words_split(line, &words);
+    bool has_key = is_command(line, "get") || strchr(lab_word(&words, 0), '=') != NULL;
+    for (size_t i = has_key; i < words.count; i++) add_meant_members(frame, words.items[i], &meant);
+    for (enum lab_rule i = 0; i < LAB_RULES && is_command(line, "rule"); i++)
+        if (strcmp(words.rest, lab_rule_name(i)) == 0)
+            buf_append_string(&meant, (frame->rules_off >> i & 1) != 0 ? "on" : "off");
+    if (meant.size > 0)
+        snprintf(text, LAB_ANSWER, "%s (%s)", line, buf_string(&meant));
+    else
+        snprintf(text, LAB_ANSWER, "%s", line);
+    buf_deinit(&meant);
+}

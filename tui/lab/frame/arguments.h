@@ -41,6 +41,12 @@ LAB_PARSER struct error *lab_parse_number(const char *text, uint64_t otherwise, 
 LAB_PARSER struct error *lab_parse_time(const char *text, int64_t otherwise, int64_t *time); /* up to 60 s */
 LAB_PARSER struct error *lab_parse_switch(const char *text, bool now, bool *on);
 
+/* Writes an action as the story tells it: with what its words mean in this frame, before it is carried out. For
+ * example "crash leader (S2)" and "rule majority (off)". */
+void lab_action_text(const struct lab_frame *frame, const char *line, char text[LAB_ANSWER]);
+/* Whether the line may have such words. If not, it can be told as it is, without the cost of a frame. */
+bool lab_action_needs_frame(const char *line);
+
 /* The request of a client. The strings are part of the words. */
 struct lab_request {
     const char *key, *value; /* value NULL: none was given */

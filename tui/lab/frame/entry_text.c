@@ -1,11 +1,26 @@
 #include "tui/lab/frame/entry_text.h"
 
 #include "api/message.h"
+#include "cluster/cluster.h"
 
 #include "raft_internal.pb-c.h"
 
 #include <fnmatch.h>
 #include <stdio.h>
+
+/* To raft, a promotion is the addition of a voter. Only the context tells them apart. */
+static bool is_promotion(const struct raft_conf_change_single *single, struct bytes context)
+{
+    const struct raft_conf_change asked = {.type = single->type,
+                                           .node_id = single->node_id,
+                                           .context = context};
+    struct cluster_change change = {0};
+    struct error *error = cluster_change_parse(&asked, &change);
+    bool promotes = error == NULL && change.kind == CLUSTER_PROMOTE;
+    error_free(error);
+    cluster_change_deinit(&change);
+    return promotes;
+}
 
 static void text_of_conf_change(const struct raft_entry *entry, const uint64_t *ids, size_t count,
                                 char text[LAB_TEXT])
@@ -24,7 +39,8 @@ static void text_of_conf_change(const struct raft_entry *entry, const uint64_t *
         /* A member that was added but not started has no number yet. It will get the next one. */
         size_t place = 0;
         while (place < count && ids[place] != single->node_id) place++;
-        snprintf(text, LAB_TEXT, "%cS%zu", signs[single->type], place + 1);
+        snprintf(text, LAB_TEXT, "%cS%zu", is_promotion(single, change.context) ? '^' : signs[single->type],
+                 place + 1);
     }
     error_free(error);
     raft_conf_change_v2_deinit(&change);
@@ -68,5 +84,5 @@ void lab_entry_text(const struct raft_entry *entry, const uint64_t *ids, size_t 
 
 bool lab_is_other_entry_text(const char *text)
 {
-    return fnmatch("@(new|cfg|sys|joint|leave|other|[-+~]S[1-7]|compact +([0-9]))", text, FNM_EXTMATCH) == 0;
+    return fnmatch("@(new|cfg|sys|joint|leave|other|[-+~^]S[1-7]|compact +([0-9]))", text, FNM_EXTMATCH) == 0;
 }

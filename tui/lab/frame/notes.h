@@ -18,6 +18,16 @@ static inline struct lab_note *lab_notes_add(struct lab_notes *notes, struct lab
     return place;
 }
 
+/* Puts the newest note before all that were added since `count` was `earlier`. */
+static inline void lab_notes_move_back(struct lab_notes *notes, uint64_t earlier)
+{
+    for (uint64_t i = notes->count - 1; i > earlier && i + LAB_NOTES_MAX > notes->count; i--) {
+        struct lab_note moved = notes->ring[i % LAB_NOTES_MAX];
+        notes->ring[i % LAB_NOTES_MAX] = notes->ring[(i - 1) % LAB_NOTES_MAX];
+        notes->ring[(i - 1) % LAB_NOTES_MAX] = moved;
+    }
+}
+
 static inline void lab_notes_show(const struct lab_notes *notes, struct lab_frame *frame)
 {
     frame->notes_in_all = notes->count;

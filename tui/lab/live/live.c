@@ -474,12 +474,18 @@ struct error *live_do(struct live *live, const char *name, const char *line)
     lab_words_split(line, &words);
     const struct live_command *found = find_command(name);
     struct error *error = NULL;
+    struct lab_frame frame;
+    char text[LAB_ANSWER];
+    live_observe(live, &frame);
+    lab_action_text(&frame, line, text);
     if (found != NULL)
         error = found->run(live, &words);
     else if (strcmp(name, "time") != 0)
         error = lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, name);
-    if (error == NULL && found != NULL)
-        snprintf(note(live, LAB_NOTE_ACTION, 0)->text, LAB_ANSWER, "%s", line);
+    if (error == NULL && found != NULL) {
+        memcpy(note(live, LAB_NOTE_ACTION, 0)->text, text, sizeof(text));
+        lab_notes_move_back(&live->notes, frame.notes_in_all);
+    }
     let_pass(live);
     return error;
 }

@@ -47,6 +47,22 @@ static void add_action(struct player *player, const char *line)
 
 /* ---- playing it ---- */
 
+/* Carries an action out, and tells it in the story unless it fails. */
+static struct error *act(struct player *player, const char *line)
+{
+    char text[LAB_ANSWER];
+    uint64_t notes_before = stage_note_count(player->stage);
+    snprintf(text, sizeof(text), "%s", line);
+    if (lab_action_needs_frame(line)) {
+        struct lab_frame frame;
+        stage_observe(player->stage, &frame);
+        lab_action_text(&frame, line, text);
+    }
+    TRY(lab_command_act(player, line));
+    stage_note_action(player->stage, text, notes_before);
+    return NULL;
+}
+
 /* An action that had failed when it was entered is not in the journal. One that had succeeded succeeds
  * again. */
 static void do_what_is_due(void *context)
@@ -55,11 +71,8 @@ static void do_what_is_due(void *context)
     struct journal *journal = player->journal;
     if (!player->is_copy) player->history->reached = stage_event(player->stage);
     while (player->done < journal->count &&
-           journal->actions[player->done].event <= stage_event(player->stage)) {
-        const char *line = journal->actions[player->done++].line;
-        error_free(lab_command_act(player, line));
-        stage_note_action(player->stage, line);
-    }
+           journal->actions[player->done].event <= stage_event(player->stage))
+        error_free(act(player, journal->actions[player->done++].line));
 }
 
 struct error *player_restart(struct player *player)
@@ -146,9 +159,8 @@ struct error *player_do(struct player *player, const char *line)
         do_what_is_due(player);
         TRY(check_room(player, line));
         player->history->outcomes.course++;
-        TRY(lab_command_act(player, line));
+        TRY(act(player, line));
         add_action(player, line);
-        stage_note_action(player->stage, line);
     } else {
         TRY(lab_command_act(player, line));
     }

@@ -34,9 +34,15 @@ struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t
                                         });
 }
 
-void stage_note_action(struct stage *stage, const char *text)
+uint64_t stage_note_count(const struct stage *stage)
+{
+    return stage->notes.count;
+}
+
+void stage_note_action(struct stage *stage, const char *text, uint64_t notes_before)
 {
     snprintf(stage_note(stage, LAB_NOTE_ACTION, 0)->text, LAB_ANSWER, "%s", text);
+    lab_notes_move_back(&stage->notes, notes_before);
     lab_tally_count(&stage->tally, text);
     stage->sight_ends = -1; /* what follows is a sight of its own */
 }

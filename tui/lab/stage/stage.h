@@ -137,8 +137,10 @@ STAGE_ACTION struct error *stage_compact(struct stage *stage, int64_t revision);
 
 /* From now on actions and time are counted anew. Possible once. */
 STAGE_ACTION struct error *stage_begin(struct stage *stage);
-/* Records an action in the notes, and counts it. */
-void stage_note_action(struct stage *stage, const char *text);
+uint64_t stage_note_count(const struct stage *stage);
+/* Records an action that was carried out, and counts it. Its note comes before those of its effects, which have
+ * followed the first `notes_before`. */
+void stage_note_action(struct stage *stage, const char *text, uint64_t notes_before);
 
 /* ---- for guests ---- */
 
