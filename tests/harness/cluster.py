@@ -130,7 +130,7 @@ class Cluster:
         member_id = member_id or member.id()
         self.change(lambda client: client.member_remove(ID=member_id), on or next(m for m in self.running() if m is not member))
         self.members.remove(member)
-        assert not member.running or member.ended() == 0
+        assert member.process is None or member.frozen or member.ended() == 0
 
     def catch_up(self, limit=LIMIT):
         """Waits until all members have the same revision, compares their data, and returns the revision."""

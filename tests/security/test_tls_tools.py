@@ -18,7 +18,7 @@ def get(endpoint, *flags, status=1):
 def get_in_vain(endpoint, *flags):
     """etcdctl tries until its timeout, which must not come before the end of its first handshake."""
     timeouts = (get(endpoint, f"--command-timeout={seconds}s", *flags) for seconds in (1, 4, 16))
-    return next(done for done in timeouts if not done.stderr.endswith("Error: context deadline exceeded\n"))
+    return next(done for done in timeouts if "Error: context deadline exceeded" not in done.stderr.splitlines())
 
 
 def assert_names_the_cause(done, *causes):
