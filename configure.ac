@@ -91,5 +91,8 @@ dnl The programs print their own completion scripts, so `make install` has to ru
 AM_CONDITIONAL([CAN_RUN_PROGRAMS], [test "x$cross_compiling" != xyes])
 
 dnl Assertions are part of the product's safety: they stay on in every build.
+AC_CHECK_DECL([NDEBUG], [AC_MSG_WARN([NDEBUG is ignored: the assertions stay on])
+  CFLAGS="$CFLAGS -UNDEBUG"])
+
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT

@@ -69,6 +69,15 @@ def test_tarball_has_the_files_of_the_repository_and_of_autoreconf_and_no_others
 
 
 @pytest.mark.soak
+@pytest.mark.parametrize("variable", ["CPPFLAGS", "CFLAGS"])
+def test_assertions_stay_on_with_ndebug(sandbox, variable):
+    said = run(SOURCE / "configure", "--quiet", f"{variable}=-DNDEBUG", cwd=sandbox.folder, timeout=600).stderr
+    make("src/base/buf.o", folder=sandbox.folder)
+    assert "__assert_fail" in run("nm", sandbox.path("src/base/buf.o")).stdout
+    assert "NDEBUG is ignored" in said
+
+
+@pytest.mark.soak
 def test_clone_builds_with_quickstart(sandbox):
     if not (SOURCE / ".git").exists():
         pytest.skip("this is no clone")
