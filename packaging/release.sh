@@ -10,6 +10,8 @@
 # needs apt-get, gcc and make, but no privileges. DEBIAN_MIRROR names another mirror. Nothing is kept of an earlier run, so that
 # the libraries have today's security fixes.
 set -euo pipefail
+# The archive and the image keep the modes of the files, and a service runs as another user.
+umask 022
 
 version=$1
 tarball=$2
@@ -114,12 +116,14 @@ check_names() {
 
 # copy_licences FOLDER: the copyright file of each package, and the full texts to which these only refer.
 copy_licences() {
-    local package
+    local package libxcrypt=("$library_sources"/libxcrypt_*.orig.tar.xz)
     mkdir "$1"
     for package in $(noticed 4) libc6-dev libgcc-10-dev; do cp "$root/usr/share/doc/$package/copyright" "$1/$package"; done
     cp /usr/share/common-licenses/{Apache-2.0,GPL-3,LGPL-2.1} "$1"
+    # An archive without all sources is not passed on.
+    $has_all_sources || [ -f "${libxcrypt[0]}" ] || return 0
     # Debian's file for libxcrypt only names the BSD licences of some files, which ask that their text is reproduced.
-    tar -xOf "$library_sources"/libxcrypt_*.orig.tar.xz --wildcards '*/lib/*.[ch]' |
+    tar -xOf "${libxcrypt[0]}" --wildcards '*/lib/*.[ch]' |
         perl -0777 -ne 'for (m{/\*.*?\*/}gs) { print "\n$_\n" if /Redistribution and use/ && !$seen{$_}++ }' >>"$1/libcrypt-dev"
 }
 
@@ -151,7 +155,7 @@ make_sysroot
 lay_out
 pack "$name" "$name.tar.gz"
 if $has_all_sources; then
-    cp "$tarball" "$source/NOTICE" "$work/$source_name"
+    install -m 644 "$tarball" "$source/NOTICE" "$work/$source_name"
     pack "$source_name" "$source_name.tar"
 else
     echo "release: the mirror lacks the source of a library (see above), so there is no $source_name.tar. Without it you may" \

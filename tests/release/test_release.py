@@ -30,7 +30,7 @@ def full_text(licence):
 
 @pytest.fixture(scope="module")
 def made():
-    return make("release")
+    return make("release", umask=0o077)
 
 
 @pytest.fixture(scope="module")
@@ -92,6 +92,11 @@ def test_archive_has_the_whole_release(sandbox, release):
     run("sha256sum", "--check", "SHA256SUMS", cwd=BUILD)
     run("tar", "-xf", BUILD / f"{release.name}.tar.gz", cwd=sandbox.folder)
     run("diff", "-r", release, sandbox.path(release.name))
+
+
+def test_every_user_can_read_the_archive(release):
+    listing = run("tar", "-tvf", BUILD / f"{release.name}.tar.gz").stdout
+    assert {line.split()[0] for line in listing.splitlines()} == {"drwxr-xr-x", "-rwxr-xr-x", "-rw-r--r--"}
 
 
 def test_source_archive_is_complete_or_not_made(sandbox, made):
