@@ -59,11 +59,11 @@ static const struct error_sign of_tls[] = {
      "the certificate was made for other names or addresses, as when a load balancer or a new address is "
      "used",
      "use a name that it has, or issue it anew with this one among its subjectAltName" NO_RESTART, true},
-    {"x509: ", "certificate not trusted", "this client refuses the member's certificate",
-     "the error says why; a certificate for a member must allow serverAuth",
-     "look at the member's --cert-file with openssl x509 -noout -text -in FILE, and issue it anew", true},
-    {"", "TLS refused", "the TLS handshake fails",
-     "one of: an untrusted CA, a name that is not in the certificate, a missing client certificate",
+    {"x509: ", "certificate not trusted", "this client refuses the member's certificate", NULL,
+     "look at the member's --cert-file with openssl x509 -noout -text -in FILE, and issue it anew; it must "
+     "allow serverAuth",
+     true},
+    {"", "TLS refused", "the TLS handshake fails", NULL,
      "compare --cacert, --cert, --key and the scheme of the endpoints with the member's flags", false},
 };
 

@@ -13,7 +13,8 @@ struct error_sign {
     const char *parts; /* parts of the error, separated by | */
     const char *brief; /* for the top line */
     const char *text;  /* the addresses follow it */
-    const char *cause, *advice;
+    const char *cause; /* NULL: only the error itself tells it */
+    const char *advice;
     bool is_our_check; /* this client refuses the member's certificate, and would get in without that check */
 };
 

@@ -17,6 +17,9 @@ bool failure_is_of_connection(enum model_trouble trouble);
 /* The text for people: why there was no connection, else the server's message. */
 const char *failure_words(const struct client_error *error);
 
+/* A member's words when a peer URL answers HTTP, but takes no stream. */
+#define FAILURE_PEER_STATUS "answered with status"
+
 /* The collector's words for what it has found at a port. */
 #define FAILURE_HTTP_STATUS       "HTTP status"
 #define FAILURE_LACKS_TLS         "the port does not speak TLS"

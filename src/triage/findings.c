@@ -305,6 +305,11 @@ void triage_command_to_all(const struct model *model, struct model_finding *find
     if (used > 0) SAY(finding, command, "--endpoints=%s %s", list, command);
 }
 
+void triage_say_error(struct model_finding *finding, const char *error, const char *candidates)
+{
+    SAY(finding, cause, "%.*s%scandidates: %s", MODEL_TEXT, error, error[0] != 0 ? "; " : "", candidates);
+}
+
 void triage_command_to(struct model_finding *finding, const struct model_member *member, const char *command)
 {
     if (triage_is_word(bytes_from_string(member->endpoint)))

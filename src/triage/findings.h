@@ -6,6 +6,9 @@
  * goes to the finding that explains it, or becomes a finding without a cause (symptoms.c). Findings that explain
  * symptoms come first. One that comes and goes stays.
  *
+ * Where an error is known but no rule knows its meaning, the error is the reason, and guesses are only candidates
+ * (triage_say_error).
+ *
  * A finding says since when it has held, what shows it, the likely reason, the next command, and how to see that it
  * worked. doc/triage.md lists all rules; each has a test that causes the fault.
  */

@@ -1,6 +1,7 @@
 #include "triage/links.h"
 
 #include "base/duration.h"
+#include "triage/failure.h"
 
 #include <math.h>
 #include <string.h>
@@ -58,7 +59,8 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
     };
     bool is_open = told->send_error[0] == 0, can_dial = told->dial_error[0] == 0;
     /* Keepalives come only over the connection that this member opens. */
-    bool is_closed_to_us = is_open && strncmp(told->dial_error, "dial ", 5) == 0;
+    bool is_closed_to_us = is_open && (strncmp(told->dial_error, "dial ", 5) == 0 ||
+                                       strstr(told->dial_error, FAILURE_PEER_STATUS) != NULL);
     bool is_silent = told->silence * MILLISECOND > SILENCE && !is_closed_to_us;
     if (told->unacknowledged >= UNACKNOWLEDGED)
         link.host_is_silent = MODEL_YES;

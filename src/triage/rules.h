@@ -38,6 +38,10 @@ void triage_show(struct model_finding *finding, const char *format, ...)
 /* SAY(finding, cause, "...") */
 #define SAY(finding, field, ...) triage_write((finding)->field, sizeof((finding)->field), __VA_ARGS__)
 
+/* The cause where no rule knows what the error means: the error itself, and then what may be behind it. If the
+ * error is empty, only the latter. */
+void triage_say_error(struct model_finding *finding, const char *error, const char *candidates);
+
 /* Sets the finding's next command, for the cluster or for one member. Text that comes from members may go
  * into a command only if triage_is_word accepts it, that is, if a shell takes it as one plain word. */
 void triage_command(struct triage *triage, struct model_finding *finding, const char *format, ...)
@@ -71,8 +75,9 @@ Cetcdpb__Resource triage_resource_of(const char *error);
 bool triage_lacks_memory(const Cetcdpb__Report *report);
 /* A flag's value in the member's report; NULL: unknown. */
 const char *triage_setting(const struct model_member *member, const char *name);
-/* Whether the member has logged a message with these words in the last seconds. */
-bool triage_has_logged(const struct model_member *member, const char *words, double seconds);
+/* The error or other detail of the newest message with these words that the member has logged in the last seconds;
+ * NULL: there is no such message. */
+const char *triage_logged(const struct model_member *member, const char *words, double seconds);
 /* In how many of its last scrapes in a row the member has had many more watchers than before. */
 size_t triage_watchers_grow(const struct model_member *member);
 /* Whether the member's metrics say so. */

@@ -530,6 +530,17 @@ void rule_disk_full(struct triage *triage)
 
 /* ---- Backups ---- */
 
+/* The member's log has the reason, for as long as its report keeps the message. */
+static void say_why_unwritten(struct model_finding *finding, const struct model_member *member,
+                              const char *message)
+{
+    const char *error = triage_logged(member, message, INFINITY);
+    if (error != NULL)
+        SAY(finding, cause, "%s", error);
+    else
+        triage_say_error(finding, "", "--backup-dir is full, is not writable or does not answer");
+}
+
 /* Only one member makes backups, so the newest of all members counts. The first one is due one interval after
  * the start. */
 void rule_backup_late(struct triage *triage)
@@ -560,10 +571,12 @@ void rule_backup_late(struct triage *triage)
     triage_show(finding, "--backup-interval is %s", units_age((int64_t)(interval * 1e9)).text);
     finding->member = failed;
     if (failing.count > 0) triage_show(finding, "the last attempt failed: %s", failing.text);
-    SAY(finding, cause, "%s",
-        failing.count > 0
-            ? "--backup-dir is full or not writable"
-            : "there is no leader to assign the next backup, or the members with --backup-dir are down");
+    if (failing.count > 0)
+        say_why_unwritten(finding, model_member_by_serial(model, failed), "failed to make a backup");
+    else
+        triage_say_error(
+            finding, "",
+            "no leader assigns the next backup, the members with --backup-dir were down, a backup hangs");
     SAY(finding, advice, "search the members' logs for \"backup\"; meanwhile, make a backup by hand");
     triage_command(triage, finding, "snapshot save backup.db");
     SAY(finding, check, "the maintenance page of etcdtop shows a new backup");
@@ -592,7 +605,12 @@ void rule_archive_late(struct triage *triage)
     finding->member = failed;
     triage_show(finding, "the newest moment in any archive is %s old",
                 units_age((int64_t)(least_lag * 1e9)).text);
-    SAY(finding, cause, "--backup-dir is full, is not writable or does not answer");
+    const struct model_member *member = model_member_by_serial(model, failed);
+    if (model_scrape(member, 0)->archive_failing == 1)
+        say_why_unwritten(finding, member, "failed to write the archive");
+    else
+        triage_say_error(finding, "",
+                         "a --backup-dir that is slow or does not answer, more changes than it takes");
     SAY(finding, advice,
         "search the log for \"archive\" and repair the directory; the member then fills in what "
         "is not compacted by then");

@@ -1,6 +1,7 @@
 /* Rules about which members reach each other. A fault of one member shows on all of its links, so the member with
  * the most bad links of a kind is blamed, and then the next one. */
 #include "triage/error_signs.h"
+#include "triage/failure.h"
 #include "triage/links.h"
 #include "triage/rules.h"
 #include "triage/units.h"
@@ -10,6 +11,8 @@
 #include <string.h>
 
 #define CONNECTING 3.0 /* seconds after a start, in which the links come up */
+
+#define PEER_REJECTED "rejected connection on peer"
 
 /* From the most telling to the least. */
 enum fault { OTHER_CLUSTER, CERTIFICATE, NAME, CUT, NOT_DIALED, LOSSY, SLOW, NO_FAULT };
@@ -21,11 +24,12 @@ static const struct {
         {"it runs on the data directory of another cluster or member, or another etcd has its address",
          "compare its --data-dir, --initial-cluster and --initial-cluster-token with the others', and "
          "start it on its own directory. Keep the other directory: it may be another cluster's only copy"},
-    [CERTIFICATE] = {"a peer certificate has expired, lacks the address, is from another authority or has a "
-                     "name that is not allowed; or only one side uses TLS",
-                     "compare the scheme of --listen-peer-urls, --peer-cert-allowed-cn, --peer-cert-file and "
-                     "--peer-trusted-ca-file on both sides: openssl x509 -noout -dates -subject -issuer -ext "
-                     "subjectAltName -in FILE"},
+    [CERTIFICATE] = {"a peer certificate that is not accepted for its dates, names, authority or purpose; "
+                     "TLS on only one side",
+                     "compare the scheme of --listen-peer-urls and the --peer-* flags on both sides. A "
+                     "--peer-cert-file needs serverAuth "
+                     "and clientAuth: openssl x509 -noout -dates -serial -subject -issuer -ext "
+                     "subjectAltName,extendedKeyUsage -in FILE"},
     [NAME] = {"the name in a peer URL is not in DNS or /etc/hosts there, or the name server does not answer",
               "run getent hosts NAME on the host that reports the error"},
     [CUT] = {"a firewall or a routing problem between the peer URLs",
@@ -84,7 +88,7 @@ static bool runs(const struct model_member *member)
 static bool hangs_up_for_tls(struct link link, const struct model_member *to)
 {
     return link.error[0] != 0 && triage_resource_of(link.error) == RESOURCE(UNSPECIFIED) &&
-           triage_has_logged(to, "rejected connection on peer", CONNECTING);
+           triage_logged(to, PEER_REJECTED, CONNECTING) != NULL;
 }
 
 /* That a member which does not run is not reached says nothing about the link. A refusal shows that it runs. */
@@ -185,6 +189,64 @@ static void say_what(struct model_finding *finding, enum fault fault, const stru
     if (fault == SLOW) SAY(finding, text, "the network is slow between %s and %s", name.text, others);
 }
 
+/* Of a refused handshake the caller learns only an alert. The reason is in the log of the member that refuses. */
+static const char *error_of(const struct model *model, const struct model_member *from,
+                            const struct model_member *to)
+{
+    struct link link = link_of(model, from, to);
+    const char *reason = triage_logged(to, PEER_REJECTED, CONNECTING);
+    bool is_refused = strstr(link.error, "remote error") != NULL || hangs_up_for_tls(link, to);
+    return is_refused && reason != NULL && strstr(reason, "certificate") != NULL &&
+                   strstr(reason, "remote error") == NULL
+               ? reason
+               : link.error;
+}
+
+/* Whether a member has checked a certificate, and says what is wrong with it. */
+static bool judges_certificate(const char *error)
+{
+    return error_sign_matches(error, "x509: |certificate") && strstr(error, "remote error") == NULL;
+}
+
+/* The error that tells most, on the links between the member and those of the mask; "": there is none. */
+static const char *best_error(const struct model *model, const struct model_member *member, uint64_t links)
+{
+    const char *best = "";
+    for (size_t i = 0; i < model->member_count; i++) {
+        if ((links >> i & 1) == 0) continue;
+        const char *errors[] = {error_of(model, model->members[i], member),
+                                error_of(model, member, model->members[i])};
+        for (size_t k = 0; k < 2; k++)
+            if (best[0] == 0 || (judges_certificate(errors[k]) && !judges_certificate(best)))
+                best = errors[k];
+    }
+    return best;
+}
+
+/* A kind of fault has many causes, so it gives only the candidates, unless the error decides. */
+static void say_why(struct model_finding *finding, enum fault fault, const char *error)
+{
+    SAY(finding, advice, "%s", words[fault].advice);
+    if (fault == OTHER_CLUSTER) {
+        SAY(finding, cause, "%s", words[fault].cause);
+    } else if (fault == CERTIFICATE && judges_certificate(error)) {
+        SAY(finding, cause, "a peer certificate is refused: %s", error);
+    } else if (strstr(error, FAILURE_PEER_STATUS) != NULL) {
+        triage_say_error(finding, error,
+                         "a proxy that does not reach the member, a peer URL that leads to a client port or "
+                         "another program, a member that does not know the caller yet");
+        SAY(finding, advice,
+            "compare the peer URL in the member list with --listen-peer-urls, and correct it with member "
+            "update; if a proxy is between them, read its log");
+    } else if ((fault == CUT || fault == NOT_DIALED) && strstr(error, "connection refused") != NULL) {
+        if (fault == NOT_DIALED) finding->resource = RESOURCE(SETTINGS);
+        SAY(finding, cause,
+            "connections are refused: nothing listens at a peer URL, or a firewall rejects them");
+    } else {
+        triage_say_error(finding, error, words[fault].cause);
+    }
+}
+
 static void say_known_error(struct model_finding *finding, const char *error)
 {
     for (size_t i = 0; i < sizeof(known_errors) / sizeof(known_errors[0]); i++) {
@@ -217,7 +279,7 @@ static void report(struct triage *triage, size_t at, enum fault fault)
     const struct model_member *member = model->members[at];
     uint64_t links = faulty_links(triage, at, fault);
     struct triage_names others = {.count = 0};
-    bool is_dialed = true, is_refused = false, is_told = member->report != NULL;
+    bool is_dialed = true, is_told = member->report != NULL;
     /* A distance is a choice, as long as clients are served. */
     enum model_severity severity = fault == SLOW ? MODEL_NOTE
                                    : model->leader == 0 || (model->verdict.spare == 0 && fault <= CUT)
@@ -231,21 +293,11 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         triage_name(&others, model->members[i]);
         is_dialed &= link_of(model, model->members[i], member).state < LINK_ONE_WAY;
         is_told |= model->members[i]->report != NULL;
-        is_refused |= strstr(link_of(model, model->members[i], member).error, "refused") != NULL;
         show_link(model, finding, model->members[i], member);
         show_link(model, finding, member, model->members[i]);
     }
     say_what(finding, fault, member, others.text, is_dialed);
-    SAY(finding, cause, "%s", words[fault].cause);
-    SAY(finding, advice, "%s", words[fault].advice);
-    if (fault == CUT && is_refused)
-        SAY(finding, cause,
-            "connections are refused: nothing listens at a peer URL, or a firewall rejects them");
-    if (fault == NOT_DIALED && is_refused) {
-        finding->resource = RESOURCE(SETTINGS);
-        SAY(finding, cause,
-            "its host answers, but nothing listens at that URL; or a firewall rejects connections to it");
-    }
+    say_why(finding, fault, best_error(model, member, links));
     if (fault == OTHER_CLUSTER && has_host_name(member->peer_url)) suspect_name(finding, member);
     for (size_t i = 0; i < model->member_count; i++) {
         if ((links >> i & 1) == 0) continue;

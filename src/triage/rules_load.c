@@ -379,7 +379,8 @@ void rule_hot_key(struct triage *triage)
     if (prefix != NULL)
         triage_show(finding, "the busiest prefix: %s/s to %.90s",
                     units_bytes(per_second(traffic, prefix->bytes)).text, traffic_row_text(prefix, text));
-    SAY(finding, cause, "a client keeps a large state in one value and rewrites all of it for every change");
+    triage_say_error(finding, "",
+                     "a large state in one value that is rewritten for every change, a client in a loop");
     SAY(finding, advice,
         "find the writer by the key's lease or by the users that may write the key; split the value, or "
         "write it less often");
@@ -430,7 +431,9 @@ void rule_reads_everything(struct triage *triage)
     else
         finding = find_reads_in_metrics(triage);
     if (finding == NULL) return;
-    SAY(finding, cause, "a client lists a large prefix again and again instead of watching it");
+    triage_say_error(
+        finding, "",
+        "a client that lists a large prefix again and again instead of watching it, an export or a copy");
     SAY(finding, check, "the bytes sent to clients go down");
 }
 
@@ -538,7 +541,8 @@ void rule_watch_leak(struct triage *triage)
                        units_count(scrape_rate(first->watchers, now->watchers, now->at - first->at)).text);
         triage_show(finding, "they are on %s streams; %s uses %s of memory",
                     units_count(now->watch_streams).text, LABEL(member), units_bytes(now->resident).text);
-        SAY(finding, cause, "a client creates watches and never cancels them");
+        triage_say_error(finding, "",
+                         "watches that are never canceled, clients that are starting or moving here");
         SAY(finding, advice, "restart or fix the client: its watchers end with its connection");
         triage_command_to(finding, member, "endpoint status -w table");
         triage_blame(triage, finding, MEASURE_WATCHERS);
@@ -580,7 +584,8 @@ void rule_lease_storm(struct triage *triage)
     else
         finding = find_lease_storm_in_metrics(triage);
     if (finding == NULL) return;
-    SAY(finding, cause,
-        "a client requests a new lease for every key or every attempt instead of keeping one alive");
+    triage_say_error(finding, "",
+                     "a new lease for every key or attempt instead of one that is kept alive, many clients "
+                     "that start at once");
     SAY(finding, check, "the number of leases stays the same");
 }

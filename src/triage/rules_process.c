@@ -64,6 +64,9 @@ static const struct known_end {
      "find that process with ss -ltnp on its host and stop it, then start the member"},
     {"assign requested address", "its host lacks the address that it listens on",
      "compare ip address on its host with --listen-peer-urls and --listen-client-urls, then start it"},
+    {"bind: permission denied", "it may not listen at its address",
+     "use a port above 1023, or give it CAP_NET_BIND_SERVICE; for a unix socket, let it write to the "
+     "directory. Then start it"},
     {"permission denied", "it may not use a file",
      "give the file that the error names to the user that runs etcd (chown), then start it"},
     {"read-only file", "its disk is read-only",

@@ -191,7 +191,7 @@ void rule_members_unknown(struct triage *triage)
         triage_add(triage, MODEL_WARNING, 0,
                    "the endpoint does not tell who the members are, so they cannot be examined");
     triage_show(finding, "member list: %.120s", model->member_list.why);
-    SAY(finding, cause, "it is a learner or a gRPC proxy");
+    triage_say_error(finding, model->member_list.why, "a learner, a gRPC proxy");
     SAY(finding, advice, "give the client URL of a voting member as the endpoint");
     SAY(finding, check, "all members are listed");
     for (size_t i = 0; i < model->member_count; i++) {
@@ -349,20 +349,23 @@ void rule_nothing_reachable(struct triage *triage)
                                                : names.count == model->member_count ? "any endpoint"
                                                                                     : names.text);
     silent_show_all(triage, which, finding);
-    const char *cause =
-        which == silent_members(triage, MODEL_REFUSED)
-            ? "etcd is not running there, or it listens on another address (--listen-client-urls)"
-        : (which & silent_members(triage, MODEL_HANGS)) != 0
-            ? "where connections are taken, a process is there: it has started and waits for a majority of "
-              "the "
-              "members, it is stopped or stuck, or it is a proxy for such a member"
-            : "one of: hosts or members that are down, a wrong name or address, a firewall";
-    if (which == silent_members(triage, MODEL_OTHER_TROUBLE)) {
-        SAY(finding, text, "calls fail at %s: %s", names.text,
-            error_sign_words(model->members[__builtin_ctzll(which)]));
-        cause = "not identified: a member that refuses the call or is stopping, a proxy, or another program";
+    const char *error = error_sign_words(model->members[__builtin_ctzll(which)]);
+    if (which == silent_members(triage, MODEL_REFUSED)) {
+        SAY(finding, cause,
+            "etcd is not running there, or it listens on another address (--listen-client-urls)");
+    } else if ((which & silent_members(triage, MODEL_HANGS)) != 0) {
+        SAY(finding, cause,
+            "where connections are taken, a process is there: it has started and waits for a majority of the "
+            "members, it is stopped or stuck, or it is a proxy for such a member");
+    } else if (which == silent_members(triage, MODEL_OTHER_TROUBLE)) {
+        SAY(finding, text, "calls fail at %s: %s", names.text, error);
+        triage_say_error(finding, error,
+                         "a member that refuses the call or is stopping, a proxy, another program");
+    } else {
+        triage_say_error(
+            finding, error,
+            "hosts or members that are down, a wrong name or address, a firewall, this machine's network");
     }
-    SAY(finding, cause, "%s", cause);
     SAY(finding, advice,
         "compare --endpoints with the members' --listen-client-urls, then check etcd on a member's host: "
         "systemctl status etcd");
@@ -522,8 +525,9 @@ static void report_closed(struct triage *triage, size_t index)
         triage_add(triage, MODEL_WARNING, member->serial,
                    "%s answers on an open connection, but takes no new one from here", LABEL(member));
     triage_show(finding, "%s: %s", LABEL(member), member->metrics.why);
-    SAY(finding, cause,
-        "one of: a firewall that stops new connections, a full table of connections on the way, a name that "
+    triage_say_error(
+        finding, member->metrics.why,
+        "a firewall that stops new connections, a full table of connections on the way, a name that "
         "has changed, a member that is stopping");
     SAY(finding, advice, "run endpoint health on its own host: if it answers there, it is the network");
     triage_command_to(finding, member, "endpoint health");
@@ -548,7 +552,8 @@ void rule_client_path(struct triage *triage)
         struct model_finding *finding =
             report_silent(triage, member, "works with the others, but cannot be reached from here");
         SAY(finding, state, "away");
-        SAY(finding, cause,
+        triage_say_error(
+            finding, error_sign_words(member),
             "a firewall or the network between here and its client port, or it listens on another address");
         SAY(finding, advice,
             "run endpoint health on its own host: if it answers there, it is the network; otherwise look at "
@@ -580,7 +585,8 @@ void rule_member_down(struct triage *triage)
             finding->resource == RESOURCE(MEMORY)
                 ? "lack of memory: it was at its limit, and ended without a word"
             : last->is_stopping
-                ? "it was stopped in an orderly way, by a signal"
+                ? "it was stopped in an orderly way, by a signal; since then it was not started, or a start "
+                  "has ended without a word"
                 : "it has told the others no error: it was killed, as by the OOM killer, or has crashed");
         if (strncmp(member->peer_url, "https:", 6) == 0)
             triage_show(finding,
@@ -658,9 +664,10 @@ void rule_member_unreachable(struct triage *triage)
         SAY(finding, state, "away");
         bool is_name = triage_resource_of(member->status.why) == RESOURCE(NAMES);
         if (is_name) finding->resource = RESOURCE(NAMES);
-        SAY(finding, cause, "%s",
-            is_name ? "its name does not resolve"
-                    : "its host or the network to it is down, or a firewall drops the packets");
+        triage_say_error(
+            finding, error_sign_words(member),
+            is_name ? "a mistyped name, a name server that lacks it or does not answer"
+                    : "its host is down, the network here or on the way is, a firewall drops the packets");
         SAY(finding, advice, "%s",
             is_name ? "run getent hosts with the name"
             : member->is_connected || model->verdict.writes != MODEL_YES
@@ -675,8 +682,9 @@ void rule_member_unreachable(struct triage *triage)
         struct model_finding *finding = report_silent(triage, member, what);
         finding->resource = RESOURCE(UNSPECIFIED);
         if (silent_say_cause(finding, member)) continue;
-        SAY(finding, cause,
-            "one of: it is stopping, it refuses the call, or something other than this member answers there");
+        triage_say_error(
+            finding, error_sign_words(member),
+            "it is stopping, it refuses the call, something other than this member answers there");
         SAY(finding, advice, "check that it runs, and compare its client URL with its --listen-client-urls");
     }
 }
@@ -760,7 +768,8 @@ void rule_endpoint_dead(struct triage *triage)
             triage_add(triage, MODEL_WARNING, member->serial,
                        "no member is known at %.100s, and none answers", member->endpoint);
         silent_show(finding, member);
-        SAY(finding, cause,
+        triage_say_error(
+            finding, error_sign_words(member),
             "a mistyped address, a member that was removed or has moved, or a proxy or tunnel that is down");
         SAY(finding, advice,
             "remove it from --endpoints: clients lose time trying it. If it should be a member, add it again "

@@ -171,7 +171,7 @@ void rule_even_voters(struct triage *triage)
         triage_add(triage, MODEL_NOTE, 0, "%zu voters tolerate no more failures than %zu", model->voters,
                    model->voters - 1);
     triage_show(finding, "%zu must agree, %zu may fail", quorum, model->voters - quorum);
-    SAY(finding, cause, "a member was added or removed, and the change was never completed");
+    triage_say_error(finding, "", "a change of members that is not complete, a cluster that was founded so");
     SAY(finding, advice, "add one, or remove one: an odd number tolerates as many failures at a lower cost");
     triage_command(triage, finding, "member list -w table");
     SAY(finding, check, "the number of voters is odd");
@@ -366,11 +366,11 @@ void rule_metrics_unread(struct triage *triage)
     struct model_finding *finding =
         triage_add(triage, MODEL_NOTE, 0, "/metrics cannot be read: %s", names.text);
     triage_show(finding, "%s: %.120s", LABEL(first), first->metrics.why);
-    SAY(finding, cause, "%s",
-        first->peer_url[0] != 0 && model_same_endpoint(first->endpoint, first->peer_url)
-            ? "the endpoint is its peer port, not its client port"
-            : "a proxy that forwards only gRPC, or the member serves HTTP elsewhere "
-              "(--listen-client-http-urls)");
+    triage_say_error(
+        finding, first->metrics.why,
+        "a proxy that forwards only gRPC, a member that serves HTTP elsewhere (--listen-client-http-urls)");
+    if (first->peer_url[0] != 0 && model_same_endpoint(first->endpoint, first->peer_url))
+        SAY(finding, cause, "the endpoint is its peer port, not its client port");
     SAY(finding, advice,
         "use the members' own client URLs: without metrics, disks, peer connections and rates cannot be "
         "judged");

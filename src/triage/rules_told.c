@@ -13,15 +13,17 @@ enum { REPEATED = 3, QUOTES_MAX = 2 };
 
 /* ---- The log ---- */
 
-bool triage_has_logged(const struct model_member *member, const char *words, double seconds)
+const char *triage_logged(const struct model_member *member, const char *words, double seconds)
 {
+    const Cetcdpb__Condition *newest = NULL;
     for (size_t i = 0; member->report != NULL && i < member->report->n_conditions; i++) {
         const Cetcdpb__Condition *condition = member->report->conditions[i];
         if (strstr(condition->message, words) != NULL &&
-            triage_tally(condition->recent, condition->n_recent, seconds, 0).count > 0)
-            return true;
+            triage_tally(condition->recent, condition->n_recent, seconds, 0).count > 0 &&
+            (newest == NULL || condition->recent[0]->age < newest->recent[0]->age))
+            newest = condition;
     }
-    return false;
+    return newest == NULL ? NULL : newest->detail;
 }
 
 /* The message tells what the member was doing, but its error may show that the process lacks something else. */
@@ -229,7 +231,7 @@ static void report_refusal(struct triage *triage, const struct model_member *mem
         triage_add(triage, MODEL_WARNING, member == NULL ? 0 : member->serial, "%s refuses %s: %s",
                    member == NULL ? "a member" : LABEL(member), what, fetch->why);
     triage_show(finding, "%u times in a row, though it tells its status", fetch->failures);
-    SAY(finding, cause, "not identified; the error is the member's own, or that of a proxy before it");
+    triage_say_error(finding, fetch->why, "the member itself, or a proxy before it");
     SAY(finding, advice, "search its log for these words: other clients may be refused in the same way");
     if (member != NULL) triage_command_to(finding, member, "endpoint health");
     SAY(finding, check, "this finding disappears");

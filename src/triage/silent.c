@@ -30,7 +30,7 @@ bool silent_say_cause(struct model_finding *finding, const struct model_member *
     const struct error_sign *sign = error_sign_of(member);
     if (sign->text == NULL) return false;
     SAY(finding, brief, "%s", sign->brief);
-    SAY(finding, cause, "%s", sign->cause);
+    SAY(finding, cause, "%s", sign->cause != NULL ? sign->cause : error_sign_words(member));
     SAY(finding, advice, "%s", sign->advice);
     return true;
 }

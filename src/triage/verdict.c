@@ -186,7 +186,7 @@ static bool is_dependable(const struct model_member *member)
     if (member->disk_hangs || member->fsync > SYNC_TOO_SLOW_SECONDS || member->is_isolated) return false;
     if (member->report != NULL && (member->report->is_stopping || !member->report->is_serving)) return false;
     /* Such a member stops by itself within half a minute. */
-    if (triage_has_logged(member, "cannot find the member's files", FILES_MISSED_SECONDS)) return false;
+    if (triage_logged(member, "cannot find the member's files", FILES_MISSED_SECONDS) != NULL) return false;
     if (!member->is_up) return member->is_connected && member->trouble != MODEL_HANGS;
     /* It takes no new connection, so a tool that is started now would find it hanging. */
     if (member->metrics.failures > 1 && member->metrics.trouble == MODEL_HANGS) return false;

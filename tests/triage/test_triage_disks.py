@@ -148,6 +148,7 @@ def test_backups_fail(sandbox, monkeypatch):
     wait_for("a backup", lambda: list(folder.glob("*.db")))
     replace_by_a_file(folder, member)
     comes([member], says="the last attempt failed")
+    wait_for("the member's error", lambda: "not a directory" in first_is("backup-late", [member])["cause"].lower())
     monkeypatch.chdir(sandbox.folder)
     run_next(first_is("backup-late", [member], says="the last attempt failed"), member)
     assert sandbox.path("backup.db").exists()

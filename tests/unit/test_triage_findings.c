@@ -490,6 +490,9 @@ static void the_cause_fits_the_error_of_a_link(void **state)
         {"dial tcp h1:2380: connect: cannot assign requested address", "no local port"},
         {"remote error: tls: protocol version not supported", "no TLS version"},
         {"remote error: tls: bad certificate", "a peer certificate"},
+        {"x509: nobody has listed this", "a peer certificate is refused: x509: nobody has listed this"},
+        {"nobody has listed this", "nobody has listed this; candidates: "},
+        {"answered with status 503", "status 503; candidates: a proxy"},
         {"answered with status 412", "http://h1:2379 leads to another host"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -506,6 +509,60 @@ static void the_cause_fits_the_error_of_a_link(void **state)
         assert_non_null(strstr(model->findings[0].cause, cases[i].cause));
         model_free(model);
     }
+}
+
+/* m2 has heard nothing from m1 for a while, and cannot connect to it. */
+static const struct model_finding *finding_of_link(struct model *model, const char *error)
+{
+    Cetcdpb__Link link = CETCDPB__LINK__INIT, *links[] = {&link};
+    Cetcdpb__Report report = healthy_report(2);
+    link.peer = 1;
+    link.age = link.silence = 60000;
+    link.dial_error = (char *)(uintptr_t)error;
+    report.links = links;
+    report.n_links = 1;
+    hear(model, &report);
+    return &model->findings[0];
+}
+
+static void a_peer_url_that_answers_is_not_cut(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    assert_string_equal(finding_of_link(model, "answered with status 404")->id, "peer-url-wrong");
+    model_free(model);
+}
+
+static void who_refuses_a_certificate_tells_why(void **state)
+{
+    (void)state;
+    Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT, *recent[] = {&once};
+    Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
+    Cetcdpb__Report report = healthy_report(1);
+    logged.message = (char *)(uintptr_t) "rejected connection on peer endpoint";
+    logged.detail = (char *)(uintptr_t) "certificate serial 5 revoked";
+    logged.recent = recent;
+    logged.count = logged.n_recent = report.n_conditions = 1;
+    report.conditions = conditions;
+    Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
+    response.report = &report;
+    struct model *model = new_cluster();
+    refresh(model);
+    model_apply_conditions(model, 1, &response, now + SECOND);
+    assert_string_equal(finding_of_link(model, "remote error: tls: bad certificate")->cause,
+                        "a peer certificate is refused: certificate serial 5 revoked");
+    model_free(model);
+}
+
+static void a_port_that_may_not_be_used_is_no_file(void **state)
+{
+    (void)state;
+    Cetcdpb__Report report = healthy_report(2);
+    report.last_words = (char *)(uintptr_t) "listen tcp h2:443: bind: permission denied";
+    struct model *model = new_cluster();
+    hear(model, &report);
+    told[1].failure = MODEL_REFUSED;
+    finds(model, "member-failed", "may not listen");
 }
 
 static void a_full_disk_does_not_hide_the_error_of_another(void **state)
@@ -794,6 +851,9 @@ int main(void)
         cmocka_unit_test(a_grave_report_comes_first_and_stays_as_a_note),
         cmocka_unit_test(refusals_that_a_scanner_may_cause_are_only_a_note),
         cmocka_unit_test(the_cause_fits_the_error_of_a_link),
+        cmocka_unit_test(a_peer_url_that_answers_is_not_cut),
+        cmocka_unit_test(who_refuses_a_certificate_tells_why),
+        cmocka_unit_test(a_port_that_may_not_be_used_is_no_file),
         cmocka_unit_test(a_full_disk_does_not_hide_the_error_of_another),
         cmocka_unit_test(endpoints_beyond_the_limit_are_told),
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),

@@ -284,6 +284,25 @@ static void a_restart_may_hide_who_has_moved_the_leader(void **state)
     model_free(model);
 }
 
+/* At one member or at all of them, whatever kind of error it is. */
+static void an_error_that_no_rule_knows_is_itself_the_reason(void **state)
+{
+    (void)state;
+    static const enum model_trouble troubles[] = {MODEL_UNREACHABLE, MODEL_TLS, MODEL_OTHER_TROUBLE};
+    for (size_t k = 0; k < sizeof(troubles) / sizeof(troubles[0]); k++)
+        for (size_t first = 0; first < MEMBERS; first += MEMBERS - 1) {
+            struct model *model = new_cluster();
+            if (first > 0) refresh(model);
+            for (size_t i = first; i < MEMBERS; i++) {
+                told[i].failure = troubles[k];
+                told[i].why = "nobody has listed this";
+            }
+            refresh(model);
+            assert_memory_equal(model->findings[0].cause, told[first].why, strlen(told[first].why));
+            model_free(model);
+        }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -303,6 +322,7 @@ int main(void)
         cmocka_unit_test(no_defragmentation_is_advised_that_has_no_room),
         cmocka_unit_test(this_programs_limit_is_no_members_fault),
         cmocka_unit_test(a_restart_may_hide_who_has_moved_the_leader),
+        cmocka_unit_test(an_error_that_no_rule_knows_is_itself_the_reason),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
