@@ -7,7 +7,9 @@
 #include "tui/lab/lesson.h"
 #include "tui/lab/lesson_check.h"
 
+#include "tui/lab/picture/draw_internal.h"
 #include "tui/lab/picture/paragraph.h"
+#include "tui/lab/session/grammar.h"
 #include "tui/lab/session/session.h"
 #include "tui/screen/theme.h"
 
@@ -528,6 +530,42 @@ static void a_run_of_an_earlier_format_keeps_its_course_also_when_saved_again(vo
     }
 }
 
+static void a_member_that_has_not_learnt_of_its_removal_is_outside(void **state)
+{
+    static const char *const ways[][3] = {{"crash S2", "crash S3", "down"}, {"cut S2", "get", "follower"}};
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof(ways) / sizeof(ways[0]); i++) {
+        const char *const *way = ways[i / 2];
+        bool is_old = i % 2 == 1;
+        struct session *session = BEGIN("members 5", is_old ? "format 2" : "format 3", "timeout S1",
+                                        "until leader S1 and settled", way[0], way[1], "run 6s", "remove S2");
+        assert_false(session_frame(session)->member[1].is_outside);
+        must(session_do(session, "run 3s"));
+        const struct lab_frame *frame = session_frame(session);
+        assert_string_equal(lab_role_name(&frame->member[1]), "outside");
+        assert_string_equal(lab_role_name(&frame->member[3]), "follower");
+        assert_int_equal(condition_member(way[2], frame), is_old ? 1 : 2);
+        struct error *error = grammar_check_command("remove S2", frame);
+        assert_true(error != NULL && strstr(error->text, "S2 was removed") != NULL);
+        error_free(error);
+        session_free(session);
+    }
+}
+
+static void a_candidate_has_a_dot_for_each_voter_that_it_knows(void **state)
+{
+    static const struct signs signs = {.vote = "y", .no = "n", .no_vote = "."};
+    struct buf dots = {0};
+    (void)state;
+    struct session *session = BEGIN("members 5", "timeout S1", "until leader S1 and settled", "cut S2",
+                                    "run 6s", "remove S2", "run 3s");
+    assert_true(holds(session, "voters 4"));
+    draw_votes(session_frame(session), &session_frame(session)->member[1], &signs, &dots);
+    assert_string_equal(buf_string(&dots), ".y...");
+    buf_deinit(&dots);
+    session_free(session);
+}
+
 static void conditions_know_entries_and_keys_beyond_the_picture(void **state)
 {
     (void)state;
@@ -658,6 +696,8 @@ int main(void)
         cmocka_unit_test(the_cluster_is_not_settled_before_it_has_acted_on_a_command),
         cmocka_unit_test(a_timeout_starts_an_election_whenever_the_next_heartbeat_arrives),
         cmocka_unit_test(a_run_of_an_earlier_format_keeps_its_course_also_when_saved_again),
+        cmocka_unit_test(a_member_that_has_not_learnt_of_its_removal_is_outside),
+        cmocka_unit_test(a_candidate_has_a_dot_for_each_voter_that_it_knows),
         cmocka_unit_test(conditions_know_entries_and_keys_beyond_the_picture),
         cmocka_unit_test(a_removed_member_keeps_its_log),
         cmocka_unit_test(the_story_tells_that_a_snapshot_has_arrived),

@@ -54,6 +54,16 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         {"kill S1", "did you mean \"crash\""},
         {"Put x=1", "did you mean \"put\""},
         {"rule one_vote off", "did you mean \"one-vote\""},
+        {"rule own term off", "did you mean \"own-term\""},
+        {"rule 5 off", "did you mean \"own-term\""},
+        {"find majority Up To Date", "did you mean \"up-to-date\""},
+        {"until off one change", "did you mean \"one-change\""},
+        {"rule pre-vote off", "a command of its own: pre-vote off"},
+        {"find check quorum", "a command of its own: check-quorum off"},
+        {"one-vote off", "not a command: rule one-vote off"},
+        {"pre vote off", "did you mean \"pre-vote\""},
+        {"until broken Leader Completeness", "did you mean \"completeness\""},
+        {"until broken log matching", "did you mean \"log-matching\""},
         {"until comitted x=1", "did you mean \"committed\""},
         {"until term >= 3", "does not fit the condition: term N"},
         {"until committed x = 1", "no entry is called"},
@@ -75,6 +85,10 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         must_say(controller_do(controller, lines[i][0]), lines[i][0], lines[i][1]);
     assert_true(session_frame(session)->event == event && session_journal(session)->count == 3);
     must(controller_do(controller, "get x serializable # at the leader"));
+    must(session_read(session, "members 3\nuntil settled\nput x=1 follower\nuntil sending"));
+    must_say(controller_do(controller, "duplicate next"), "a put",
+             " is a proposal or a snapshot: these travel only");
+    must_say(controller_do(controller, "duplicate 99999"), "no message", "99999 is not on its way");
     must(session_read(session, "members 1\nuntil settled\nput a-rather-long-key=and-its-value"));
     must(controller_do(controller, "until committed a-rather-long-key=and-its-value"));
     must_say(controller_do(controller, "remove S1"), "remove", "the last voter");

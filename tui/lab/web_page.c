@@ -89,7 +89,7 @@ static void record_member(struct recording *recording, const struct lab_frame *f
                ",\"last\":%" PRIu64 ",\"from\":%" PRIu64 ",\"votes\":[",
                member->term, member->commit, member->stored, member->first, member->last, frame->first_entry);
     for (size_t i = 0; i < frame->members; i++)
-        if (frame->member[i].is_voter)
+        if (lab_counts_vote(frame, member, i))
             buf_printf(out, "%d,",
                        member->votes[i] == RAFT_VOTE_YES  ? 1
                        : member->votes[i] == RAFT_VOTE_NO ? -1

@@ -69,13 +69,12 @@ struct error *lab_parse_groups(const struct lab_frame *frame, const struct lab_w
     return NULL;
 }
 
-struct error *lab_parse_rule(const char *name, enum lab_rule *rule)
+struct error *lab_parse_rule(const struct lab_words *words, size_t position, enum lab_rule *rule)
 {
+    const char *name = lab_word(words, position);
     for (*rule = 0; *rule < LAB_RULES; (*rule)++)
         if (strcmp(name, lab_rule_name(*rule)) == 0) return NULL;
-    struct lab_guess guess = {.word = name};
-    for (enum lab_rule i = 0; i < LAB_RULES; i++) lab_guess_offer(&guess, lab_rule_name(i));
-    return lab_guess_error(&guess, SAY_NO_RULE);
+    return lab_no_rule(name, position < words->count ? words->rest + (name - words->memory) : "");
 }
 
 struct error *lab_parse_choice(const char *text, const char *const *choices, size_t *choice)

@@ -30,7 +30,7 @@ LAB_PARSER struct error *lab_parse_member(const struct lab_frame *frame, const c
  * arrays have LAB_MEMBERS_MAX elements. */
 LAB_PARSER struct error *lab_parse_groups(const struct lab_frame *frame, const struct lab_words *words,
                                           size_t position, bool *one, bool *other);
-LAB_PARSER struct error *lab_parse_rule(const char *name, enum lab_rule *rule);
+LAB_PARSER struct error *lab_parse_rule(const struct lab_words *words, size_t position, enum lab_rule *rule);
 /* Finds the word in a list that ends with NULL. */
 LAB_PARSER struct error *lab_parse_choice(const char *text, const char *const *choices, size_t *choice);
 /* Parses a number, "next" for the message that arrives first, or "S1>S2" for the first one between these

@@ -68,15 +68,23 @@ static int numbered_member(const char *name)
     return name[0] < '1' || name[0] > '0' + LAB_MEMBERS_MAX || name[1] != 0 ? LAB_NOBODY : name[0] - '1';
 }
 
+/* The first that does not lead. One that is outside the cluster is taken only if there is no other. */
+static int first_member(const struct lab_frame *frame, enum lab_life life)
+{
+    int leader = condition_newest_leader(frame), outsider = LAB_NOBODY;
+    for (int i = 0; i < (int)frame->members; i++) {
+        if (frame->member[i].life != life || i == leader) continue;
+        if (!frame->member[i].is_outside || frame->has_old_commands) return i;
+        if (outsider == LAB_NOBODY) outsider = i;
+    }
+    return outsider;
+}
+
 int condition_member(const char *name, const struct lab_frame *frame)
 {
-    int leader = condition_newest_leader(frame);
-    if (strcmp(name, "leader") == 0) return leader;
-    bool down = strcmp(name, "down") == 0, follower = strcmp(name, "follower") == 0;
-    for (size_t i = 0; i < frame->members && (down || follower); i++) {
-        const struct lab_member *member = &frame->member[i];
-        if (down ? member->life == LAB_DOWN : is_awake(member) && (int)i != leader) return (int)i;
-    }
+    if (strcmp(name, "leader") == 0) return condition_newest_leader(frame);
+    if (strcmp(name, "follower") == 0) return first_member(frame, LAB_UP);
+    if (strcmp(name, "down") == 0) return first_member(frame, LAB_DOWN);
     int member = numbered_member(name);
     return member < (int)frame->members ? member : LAB_NOBODY;
 }
@@ -624,7 +632,7 @@ static struct error *read_text(struct part *part, char kind, const char *text)
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
         is_known = is_known || (kind == 'p' && strcmp(text, lab_property_name(i)) == 0);
     part->question.text = text;
-    if (!is_known) return lab_error(ERROR_INVALID, kind == 'r' ? SAY_NO_RULE : SAY_NO_PROPERTY, text);
+    if (!is_known) return kind == 'r' ? lab_no_rule(text, text) : lab_no_property(text);
     return isupper((unsigned char)kind) && *text == 0
                ? lab_error(ERROR_INVALID, SAY_NEEDS_TEXT, part->condition->name)
                : NULL;

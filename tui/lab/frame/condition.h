@@ -26,8 +26,8 @@ void condition_say_missing(const char *text, const struct lab_frame *frame, stru
 /* Appends the condition in words: the first alternative that holds, or else all of it. */
 void condition_say(const char *text, const struct lab_frame *frame, struct buf *out);
 
-/* The member with this name: S1 to S7 or 1 to 7; leader; follower or down for the first one. LAB_NOBODY:
- * there is none at present. */
+/* The member with this name: S1 to S7 or 1 to 7; leader; follower or down for the first one, of the
+ * cluster if possible. LAB_NOBODY: there is none at present. */
 int condition_member(const char *name, const struct lab_frame *frame);
 /* Whether the text may name a member, even if there is none by that name now. */
 bool condition_is_member_name(const char *name);

@@ -85,6 +85,7 @@ struct lab_member {
     bool is_fenced; /* down for good, because it does not share the past of the others */
     /* in the newest applied configuration; neither: the member is not part of the cluster */
     bool is_learner, is_voter;
+    bool is_outside;  /* a member that runs has applied its removal, of which it may know nothing itself */
     bool is_leaving;  /* a client waits for its removal */
     bool is_prompted; /* it has not yet acted on a request or on the command `timeout` */
     enum raft_role role;
@@ -93,6 +94,7 @@ struct lab_member {
     int transfer_to;                       /* the member that it transfers leadership to */
     int64_t waits, has_waited;             /* until it starts an election or sends heartbeats */
     enum raft_vote votes[LAB_MEMBERS_MAX]; /* of a candidate */
+    bool voters[LAB_MEMBERS_MAX];          /* of its own configuration, which may be out of date */
     uint64_t first, last, last_term, commit, applied;
     uint64_t stored; /* index of the last entry on its disk */
     struct {
@@ -175,7 +177,8 @@ struct lab_frame {
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* from, to */
     bool has_slow_link;
     bool pre_vote, check_quorum;
-    bool holds_timers; /* elections begin only on command */
+    bool holds_timers;     /* elections begin only on command */
+    bool has_old_commands; /* see stage_options */
     bool is_joint;
     enum lab_log log;
     unsigned rules_off; /* a bit for each enum lab_rule */
@@ -209,6 +212,13 @@ static inline int64_t lab_time_left(const struct lab_frame *frame, const struct 
     bool runs =
         !frame->holds_timers && !member->is_learner && member->role != RAFT_LEADER && member->waits > 0;
     return runs ? member->waits - member->has_waited : INT32_MIN;
+}
+
+/* Whether a candidate counts the vote of that member. Of real processes, only one configuration is known. */
+static inline bool lab_counts_vote(const struct lab_frame *frame, const struct lab_member *candidate,
+                                   size_t voter)
+{
+    return frame->is_live ? frame->member[voter].is_voter : candidate->voters[voter];
 }
 
 static inline bool lab_is_safe(const struct lab_frame *frame)

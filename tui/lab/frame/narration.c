@@ -4,6 +4,13 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
+/* One that still leads or campaigns is called so: that is how a removed member disturbs the others. */
+bool lab_is_called_outside(const struct lab_member *member)
+{
+    bool is_quiet = member->role == RAFT_FOLLOWER || member->role == RAFT_PRE_CANDIDATE;
+    return member->is_outside && (member->life == LAB_DOWN || (member->life == LAB_UP && is_quiet));
+}
+
 const char *lab_role_name(const struct lab_member *member)
 {
     static const enum lab_text lives[] = {
@@ -12,6 +19,7 @@ const char *lab_role_name(const struct lab_member *member)
                                           [RAFT_CANDIDATE] = SAY_CANDIDATE,
                                           [RAFT_LEADER] = SAY_LEADER,
                                           [RAFT_PRE_CANDIDATE] = SAY_PRE_CANDIDATE};
+    if (lab_is_called_outside(member)) return lab_text(SAY_OUTSIDE);
     if (member->life != LAB_UP) return lab_text(member->is_fenced ? SAY_FENCED : lives[member->life]);
     return lab_text(member->is_learner && member->role == RAFT_FOLLOWER ? SAY_LEARNER : roles[member->role]);
 }
@@ -55,6 +63,20 @@ const char *lab_rule_name(enum lab_rule rule)
     return rules[rule].name;
 }
 
+struct error *lab_no_rule(const char *word, const char *phrase)
+{
+    static const char *const settings[] = {"pre-vote", "check-quorum", "timers", "extensions"};
+    for (size_t i = 0; i < COUNT(settings); i++)
+        if (lab_begins_with_name(phrase, settings[i]))
+            return lab_error(ERROR_INVALID, SAY_IS_SETTING, settings[i]);
+    struct lab_guess guess = {.word = word, .phrase = phrase};
+    for (enum lab_rule i = 0; i < LAB_RULES; i++) lab_guess_offer(&guess, rules[i].name);
+    /* X lists them with numbers. */
+    if (word[0] >= '1' && word[0] < '1' + LAB_RULES && word[1] == 0)
+        guess.nearest = rules[word[0] - '1'].name;
+    return lab_guess_error(&guess, SAY_NO_RULE);
+}
+
 const char *lab_rule_text(enum lab_rule rule)
 {
     return lab_text(rules[rule].text);
@@ -73,6 +95,15 @@ void lab_rules_off(const struct lab_frame *frame, struct buf *out)
 const char *lab_property_name(enum lab_property property)
 {
     return properties[property].name;
+}
+
+struct error *lab_no_property(const char *phrase)
+{
+    struct lab_guess guess = {.word = phrase, .phrase = phrase};
+    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++) lab_guess_offer(&guess, lab_property_name(i));
+    for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
+        if (lab_begins_with_name(phrase, lab_property_title(i))) guess.nearest = lab_property_name(i);
+    return lab_guess_error(&guess, SAY_NO_PROPERTY);
 }
 
 const char *lab_property_title(enum lab_property property)
@@ -316,7 +347,7 @@ void lab_situation(const struct lab_frame *frame, struct buf *out)
     if (out->size == start) lab_say(out, SAY_FACT_NO_LEADER);
     for (int i = 0; i < (int)frame->members; i++) {
         const struct lab_member *member = &frame->member[i];
-        if (member->life != LAB_UP || member->role == RAFT_CANDIDATE)
+        if (member->life != LAB_UP || member->role == RAFT_CANDIDATE || lab_is_called_outside(member))
             add_fact(out, start, SAY_FACT_ROLE, lab_name(i), lab_role_name(member));
     }
     lab_cuts(frame, &cuts);

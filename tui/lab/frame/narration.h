@@ -5,6 +5,8 @@
 #include "tui/lab/frame/frame.h"
 #include "tui/lab/words/words.h"
 
+/* Whether lab_role_name says that the member is outside the cluster, in place of its role. */
+bool lab_is_called_outside(const struct lab_member *member);
 const char *lab_role_name(const struct lab_member *member);
 /* A short label for an arrow: "append 5", "vote? t2". */
 void lab_message_label(const struct lab_message *message, struct buf *out);
@@ -26,10 +28,13 @@ void lab_cuts(const struct lab_frame *frame, struct buf *out);
 
 /* The name by which commands and conditions know it. */
 const char *lab_rule_name(enum lab_rule rule);
+/* The error for a word that names no rule. `phrase` is this word with those after it. */
+struct error *lab_no_rule(const char *word, const char *phrase) __attribute__((warn_unused_result));
 const char *lab_rule_text(enum lab_rule rule);
 /* Names the rules that are off, if any is. */
 void lab_rules_off(const struct lab_frame *frame, struct buf *out);
 const char *lab_property_name(enum lab_property property);
+struct error *lab_no_property(const char *phrase) __attribute__((warn_unused_result));
 const char *lab_property_title(enum lab_property property);
 const char *lab_property_label(enum lab_property property); /* shorter */
 const char *lab_property_text(enum lab_property property);

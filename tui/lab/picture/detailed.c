@@ -23,7 +23,7 @@ static void append_votes(const struct lab_frame *frame, const struct lab_member 
                          const struct signs *signs, struct buf *out)
 {
     for (size_t i = 0; i < frame->members; i++) {
-        if (!frame->member[i].is_voter) continue;
+        if (!lab_counts_vote(frame, member, i)) continue;
         const char *sign = member->votes[i] == RAFT_VOTE_YES  ? signs->yes
                            : member->votes[i] == RAFT_VOTE_NO ? signs->no
                                                               : "?";

@@ -28,8 +28,9 @@ enum style draw_role_style(const struct lab_member *member)
 
 const char *draw_short_role(const struct lab_member *member)
 {
-    return member->life == LAB_UP && member->role == RAFT_PRE_CANDIDATE ? lab_text(SAY_PRE_CANDIDATE_SHORT)
-                                                                        : lab_role_name(member);
+    bool is_long = member->life == LAB_UP && member->role == RAFT_PRE_CANDIDATE;
+    return is_long && !lab_is_called_outside(member) ? lab_text(SAY_PRE_CANDIDATE_SHORT)
+                                                     : lab_role_name(member);
 }
 
 double draw_time_left(const struct lab_frame *frame, const struct lab_member *member)
@@ -47,7 +48,7 @@ void draw_votes(const struct lab_frame *frame, const struct lab_member *member, 
                 struct buf *out)
 {
     for (size_t i = 0; i < frame->members; i++)
-        if (frame->member[i].is_voter)
+        if (lab_counts_vote(frame, member, i))
             buf_append_string(out, member->votes[i] == RAFT_VOTE_YES  ? signs->vote
                                    : member->votes[i] == RAFT_VOTE_NO ? signs->no
                                                                       : signs->no_vote);

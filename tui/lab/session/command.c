@@ -113,9 +113,9 @@ static struct error *run_format(struct player *player, struct lab_words *words)
     uint64_t format;
     TRY(lab_parse_number(lab_word(words, 0), 1, &format));
     if (format > JOURNAL_FORMAT) return lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, LAB_NUMBER(format));
-    options.has_soft_timeouts = format <= JOURNAL_SOFT_FORMAT;
+    options.has_old_commands = format <= JOURNAL_OLD_FORMAT;
     bool has_begun = journal->count > 0 || journal->end > 0;
-    if (has_begun || options.has_soft_timeouts == journal->options.has_soft_timeouts) return NULL;
+    if (has_begun || options.has_old_commands == journal->options.has_old_commands) return NULL;
     return begin_anew(player, &options);
 }
 
@@ -153,7 +153,7 @@ static struct error *run_rule(struct player *player, struct lab_words *words)
     struct lab_frame frame;
     enum lab_rule rule;
     bool on;
-    TRY(lab_parse_rule(lab_word(words, 0), &rule));
+    TRY(lab_parse_rule(words, 0, &rule));
     TRY(lab_parse_switch(lab_word(words, 1), (look(player, &frame)->rules_off >> rule & 1) == 0, &on));
     stage_set_rule(player_stage(player), rule, on);
     return NULL;
@@ -165,7 +165,7 @@ static struct error *run_find(struct player *player, struct lab_words *words)
     unsigned rules_off = words->count == 0 ? look(player, &frame)->rules_off : 0;
     for (size_t i = 0; i < words->count; i++) {
         enum lab_rule rule;
-        TRY(lab_parse_rule(words->items[i], &rule));
+        TRY(lab_parse_rule(words, i, &rule));
         rules_off |= 1u << rule;
     }
     return search_violation(player, rules_off);
@@ -615,9 +615,12 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
         *command = &commands[i];
         return NULL;
     }
+    for (enum lab_rule i = 0; i < LAB_RULES; i++)
+        if (lab_begins_with_name(line, lab_rule_name(i)))
+            return lab_error(ERROR_INVALID, SAY_IS_RULE, lab_rule_name(i));
     char name[LAB_LINE_MAX];
     snprintf(name, sizeof(name), "%.*s", (int)size, line);
-    struct lab_guess guess = {.word = name};
+    struct lab_guess guess = {.word = name, .phrase = line};
     for (size_t i = 0; i < COMMANDS; i++) lab_guess_offer(&guess, commands[i].name);
     for (size_t i = 0; i < sizeof(other_names) / sizeof(other_names[0]); i++)
         if (strcmp(name, other_names[i][0]) == 0) guess.nearest = other_names[i][1];

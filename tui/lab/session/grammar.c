@@ -109,6 +109,10 @@ static struct error *check_words(const struct lab_command *command, struct lab_w
         if (request.value == NULL && (words->count > 1 || !condition_is_member_name(request.member)))
             return lab_error(ERROR_INVALID, SAY_PUT_NEEDS);
     }
+    if (is_called(command, "rule") && words->count > 0) {
+        enum lab_rule rule;
+        TRY(lab_parse_rule(words, 0, &rule));
+    }
     if ((is_about_links(command) || is_called(command, "joint")) && strstr(words->rest, ", ") != NULL)
         return lab_error(ERROR_INVALID, SAY_BLANK_IN_GROUP);
     return check_count(command, words);
@@ -174,6 +178,11 @@ static bool do_other_voters_leave(const struct lab_frame *frame, size_t member)
     return (frame->rules_off >> LAB_RULE_ONE_CHANGE & 1) != 0;
 }
 
+static bool is_request_about_member(const struct lab_command *command)
+{
+    return is_called(command, "remove") || is_called(command, "promote") || is_called(command, "transfer");
+}
+
 static struct error *check_member(const struct lab_command *command, const char *name,
                                   const struct lab_frame *frame)
 {
@@ -183,6 +192,8 @@ static struct error *check_member(const struct lab_command *command, const char 
     for (size_t i = 0; i < frame->members; i++) voters += frame->member[i].is_voter;
     enum lab_text objection = SAY_NOTHING;
     if (member->life == LAB_REMOVED)
+        objection = SAY_WAS_REMOVED;
+    else if (member->is_outside && is_request_about_member(command))
         objection = SAY_WAS_REMOVED;
     else if (member->life == LAB_FROZEN && (is_called(command, "freeze") || is_called(command, "timeout")))
         objection = SAY_IS_FROZEN;

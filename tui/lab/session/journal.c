@@ -93,7 +93,7 @@ void history_write(const struct history *history, uint64_t event, struct buf *ou
     const struct stage_options *options = &journal->options;
     uint64_t at = 0;
     buf_printf(out, "members %zu\nseed %" PRIu64 "\nformat %d\n", options->members, options->seed,
-               options->has_soft_timeouts ? JOURNAL_SOFT_FORMAT : JOURNAL_FORMAT);
+               options->has_old_commands ? JOURNAL_OLD_FORMAT : JOURNAL_FORMAT);
     if (options->snapshot_count != 0) buf_printf(out, "snapshots %" PRIu64 "\n", options->snapshot_count);
     if (options->one_by_one) buf_append_string(out, "one-by-one on\n");
     if (!options->pre_vote) buf_append_string(out, "extensions off\n");

@@ -16,8 +16,8 @@
 #include "tui/lab/stage/stage.h"
 
 enum {
-    JOURNAL_FORMAT = 3,      /* saved runs that name none have format 1 */
-    JOURNAL_SOFT_FORMAT = 2, /* the last one with stage_options.has_soft_timeouts */
+    JOURNAL_FORMAT = 3,     /* saved runs that name none have format 1 */
+    JOURNAL_OLD_FORMAT = 2, /* the last one with stage_options.has_old_commands */
     JOURNAL_ACTIONS_MAX = 2000,
     JOURNAL_LINE_MAX = 160,
     JOURNAL_BRANCHES_MAX = 9,

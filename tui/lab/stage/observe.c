@@ -2,6 +2,7 @@
 #include "api/message.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "cluster/cluster.h"
 #include "mvcc/kv.h"
 #include "raft/codec.h"
 #include "tui/lab/frame/entry_text.h"
@@ -100,6 +101,7 @@ static void observe_roles(const struct stage *stage, const struct raft *raft, st
         struct raft_progress_status progress = raft_progress_at(raft, i);
         int place = stage_place_of(stage, progress.id);
         if (place == LAB_NOBODY) continue;
+        shown->voters[place] = progress.voter;
         shown->votes[place] = raft_vote_from(raft, progress.id);
         shown->progress[place].match = progress.match;
         shown->progress[place].next = progress.next;
@@ -225,6 +227,16 @@ static enum lab_life life_of(const struct stage *stage, size_t member)
     return sim_cluster_is_paused(stage->cluster, member) ? LAB_FROZEN : LAB_UP;
 }
 
+static bool is_outside(const struct stage *stage, size_t member)
+{
+    uint64_t id = sim_member_id(sim_cluster_member(stage->cluster, member));
+    for (size_t i = 0; i < sim_cluster_members(stage->cluster); i++)
+        if (stage_raft(stage, i) != NULL &&
+            cluster_is_removed(node_cluster(sim_member_node(sim_cluster_member(stage->cluster, i))), id))
+            return true;
+    return false;
+}
+
 /* The number of entries before the one that is shown as entry 1. */
 static uint64_t hidden_entries(const struct stage *stage)
 {
@@ -239,6 +251,7 @@ static void observe_members(const struct stage *stage, struct lab_frame *frame)
         struct lab_member *shown = &frame->member[i];
         const struct raft *raft = stage_raft(stage, i);
         shown->life = life_of(stage, i);
+        shown->is_outside = is_outside(stage, i);
         shown->is_fenced = stage->is_fenced[i] && shown->life == LAB_DOWN;
         if (raft == NULL && stage->remains[i].last > last) last = stage->remains[i].last;
         shown->vote = shown->leader = shown->transfer_to = LAB_NOBODY;
@@ -331,6 +344,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
         .pre_vote = stage->options.pre_vote,
         .check_quorum = stage->options.check_quorum,
         .holds_timers = stage->options.holds_timers,
+        .has_old_commands = stage->options.has_old_commands,
         .log = stage->options.log,
         .rules_off = stage->hooks.rules_off,
         .is_checked = stage->safety != NULL,

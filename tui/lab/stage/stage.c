@@ -95,13 +95,12 @@ static struct stage *allocate(const struct stage_options *options)
     struct stage *stage = mem_zalloc(1, sizeof(*stage));
     stage->options = *options;
     stage->sight_ends = -1;
-    stage->hooks =
-        (struct hooks){.insists_on_timeouts = options->guest == NULL && !options->has_soft_timeouts,
-                       .holds_timers = options->holds_timers,
-                       .is_without_bookkeeping = options->log != LAB_LOG_FULL,
-                       .joints = &stage->joints,
-                       .on_outcome = on_outcome,
-                       .context = stage};
+    stage->hooks = (struct hooks){.insists_on_timeouts = options->guest == NULL && !options->has_old_commands,
+                                  .holds_timers = options->holds_timers,
+                                  .is_without_bookkeeping = options->log != LAB_LOG_FULL,
+                                  .joints = &stage->joints,
+                                  .on_outcome = on_outcome,
+                                  .context = stage};
     hooks_use(&stage->hooks);
     return stage;
 }
@@ -504,8 +503,17 @@ void stage_drop_all(struct stage *stage)
         error_free(stage_drop(stage, sim_network_at(network, 0, NULL)->number));
 }
 
+static bool is_under_way(const struct stage *stage, uint64_t message)
+{
+    const struct sim_network *network = sim_cluster_network(stage->cluster);
+    for (size_t i = 0; i < sim_network_count(network); i++)
+        if (sim_network_at(network, i, NULL)->number == message) return true;
+    return false;
+}
+
 struct error *stage_duplicate(struct stage *stage, uint64_t message)
 {
+    if (!is_under_way(stage, message)) return no_message(message);
     if (!sim_network_duplicate(sim_cluster_network(stage->cluster), message))
         return lab_error(ERROR_INVALID, SAY_TRAVELS_ONCE, LAB_NUMBER(message));
     stage_look(stage);

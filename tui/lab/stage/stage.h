@@ -47,7 +47,9 @@ struct stage_options {
     uint64_t snapshot_count;     /* 0: etcd's default */
     bool one_by_one;             /* each message contains only one entry */
     bool holds_timers;           /* elections begin only by stage_time_out */
-    bool has_soft_timeouts; /* a heartbeat can undo stage_time_out, as it did in runs of formats 1 and 2 */
+    /* As in runs of formats 1 and 2: a heartbeat can undo stage_time_out, and `follower` and `down` do not
+     * pass over members that are outside the cluster. */
+    bool has_old_commands;
     enum lab_log log;
     const struct stage_guest *guest; /* if not NULL, the options above are ignored */
     struct stage_outcomes *outcomes; /* may be NULL */

@@ -2,6 +2,7 @@
 
 #include "shell/base/command.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -109,11 +110,25 @@ struct error *lab_error_in_list(struct error *error, enum lab_text place, const 
     return error;
 }
 
+static int plain_letter(char letter)
+{
+    return letter == '-' ? ' ' : tolower((unsigned char)letter);
+}
+
+bool lab_begins_with_name(const char *phrase, const char *name)
+{
+    for (; *name != 0; name++, phrase++)
+        if (plain_letter(*phrase) != plain_letter(*name)) return false;
+    return *phrase == 0 || *phrase == ' ';
+}
+
 void lab_guess_offer(struct lab_guess *guess, const char *name)
 {
+    if (guess->is_sure) return;
+    guess->is_sure = guess->phrase != NULL && lab_begins_with_name(guess->phrase, name);
     struct bytes word = bytes_from_string(guess->word);
     size_t too_far = guess->nearest != NULL ? command_distance(guess->nearest, word) : word.size > 4 ? 3 : 2;
-    if (command_distance(name, word) < too_far) guess->nearest = name;
+    if (guess->is_sure || command_distance(name, word) < too_far) guess->nearest = name;
 }
 
 struct error *lab_guess_error(const struct lab_guess *guess, enum lab_text unknown)
