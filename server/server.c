@@ -470,6 +470,8 @@ static struct error *start_archiver(struct server *server)
 /* This changes the data directory, so everything that may refuse the start comes before it. */
 static struct error *start_engine(struct server *server)
 {
+    /* libuv aborts without a word if it cannot start the four threads of its pool. Two more follow in any case. */
+    TRY(parallel_try_threads(4 + 2));
     TRY(member_begin(&server->member));
     TRY(startup_defragment(server->options, server->member.backend, server->logger));
     server->member.wal = NULL;

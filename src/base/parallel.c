@@ -64,3 +64,25 @@ void parallel_run(void *(*run)(void *task), void *tasks, size_t size, size_t cou
     for (size_t i = 0; i < count; i++)
         if (has_thread[i]) pthread_join(threads[i], NULL);
 }
+
+static void *pass_gate(void *gate)
+{
+    pthread_mutex_lock(gate);
+    pthread_mutex_unlock(gate);
+    return NULL;
+}
+
+struct error *parallel_try_threads(size_t count)
+{
+    pthread_t threads[PARALLEL_MAX];
+    pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
+    size_t started = 0;
+    int status = 0;
+    assert(count <= PARALLEL_MAX);
+    pthread_mutex_lock(&gate);
+    while (started < count && (status = pthread_create(&threads[started], NULL, pass_gate, &gate)) == 0)
+        started++;
+    pthread_mutex_unlock(&gate);
+    while (started > 0) pthread_join(threads[--started], NULL);
+    return status == 0 ? NULL : error_system(status, "start thread");
+}

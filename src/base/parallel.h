@@ -2,6 +2,8 @@
 #ifndef BASE_PARALLEL_H
 #define BASE_PARALLEL_H
 
+#include "base/error.h"
+
 #include <stddef.h>
 #include <stdint.h>
 
@@ -21,5 +23,7 @@ void parallel_leave_half(void);
 /* Calls `run` for each of the `count` tasks, an array whose items have `size` bytes, and returns when all
  * have ended. The calling thread takes the first task, and each task whose thread cannot be created. */
 void parallel_run(void *(*run)(void *task), void *tasks, size_t size, size_t count);
+/* Fails if the process may not have `count` more threads at once, which is at most PARALLEL_MAX. */
+struct error *parallel_try_threads(size_t count) __attribute__((warn_unused_result));
 
 #endif

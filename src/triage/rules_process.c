@@ -71,6 +71,9 @@ static const struct known_end {
      "give the file that the error names to the user that runs etcd (chown), then start it"},
     {"read-only file", "its disk is read-only",
      "look at dmesg on its host for the reason; mend the disk, mount it for writing, then start the member"},
+    {"start thread", "it cannot start its threads",
+     "raise its limit on threads (TasksMax=, ulimit -u, the pod's limit of PIDs) or on memory, then start "
+     "it"},
     {"file too large", "a file of it may not grow",
      "raise its limit on the size of files (LimitFSIZE=, ulimit -f), then start it"},
 };

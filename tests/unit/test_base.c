@@ -693,6 +693,24 @@ static void mailbox_keeps_each_senders_order_and_wakes_once_per_batch(void **sta
 
 /* --- parallel --- */
 
+static void parallel_tells_when_no_thread_can_start(void **state)
+{
+    (void)state;
+    pthread_attr_t usual, huge;
+    assert_null(parallel_try_threads(PARALLEL_MAX));
+    assert_int_equal(pthread_getattr_default_np(&usual), 0);
+    pthread_attr_init(&huge);
+    assert_int_equal(pthread_attr_setstacksize(&huge, SIZE_MAX / 4 + 1), 0);
+    assert_int_equal(pthread_setattr_default_np(&huge), 0);
+    struct error *error = parallel_try_threads(2);
+    pthread_setattr_default_np(&usual);
+    pthread_attr_destroy(&huge);
+    pthread_attr_destroy(&usual);
+    assert_non_null(error);
+    assert_non_null(strstr(error->text, "start thread"));
+    error_free(error);
+}
+
 static void parallel_counts_only_the_processors_that_may_be_used(void **state)
 {
     (void)state;
@@ -812,6 +830,7 @@ int main(void)
         cmocka_unit_test(log_levels_have_zap_names),
         cmocka_unit_test(mailbox_gives_everything_at_once_oldest_first),
         cmocka_unit_test(mailbox_keeps_each_senders_order_and_wakes_once_per_batch),
+        cmocka_unit_test(parallel_tells_when_no_thread_can_start),
         cmocka_unit_test(parallel_counts_only_the_processors_that_may_be_used),
         cmocka_unit_test(rng_repeats_with_its_seed),
         cmocka_unit_test(rng_is_the_published_generator),
