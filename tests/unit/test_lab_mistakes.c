@@ -123,6 +123,8 @@ static void a_session_opens_but_names_the_line_that_it_has_not_obeyed(void **sta
          "line 6, \"Bye\": it is not part"},
         {"members 3\nseed 1\nformat 2\nmembers 5\nseed 1\nformat 2\n",
          "line 1, \"members 3\": only the last run"},
+        {"members 3\nuntil settled\nput x=1\nuntil answered OK\nput x=2\nuntil answered OK\n",
+         "line 6, \"until answered OK\": this holds already, so no time passes, and \"put x=2\" has no"},
         {"pre-vote off\nmembers 5\n",
          "line 2, \"members 5\": \"members\" starts the cluster again, which undoes line 1"},
     };
@@ -139,6 +141,36 @@ static void a_session_opens_but_names_the_line_that_it_has_not_obeyed(void **sta
     assert_null(slip);
     assert_string_equal(session_history(session)->task, "week #2");
     assert_true(holds(session, "off majority and members = 4 and leader"));
+    session_free(session);
+}
+
+static void the_advice_to_wait_for_a_client_works(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("until settled", "put x=1", "until told x=1");
+    struct error *slip;
+    must(session_read_with_slip(session, "put x=2\nuntil not waits\nuntil leader\n", &slip));
+    assert_null(slip);
+    assert_true(holds(session, "told x=2"));
+    session_free(session);
+}
+
+static void the_story_has_only_the_words_that_were_obeyed(void **state)
+{
+    static const char *const lines[][2] = {{"cut S1 S2 S3", "cut S1 S2"},
+                                           {"add S7", "add"},
+                                           {"put S1 x=5", "put S1"},
+                                           {"put x=1 S1 S2", "put x=1 S1"},
+                                           {"crash S3 S2", "crash S3"},
+                                           {"crash leader follower", "crash leader (S1)"}};
+    (void)state;
+    struct session *session = BEGIN("timeout S1", "until settled");
+    for (size_t i = 0; i < COUNT(lines); i++) {
+        must(session_read(session, lines[i][0]));
+        const struct lab_note *note = session_frame(session)->notes;
+        while (note->kind != LAB_NOTE_ACTION) note++;
+        assert_string_equal(note->text, lines[i][1]);
+    }
     session_free(session);
 }
 
@@ -216,9 +248,34 @@ static void a_lesson_may_be_laid_out_in_other_ways(void **state)
         &lesson));
     assert_null(lesson->slip);
     assert_string_equal(lesson->start.lines[0], "members 5");
-    assert_string_equal(lesson->pages[0].text.text[LAB_ENGLISH], "one #2 # c");
+    assert_string_equal(lesson->pages[0].text.text[LAB_ENGLISH], "one\n#2 # c");
     assert_string_equal(lesson->pages[0].ask.text[LAB_ENGLISH], "Why?");
     lesson_free(lesson);
+}
+
+static void paragraphs_and_lists_keep_their_lines(void **state)
+{
+    static const char *const texts[][2] = {
+        {"One\r\n  two.\r\n \r\n  Three", "One two.\nThree"},
+        {"Either: \n  - this,\n    or\n  - that\n\n  So it is term\n  2. Why?",
+         "Either: \n- this, or\n- that\nSo it is term 2. Why?"},
+        {"\n\n  1. Vote\n  2) Count", "1. Vote\n2) Count"},
+        {"- a\n  - b", "- a\n- b"},
+        {"步骤：\n  1、投票\n  2、计票", "步骤：\n1、投票\n2、计票"},
+        {"It takes n\n  # a remark\n  - 1 votes.\n  1.5 s pass.", "It takes n - 1 votes. 1.5 s pass."},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(texts); i++) {
+        struct lesson *lesson = NULL;
+        char text[256];
+        snprintf(text, sizeof(text), "title: A\n\n  B\npage:\nmust: leader\n\n  and same\ntext: %s\n",
+                 texts[i][0]);
+        must(lesson_parse(text, &lesson));
+        assert_string_equal(lesson->title.text[LAB_ENGLISH], "A B");
+        assert_string_equal(lesson->pages[0].must.lines[0], "leader and same");
+        assert_string_equal(lesson->pages[0].text.text[LAB_ENGLISH], texts[i][1]);
+        lesson_free(lesson);
+    }
 }
 
 static void a_slip_in_a_lesson_is_named_with_its_line(void **state)
@@ -241,6 +298,8 @@ static void a_slip_in_a_lesson_is_named_with_its_line(void **state)
         {"page:\nask: x\nchoice: a, b\nright: 1", "only one choice"},
         {"page:\ntext: x\ndo: heal", "line 4: page 1: \"heal\": there is nothing to repair"},
         {"do: until settled\npage:\ndo: put x=1\nplay: same", "line 5: page 1: the condition holds at once"},
+        {"do: until settled\npage:\ndo: put x=1\ndo: until same",
+         "line 5: page 1: \"until same\": this holds already"},
         {"page:\ntext:", "line 3: nothing follows"},
         {"page:\ntext: { leader }", "line 3: { leader } would be shown"},
         {"page:\ntxet: x", "line 3: there is no key \"txet\""},
@@ -571,8 +630,11 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_line_that_would_not_do_what_it_says_is_refused),
         cmocka_unit_test(a_key_may_be_named_like_a_member),
         cmocka_unit_test(a_session_opens_but_names_the_line_that_it_has_not_obeyed),
+        cmocka_unit_test(the_advice_to_wait_for_a_client_works),
+        cmocka_unit_test(the_story_has_only_the_words_that_were_obeyed),
         cmocka_unit_test(whatever_is_typed_is_saved_and_replayed_to_the_same_state),
         cmocka_unit_test(a_lesson_may_be_laid_out_in_other_ways),
+        cmocka_unit_test(paragraphs_and_lists_keep_their_lines),
         cmocka_unit_test(a_slip_in_a_lesson_is_named_with_its_line),
         cmocka_unit_test(a_question_needs_no_answer_line),
         cmocka_unit_test(a_solution_that_is_not_saved_is_never_lost_at_the_first_try),

@@ -402,6 +402,8 @@ static struct error *run_on_cluster(struct controller *controller, const char *l
     /* A lesson may make sure that no message is left. */
     if (controller->is_strict && command->kind == LAB_CHANGE && strcmp(line, "drop all") != 0)
         TRY(grammar_check_command(line, session_frame(controller->session)));
+    if (controller->is_strict && strcmp(command->name, "until") == 0)
+        TRY(grammar_check_until(line, session_frame(controller->session)));
     if (strcmp(command->name, "find") == 0) show_searching(controller);
     struct error *error = run(controller->session, line);
     const struct lab_frame *frame = session_frame(controller->session);

@@ -340,6 +340,7 @@ struct reader {
     unsigned line;
     size_t comment_indent; /* of the most indented comment right before the line */
     unsigned comment_line;
+    bool follows_empty_line;
 };
 
 /* The bytes of the blanks with which the text begins, Chinese ones included. */
@@ -357,6 +358,7 @@ static void next_line(struct reader *reader)
 {
     reader->text = BYTES_EMPTY;
     reader->comment_indent = 0;
+    reader->follows_empty_line = false;
     while (*reader->rest != 0 && reader->text.size == 0) {
         reader->indent = count_blanks(reader->rest);
         const char *text = reader->rest + reader->indent;
@@ -365,6 +367,7 @@ static void next_line(struct reader *reader)
         reader->rest = text + strcspn(text, "\n");
         reader->rest += *reader->rest == '\n';
         reader->line++;
+        reader->follows_empty_line |= !is_comment && reader->text.size == 0;
         if (!is_comment || reader->indent <= reader->comment_indent) continue;
         reader->comment_indent = reader->indent;
         reader->comment_line = reader->line;
@@ -401,10 +404,56 @@ static const char *indented_key(struct lesson *lesson, struct bytes line)
     return is_key ? name : NULL;
 }
 
-static bool names_text(struct lesson *lesson, const char *name)
+/* The key of a name such as "text.zh"; NULL: there is none. */
+static const struct line_key *key_named(struct lesson *lesson, const char *name)
 {
     const char *key = arena_string(lesson->arena, bytes_of(name, strcspn(name, ".")));
-    return is_phrase(find_key(lesson->page_count > 0 ? page_keys : lesson_keys, key));
+    return find_key(lesson->page_count > 0 ? page_keys : lesson_keys, key);
+}
+
+static bool may_have_paragraphs(const struct line_key *key)
+{
+    return is_phrase(key) && strcmp(key->name, "title") != 0 && strcmp(key->name, "choice") != 0;
+}
+
+/* Whether the line begins as an item of a list does: "- ", "• ", "1. ", "1) " or "1、". */
+static bool looks_like_item(struct bytes line)
+{
+    static const char *const bullets[] = {"- ", "* ", "•", NULL}, *const after_number[] = {". ", ") ", "、",
+                                                                                           "）", NULL};
+    size_t digits = 0;
+    while (digits < line.size && isdigit(line.data[digits])) digits++;
+    struct bytes rest = bytes_of(line.data + digits, line.size - digits);
+    for (const char *const *mark = digits == 0 ? bullets : after_number; *mark != NULL; mark++)
+        if (bytes_starts_with(rest, bytes_from_string(*mark))) return true;
+    return false;
+}
+
+/* A list begins only here. Elsewhere, "2. It" is the end of "in term". */
+static bool ends_sentence(struct bytes text)
+{
+    static const char *const marks[] = {".", ":", "?", "!", "。", "：", "？", "！", NULL};
+    for (const char *const *mark = marks; *mark != NULL; mark++) {
+        size_t size = strlen(*mark);
+        if (text.size >= size && memcmp(text.data + text.size - size, *mark, size) == 0) return true;
+    }
+    return false;
+}
+
+/* A paragraph and an item of a list begin a new line of the text. */
+static void continue_value(struct buf *value, const struct line_key *key, const struct reader *reader,
+                           bool *is_list)
+{
+    struct bytes before = buf_bytes(value);
+    while (before.size > 0 && before.data[before.size - 1] == ' ') before.size--;
+    bool is_paragraph = reader->follows_empty_line || before.size == 0;
+    bool is_item = looks_like_item(reader->text) && (*is_list || is_paragraph || ends_sentence(before));
+    if (is_item || is_paragraph) *is_list = is_item;
+    if ((is_item || is_paragraph) && before.size > 0 && may_have_paragraphs(key))
+        buf_append_byte(value, '\n');
+    else if (needs_blank(buf_bytes(value), reader->text))
+        buf_append_byte(value, ' ');
+    buf_append_bytes(value, reader->text);
 }
 
 /* Reads a key and its value with the continuation lines. `page` has none, so the keys of a page may be indented. */
@@ -415,18 +464,19 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
     char *name = split_key(lesson->arena, first.text, &start);
     if (name == NULL)
         return lab_error(ERROR_INVALID, SAY_NO_KEY_AND_VALUE, arena_string(lesson->arena, first.text));
+    const struct line_key *own_key = key_named(lesson, name);
+    bool is_list = looks_like_item(bytes_from_string(start));
     struct buf value = {0};
     buf_append_string(&value, start);
     for (;;) {
         next_line(reader);
-        if (reader->comment_indent > first.indent && names_text(lesson, name))
+        if (reader->comment_indent > first.indent && is_phrase(own_key))
             note_slip(lesson, reader->comment_line, lab_error(ERROR_INVALID, SAY_COMMENT_IN_TEXT));
         if (reader->text.size == 0 || reader->indent <= first.indent) break;
         const char *key = indented_key(lesson, reader->text);
         if (key != NULL && strcasecmp(name, "page") == 0) break;
         if (key != NULL) note_slip(lesson, first.line, lab_error(ERROR_INVALID, SAY_KEY_INDENTED, key));
-        if (needs_blank(buf_bytes(&value), reader->text)) buf_append_byte(&value, ' ');
-        buf_append_bytes(&value, reader->text);
+        continue_value(&value, own_key, reader, &is_list);
     }
     struct error *error = take_line(lesson, first.line, name, arena_string(lesson->arena, buf_bytes(&value)));
     buf_deinit(&value);

@@ -73,8 +73,12 @@ struct error *grammar_check_condition(const char *text, size_t members)
 
 /* ---- the words of a command ---- */
 
+struct word_count {
+    size_t least, most;
+};
+
 /* The command's line in the help says how many words it takes. Those in brackets may be left out. */
-static struct error *check_count(const struct lab_command *command, const struct lab_words *words)
+static struct word_count count_words(const struct lab_command *command)
 {
     static const char *const of_any_length[] = {"CONDITION", "FILE", "NAME", "..."};
     size_t least = 0, most = 0;
@@ -85,15 +89,40 @@ static struct error *check_count(const struct lab_command *command, const struct
     }
     for (size_t i = 0; i < sizeof(of_any_length) / sizeof(of_any_length[0]); i++)
         if (strstr(command->arguments, of_any_length[i]) != NULL) most = SIZE_MAX;
-    if (words->count < least)
+    return (struct word_count){least, most};
+}
+
+static struct error *check_count(const struct lab_command *command, const struct lab_words *words)
+{
+    struct word_count count = count_words(command);
+    if (words->count < count.least)
         return lab_error(ERROR_INVALID, SAY_WORD_MISSING, command->name, command->arguments);
-    if (words->count <= most) return NULL;
-    return lab_error(ERROR_INVALID, SAY_WORD_TOO_MANY, words->items[most], command->name, command->arguments);
+    if (words->count <= count.most) return NULL;
+    return lab_error(ERROR_INVALID, SAY_WORD_TOO_MANY, words->items[count.most], command->name,
+                     command->arguments);
 }
 
 static bool is_called(const struct lab_command *command, const char *name)
 {
     return strcmp(command->name, name) == 0;
+}
+
+void grammar_strip_ignored(char *line)
+{
+    const struct lab_command *command = NULL;
+    struct lab_words words;
+    error_free(lab_command_find(line, &command));
+    if (command == NULL) return;
+    lab_words_split(line, &words);
+    /* A put that does not begin with KEY=VALUE has only a member. */
+    bool has_only_member = is_called(command, "put") && strchr(lab_word(&words, 0), '=') == NULL;
+    size_t most = has_only_member ? 1 : count_words(command).most;
+    if (words.count <= most) return;
+    for (size_t i = 0; i <= most; i++) {
+        line += strspn(line, " ");
+        line += strcspn(line, " ");
+    }
+    *line = 0;
 }
 
 static bool is_about_links(const struct lab_command *command)
@@ -235,4 +264,16 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     if (strcmp(command->arguments, "MEMBER") == 0) return check_member(command, words.items[0], frame);
     if (is_called(command, "get") && words.count == 1) return check_key(words.items[0], frame);
     return is_about_links(command) ? check_links(command, &words, frame) : NULL;
+}
+
+struct error *grammar_check_until(const char *line, const struct lab_frame *frame)
+{
+    struct lab_words words;
+    bool holds = false;
+    lab_words_split(line, &words);
+    TRY(condition_test(words.rest, frame, &holds));
+    for (size_t i = 0; holds && i < frame->call_count; i++)
+        if (frame->calls[i].state == LAB_CALL_WAITS)
+            return lab_error(ERROR_INVALID, SAY_WAITS_FOR_NOTHING, frame->calls[i].asked);
+    return NULL;
 }

@@ -16,9 +16,15 @@ uint32_t grammar_narrow_key(uint32_t key);
 void grammar_narrow(char *line);
 /* Ends the line before a word that begins with #. A key or a text may begin so, as the second word. */
 void grammar_strip_comment(char *line);
+/* Ends the line after the last word that its command reads. */
+void grammar_strip_ignored(char *line);
 /* Fails if a word of the command is missing or would be ignored, or if the command makes no sense in this frame.
  * That is ERROR_EXISTS if the network is as the command would leave it. `frame` may be NULL. */
 struct error *grammar_check_command(const char *line, const struct lab_frame *frame)
+    __attribute__((warn_unused_result));
+/* For files: fails if this `until` holds at once while a client waits. It is meant to wait for that request, but an
+ * earlier one has met the condition. */
+struct error *grammar_check_until(const char *line, const struct lab_frame *frame)
     __attribute__((warn_unused_result));
 /* Fails if a part of the condition can never change in a cluster of so many members. */
 struct error *grammar_check_condition(const char *text, size_t members) __attribute__((warn_unused_result));

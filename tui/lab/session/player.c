@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/session/command.h"
+#include "tui/lab/session/grammar.h"
 #include "tui/lab/words/words.h"
 
 #include <errno.h>
@@ -50,13 +51,15 @@ static void add_action(struct player *player, const char *line)
 /* Carries an action out, and tells it in the story unless it fails. */
 static struct error *act(struct player *player, const char *line)
 {
-    char text[LAB_ANSWER];
+    char obeyed[JOURNAL_LINE_MAX], text[LAB_ANSWER];
     uint64_t notes_before = stage_note_count(player->stage);
-    snprintf(text, sizeof(text), "%s", line);
-    if (lab_action_needs_frame(line)) {
+    snprintf(obeyed, sizeof(obeyed), "%s", line);
+    grammar_strip_ignored(obeyed);
+    snprintf(text, sizeof(text), "%.*s", (int)sizeof(text) - 1, obeyed);
+    if (lab_action_needs_frame(obeyed)) {
         struct lab_frame frame;
         stage_observe(player->stage, &frame);
-        lab_action_text(&frame, line, text);
+        lab_action_text(&frame, obeyed, text);
     }
     TRY(lab_command_act(player, line));
     stage_note_action(player->stage, text, notes_before);

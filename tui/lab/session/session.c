@@ -394,6 +394,8 @@ static struct error *read_line(struct session *session, struct reading *reading,
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
     *slip = grammar_check_command(line, session_frame(session));
+    if (*slip == NULL && strcmp(command->name, "until") == 0)
+        *slip = grammar_check_until(line, session_frame(session));
     if (command->kind == LAB_SETUP && *slip == NULL && reading->first_action != 0 &&
         strcmp(command->name, "reset") != 0)
         *slip = lab_error(ERROR_INVALID, SAY_UNDOES_LINE, command->name, LAB_NUMBER(reading->first_action));
