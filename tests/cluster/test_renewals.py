@@ -116,8 +116,11 @@ def taken(server):
 
 
 def wait_until_taken(server, count):
-    wait_for(f"{server} has taken {count} renewals", lambda: taken(server) >= count, pause=0.1)
-    assert taken(server) == count
+    """Python sends them one by one, which has no time limit as long as it gets on."""
+    while (so_far := taken(server)) < count:
+        wait_for(f"{server} takes more than {so_far} of {count} renewals", lambda before=so_far: taken(server) > before, pause=0.1)
+        time.sleep(0.1)
+    assert so_far == count
 
 
 @pytest.mark.quick
