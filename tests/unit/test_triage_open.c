@@ -25,7 +25,7 @@ static struct world {
     struct buf story;
 } world;
 
-static char urls[ADDRESSES + 1][24];
+static char urls[ADDRESSES + 1][32];
 
 static struct process *listener_at(int address)
 {
