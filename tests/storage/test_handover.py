@@ -154,6 +154,8 @@ def promote(cell):
         learner.wait_until_ready()
     while len(cell.cluster.members) > cell.size:
         cell.cluster.remove(cell.cluster[0])
+    for member in cell.cluster:  # Hash commits the database, which a member that is killed at once would not have done
+        member.wait_until_ready().client.raw("/etcdserverpb.Maintenance/Hash", b"")
 
 
 def move(cell):

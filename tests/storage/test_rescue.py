@@ -406,12 +406,16 @@ def test_an_old_copy_of_a_directory_does_not_pass_for_the_way_out(sandbox, membe
 
 def test_a_member_with_another_history_under_the_same_ids_starts_like_a_corrupt_etcd(member):
     """etcd's tests of the corruption alarm change every key and value, and expect the member to start."""
-    member.client.put(b"key", b"value")
-    member.stop()
+    def put_and_stop(key, value):
+        while member.status().raftIndex < 20:  # a start does not always take the same number of entries
+            member.client.delete(b"absent")
+        member.client.put(key, value)
+        member.stop()
+    put_and_stop(b"key", b"value")
     foreign = member.db.read_bytes()
     shutil.rmtree(member.data)
-    member.start().client.put(b"other", b"text")
-    member.stop()
+    member.start()
+    put_and_stop(b"other", b"text")
     member.db.write_bytes(foreign)
     assert "do not belong together" in utl("doctor", member.data, status=1).stderr
     member.start()
