@@ -84,7 +84,8 @@ static bool find_url(const struct host *host, const struct host_member *member, 
     for (size_t i = 0; i < listened.count; i++) {
         *url = host_url_parse(arena, word_string(&listened, i));
         if (url->is_socket && url->name[0] == '/') return true;
-        struct words names = url->is_socket ? (struct words){0} : names_of(host, member, arena, url);
+        if (url->is_socket || url->scheme[0] == 0 || url->port[0] == 0) continue;
+        struct words names = names_of(host, member, arena, url);
         for (size_t k = 0; k < names.count; k++) {
             url->name = word_string(&names, k);
             if (exactly && url->is_secure && !host_certificate_names(member, url->name)) continue;
@@ -199,7 +200,7 @@ static void describe(const struct host *host, const struct host_member *member, 
                 ? arena_printf(
                       arena, "the local member %s has a network of its own: run this after nsenter -n -t %d",
                       name, member->pid)
-                : arena_printf(arena, "the local member %s (%s) listens at no address of this host: %s", name,
+                : arena_printf(arena, "the local member %s (%s) " HOST_NO_ADDRESS ": %s", name,
                                member->origin, member->settings[HOST_LISTEN_URLS]);
         return;
     }

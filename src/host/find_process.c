@@ -164,7 +164,7 @@ static void find_output_file(const struct process *process, const char *descript
     if (target == NULL || stat(link, &linked) != 0 || !S_ISREG(linked.st_mode)) return;
     const char *path = host_path(process->host, member->arena, target);
     bool is_same = stat(path, &named) == 0 && named.st_dev == linked.st_dev && named.st_ino == linked.st_ino;
-    member->log_file = is_same ? path : arena_string(member->arena, bytes_from_string(link));
+    member->output_file = is_same ? path : arena_string(member->arena, bytes_from_string(link));
 }
 
 static void take_process(const struct process *process, const struct words *command)
@@ -216,6 +216,11 @@ static struct words find_named(const struct host *host, struct arena *arena, con
     }
     closedir(folder);
     return pids;
+}
+
+bool host_runs(const struct host *host, struct arena *arena, const char *name)
+{
+    return find_named(host, arena, name).count > 0;
 }
 
 /* A program with another name, such as etcd-new, is a member if it has a flag that only members have. */

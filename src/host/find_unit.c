@@ -189,7 +189,7 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     const char *errors =
         unit.errors == NULL || strcmp(unit.errors, "inherit") == 0 ? unit.output : unit.errors;
     if (strstr(errors, ":/") != NULL)
-        member->log_file = host_path(host, member->arena, strchr(errors, ':') + 1);
+        member->output_file = host_path(host, member->arena, strchr(errors, ':') + 1);
     member->origin = arena_printf(member->arena, "%s", path);
     member->unit = arena_printf(member->arena, "%s", name);
     member->denied = arena_printf(member->arena, "%s", denied);

@@ -48,6 +48,7 @@ static void merge(struct host_member *known, const struct host_member *other)
     if (other->is_pod && other->last_pid == 0) known->log_pattern = "";
     adopt(&known->log_pattern, known->arena, other->log_pattern);
     adopt(&known->log_file, known->arena, other->log_file);
+    adopt(&known->output_file, known->arena, other->output_file);
     adopt(&known->unit, known->arena, other->unit);
     known->is_pod |= other->is_pod;
     if (known->last_pid == 0) known->last_pid = other->last_pid;
@@ -72,14 +73,14 @@ void host_add(struct host *host, const struct launch *launch, struct host_member
         arena_free(member->arena);
 }
 
-/* A package that is only installed has a unit, but no data. */
+/* A package that is only installed has a unit, but no data. A manifest is there to be run. */
 static int rank_of(const struct host_member *member)
 {
     if (member->pid != 0) return 0;
     char *path = mem_printf("%s/member", member->settings[HOST_DATA_DIR]);
     bool has_data = access(path, F_OK) == 0 || errno == EACCES;
     free(path);
-    return has_data ? 1 : 2;
+    return has_data || member->is_pod ? 1 : 2;
 }
 
 static void sort_members(struct host *host)

@@ -48,9 +48,10 @@ struct host_member {
     const char *client_cert, *client_key; /* named for etcdctl in its environment */
     const char *denied;                   /* a file with its settings that this user may not read */
     const char *unit;                     /* of systemd */
-    const char *log_file;
-    const char *log_pattern; /* of a container's log files, for host_glob */
-    const char *program;     /* as the kernel names it */
+    const char *log_file;                 /* of --log-outputs */
+    const char *output_file;              /* to which stderr or stdout is led */
+    const char *log_pattern;              /* of a container's log files, for host_glob */
+    const char *program;                  /* as the kernel names it */
     bool is_pod;
     bool is_stopped; /* its process, by a signal or a debugger */
     int pid;         /* 0: it does not run */

@@ -82,11 +82,15 @@ void host_find_files(struct host *host, struct arena *arena);
 /* Reads a unit with its drop-ins. Returns false if it starts no member. `member` gets what concerns its log. */
 bool host_read_unit(struct host *host, struct arena *arena, const char *unit, struct launch *launch,
                     struct host_member *member);
+/* Whether a process has this in its name. */
+bool host_runs(const struct host *host, struct arena *arena, const char *name);
 /* The process of root that has `name` in its name and `command` as its first argument; 0: none. */
 int host_find_program(const struct host *host, struct arena *arena, const char *name, const char *command,
                       struct words *arguments);
 
 /* ---- address.c ---- */
+
+#define HOST_NO_ADDRESS "listens at no address of this host"
 
 struct host_url {
     const char *scheme, *name, *port; /* name: without brackets; for a socket: its path, and port is "" */
@@ -106,7 +110,11 @@ bool host_is_attached(const char *address);
 
 /* ---- listener.c ---- */
 
-/* Who listens at the TCP port of this URL: "process 77 (nginx)". NULL: nobody, or only root can see who. */
+#define HOST_HIDDEN_PROCESS "a process that this user cannot see"
+
+/* Who has locked the file, other than the process `but`. NULL: nobody is seen to. */
+const char *host_find_locker(const struct host *host, struct arena *arena, const char *path, int but);
+/* Who listens at the TCP port of this URL: "process 77 (nginx)", or HOST_HIDDEN_PROCESS. NULL: nobody. */
 const char *host_find_listener(const struct host *host, struct arena *arena, const struct host_url *url);
 
 /* ---- credentials.c ---- */

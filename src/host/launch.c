@@ -275,6 +275,7 @@ struct host_member launch_new_member(const char *origin)
                                  .denied = "",
                                  .unit = "",
                                  .log_file = "",
+                                 .output_file = "",
                                  .log_pattern = "",
                                  .program = "etcd"};
     for (size_t i = 0; i < HOST_SETTINGS; i++) member.settings[i] = "";

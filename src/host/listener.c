@@ -1,8 +1,9 @@
-/* Finds the process that listens at a port, as ss -ltnp does. */
+/* Finds the process that listens at a port or has locked a file, as ss -ltnp and lslocks do. */
 #include "host/host_internal.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { FIELD_ADDRESS = 1, FIELD_STATE = 3, FIELD_INODE = 9 };
@@ -38,6 +39,13 @@ static const char *find_socket(const struct host *host, struct arena *arena, con
     return NULL;
 }
 
+static const char *name_process(const struct host *host, struct arena *arena, long pid)
+{
+    const char *path = arena_printf(arena, "%s/proc/%ld/comm", host->root, pid);
+    struct words name = host_split(arena, host_read(arena, path), '\n');
+    return arena_printf(arena, "process %ld (%s)", pid, name.count > 0 ? word_string(&name, 0) : "?");
+}
+
 const char *host_find_listener(const struct host *host, struct arena *arena, const struct host_url *url)
 {
     const char *inode = find_socket(host, arena, "/proc/net/tcp", url);
@@ -50,10 +58,30 @@ const char *host_find_listener(const struct host *host, struct arena *arena, con
         if (readlink(word_string(&links, i), target, sizeof(target) - 1) <= 0 || strcmp(target, wanted) != 0)
             continue;
         long pid = strtol(word_string(&links, i) + strlen(host->root) + strlen("/proc/"), NULL, 10);
-        struct words name =
-            host_split(arena, host_read(arena, arena_printf(arena, "%s/proc/%ld/comm", host->root, pid)),
-                       '\n');
-        return arena_printf(arena, "process %ld (%s)", pid, name.count > 0 ? word_string(&name, 0) : "?");
+        return name_process(host, arena, pid);
+    }
+    return HOST_HIDDEN_PROCESS;
+}
+
+/* The kernel lists a lock as "1: FLOCK ADVISORY WRITE PID MAJOR:MINOR:INODE ...", and puts "->" before one that
+ * is waited for. Some file systems give another device there than stat does. */
+const char *host_find_locker(const struct host *host, struct arena *arena, const char *path, int but)
+{
+    enum { KIND = 1, PID = 4, FILE_ID = 5 };
+    struct stat file, held;
+    if (stat(path, &file) != 0) return NULL;
+    struct words lines = host_split(arena, host_read(arena, host_path(host, arena, "/proc/locks")), '\n');
+    for (size_t i = 0; i < lines.count; i++) {
+        struct words fields = host_split(arena, lines.items[i], ' ');
+        if (fields.count <= FILE_ID || strcmp(word_string(&fields, KIND), "FLOCK") != 0) continue;
+        const char *inode = strrchr(word_string(&fields, FILE_ID), ':');
+        long pid = strtol(word_string(&fields, PID), NULL, 10);
+        if (pid == but || inode == NULL || strtoull(inode + 1, NULL, 10) != file.st_ino) continue;
+        struct words links = host_glob(host, arena, arena_printf(arena, "/proc/%ld/fd/*", pid));
+        for (size_t k = 0; k < links.count; k++)
+            if (stat(word_string(&links, k), &held) == 0 && held.st_dev == file.st_dev &&
+                held.st_ino == file.st_ino)
+                return name_process(host, arena, pid);
     }
     return NULL;
 }

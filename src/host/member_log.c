@@ -18,6 +18,8 @@ enum {
     YEAR_MAX = 2200,
 };
 
+#define FILE_TIME_STEP (20 * MILLISECOND)
+
 /* ---- Parts of a line ---- */
 
 /* Reads "2026-01-02T03:04:05.678+0100" and its relatives. Returns the end, or NULL. */
@@ -153,46 +155,70 @@ static bool take_logrus(struct member_log *log, const char *text, struct member_
     return true;
 }
 
+/* Whether a time of day stands near the beginning, as in the lines of Go's libraries. */
+static bool has_clock(const char *text)
+{
+    enum { REACH = 40 };
+    struct tm time;
+    for (size_t i = 0; i < REACH && text[i] != 0; i++)
+        if (text[i] == ' ' && isdigit((unsigned char)text[i + 1]) &&
+            strptime(text + i + 1, "%T", &time) != NULL)
+            return true;
+    return false;
+}
+
 /* What a program prints when it dies, and what systemd says then. */
 static void take_plain(struct member_log *log, const char *text, struct member_log_line *line)
 {
-    static const char *const fatal[] = {"panic: ", "fatal error: ", "flag provided but not defined",
-                                        "invalid value ", "invalid boolean value "};
+    static const char *const fatal[] = {"panic: ",         "fatal error: ",  "flag provided but not defined",
+                                        "flag needs an ",  "invalid value ", "invalid boolean value ",
+                                        "bad flag syntax", "runtime/cgo: "};
+    size_t first_word = strcspn(text, " ");
     line->message = copy(log, text);
+    bool goes_on = text[0] == ' ' && log->count > 0 && log->lines[log->count - 1].voice == MEMBER_LOG_SYSTEMD;
+    if (goes_on || memmem(text, first_word, ".service:", strlen(".service:")) != NULL)
+        line->voice = MEMBER_LOG_SYSTEMD;
+    if (line->voice == MEMBER_LOG_SYSTEMD) {
+        if (strcasestr(text, "failed") != NULL || strstr(text, "process exited") != NULL)
+            line->level = LOG_ERROR;
+        return;
+    }
+    if (!has_clock(text)) line->voice = MEMBER_LOG_PRINTED;
     for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++)
         if (host_starts_with(text, fatal[i])) line->level = LOG_FATAL;
-    if (strstr(text, ": Assertion ") != NULL) line->level = LOG_FATAL;
-    if (strstr(text, "Failed with result") != NULL || strstr(text, "Main process exited") != NULL ||
-        strstr(text, "Failed at step") != NULL)
-        line->level = LOG_ERROR;
+    if (strstr(text, ": Assertion ") != NULL ||
+        (host_starts_with(text, "SIG") && text[first_word - 1] == ':'))
+        line->level = LOG_FATAL;
 }
 
 /* Removes "TIME stderr F " of the kubelet, "TIME HOST NAME[PID]: " of the journal, or Docker's object. Returns
  * the line itself. *is_partial: the kubelet has cut it, and the next line goes on. */
-static const char *unwrap(struct member_log *log, const char *text, int64_t *wall, bool *is_partial)
+static const char *unwrap(struct member_log *log, const char *text, struct member_log_line *line,
+                          bool *is_partial)
 {
     if (host_starts_with(text, "{\"log\":")) {
         json_t *object = read_object(text);
         const char *inner = text_of(object, "log");
-        (void)read_time(text_of(object, "time"), wall);
+        (void)read_time(text_of(object, "time"), &line->wall);
         if (object != NULL) text = arena_string(log->arena, bytes_of(inner, strcspn(inner, "\r\n")));
         json_decref(object);
         return text;
     }
-    const char *rest = read_time(text, wall);
+    const char *rest = read_time(text, &line->wall);
     if (rest == NULL || rest[0] != ' ') return text;
     if ((host_starts_with(rest, " stderr ") || host_starts_with(rest, " stdout ")) && rest[8] != 0) {
         *is_partial = rest[8] == 'P';
         return rest + 9 + (rest[9] == ' ');
     }
     const char *name = strchr(rest + 1, ' '), *end = name == NULL ? NULL : strchr(name + 1, ' ');
-    return end != NULL && end[-1] == ':' ? end + 1 : text;
+    if (end == NULL || end[-1] != ':') return text;
+    if (host_starts_with(name, " systemd")) line->voice = MEMBER_LOG_SYSTEMD;
+    return end + 1;
 }
 
-static void take_line(struct member_log *log, const char *text, int64_t wall)
+static void take_line(struct member_log *log, const char *text, struct member_log_line line)
 {
     if (text[strspn(text, " \t")] == 0) return;
-    struct member_log_line line = {.wall = wall, .level = LOG_INFO, .error = "", .details = "", .count = 1};
     if (!take_json(log, text, &line) && !take_timed(log, text, &line) && !take_logrus(log, text, &line))
         take_plain(log, text, &line);
     /* A line without a time, such as one of a stack trace, belongs to the one before it. */
@@ -204,7 +230,10 @@ static void take_line(struct member_log *log, const char *text, int64_t wall)
 static void make_room(struct member_log *log)
 {
     if (log->arena == NULL) log->arena = arena_new();
-    log->lines = arena_alloc(log->arena, (MEMBER_LOG_LINES_MAX + 1) * sizeof(*log->lines));
+    struct member_log_line *lines =
+        arena_alloc(log->arena, (log->count + MEMBER_LOG_LINES_MAX + 1) * sizeof(*lines));
+    if (log->count > 0) memcpy(lines, log->lines, log->count * sizeof(*lines));
+    log->lines = lines;
 }
 
 /* Zeros stand where a file was cut while it was open, or where a crash has lost the end of a line. */
@@ -230,11 +259,11 @@ void member_log_parse(struct member_log *log, struct bytes text)
         if (size > 0 && start[size - 1] == '\r') size--;
         buf_clear(&framed);
         buf_append(&framed, start, size < LINE_MAX_SIZE ? size : LINE_MAX_SIZE);
-        int64_t wall = 0;
+        struct member_log_line line = {.level = LOG_INFO, .error = "", .details = "", .count = 1};
         bool is_partial = false;
-        buf_append_string(&whole, unwrap(log, buf_string(&framed), &wall, &is_partial));
+        buf_append_string(&whole, unwrap(log, buf_string(&framed), &line, &is_partial));
         if (is_partial && whole.size < LINE_MAX_SIZE && at < text.size) continue;
-        take_line(log, buf_string(&whole), wall);
+        take_line(log, buf_string(&whole), line);
         buf_clear(&whole);
     }
     buf_deinit(&framed);
@@ -297,72 +326,6 @@ void member_log_fold(struct member_log *log)
 
 /* ---- Sources ---- */
 
-static void read_file(struct member_log *log, const char *path)
-{
-    int failure = host_read_tail(path, TAIL_SIZE, &log->text);
-    log->source = copy(log, path);
-    if (failure == EACCES)
-        log->problem = arena_printf(log->arena, "%s needs sudo", path);
-    else if (failure != 0)
-        log->problem = arena_printf(log->arena, "%s: %s", path, strerror(failure));
-}
-
-/* Each start of a container has a file. The one before the newest shows how the last run ended. */
-static bool read_container(struct member_log *log, const struct host *host, const char *pattern)
-{
-    struct words paths = host_glob(host, log->arena, pattern);
-    struct {
-        const char *path;
-        int64_t written;
-    } newest = {NULL, 0}, before = newest;
-    for (size_t i = 0; i < paths.count; i++) {
-        struct stat status;
-        if (stat(word_string(&paths, i), &status) != 0) continue;
-        __typeof__(newest) file = {word_string(&paths, i),
-                                   status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec};
-        if (file.written >= newest.written)
-            before = newest, newest = file;
-        else if (file.written >= before.written)
-            before = file;
-    }
-    if (before.path != NULL) (void)host_read_tail(before.path, TAIL_SIZE / 2, &log->text);
-    if (newest.path != NULL) read_file(log, newest.path);
-    return newest.path != NULL;
-}
-
-/* In the journal of k3s, most lines are those of Kubernetes. */
-static void keep_lines_of_etcd(struct member_log *log)
-{
-    static const char *const signs[] = {"{\"level\"", "etcd", "level=fatal", "systemd[", "panic: "};
-    struct words lines = host_split(log->arena, buf_bytes(&log->text), '\n');
-    buf_clear(&log->text);
-    for (size_t i = 0; i < lines.count; i++) {
-        bool fits = false;
-        for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]); k++)
-            fits |= strstr(word_string(&lines, i), signs[k]) != NULL;
-        if (fits) buf_printf(&log->text, "%s\n", word_string(&lines, i));
-    }
-}
-
-/* Without a unit, such as in a user's session, the lines are those of the process. */
-static void read_journal(struct member_log *log, const struct host *host, const struct host_member *member)
-{
-    bool has_unit = member->unit[0] != 0;
-    const char *match = has_unit ? arena_printf(log->arena, "--unit=%s", member->unit)
-                                 : arena_printf(log->arena, "_PID=%d", member->last_pid);
-    const char *const arguments[] = {match, arena_printf(log->arena, "--lines=%d", MEMBER_LOG_LINES_MAX),
-                                     has_unit ? NULL : "--boot", NULL};
-    host_journal(host, arguments, &log->text);
-    if (!has_unit && log->text.size == 0) return;
-    if (strstr(member->program, "etcd") == NULL) keep_lines_of_etcd(log);
-    log->source =
-        arena_printf(log->arena, "journalctl %s%s", has_unit ? "-u " : "", has_unit ? member->unit : match);
-    log->problem = log->text.size > 0
-                       ? NULL
-                       : arena_printf(log->arena, "%s %s", log->source,
-                                      geteuid() == 0 ? "has no lines" : "needs sudo, or has no lines");
-}
-
 /* The size of the password that begins here, after "://" or "password="; 0: none does. */
 static size_t password_size(struct bytes text, size_t at)
 {
@@ -394,27 +357,143 @@ static void hide_passwords(struct buf *text)
     *text = hidden;
 }
 
+/* Takes the text of a source. If there are lines already, it adds only those that came after them: what
+ * the process printed at its end, a later start that did not get as far as its log, and systemd's words.
+ * `written` is the time of the last lines if they have none. Returns whether any line was added. */
+static bool add_source(struct member_log *log, const char *name, struct buf *text, int64_t written)
+{
+    size_t first = log->count, kept = first;
+    hide_passwords(text);
+    member_log_parse(log, buf_bytes(text));
+    buf_append_bytes(&log->text, buf_bytes(text));
+    buf_deinit(text);
+    for (size_t i = log->count; written != 0 && i-- > first && log->lines[i].voice != MEMBER_LOG_LOGGED;)
+        log->lines[i].wall = log->lines[i].first_wall = written;
+    for (size_t i = first; i < log->count; i++) {
+        const struct member_log_line *line = &log->lines[i];
+        /* The times of files are coarse. */
+        int64_t slack = line->voice == MEMBER_LOG_PRINTED ? FILE_TIME_STEP : 0;
+        if (first == 0 || kept > first || line->wall + slack > log->lines[first - 1].wall)
+            log->lines[kept++] = *line;
+    }
+    log->count = kept;
+    if (kept > first && name != NULL)
+        log->source =
+            arena_printf(log->arena, "%s%s%s", first > 0 ? log->source : "", first > 0 ? ", " : "", name);
+    return kept > first;
+}
+
+/* 0: there is no such file. */
+static int64_t time_of(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) != 0 ? 0 : status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec;
+}
+
+/* `name` may be NULL. `is_framed`: each line has a time. */
+static bool read_file(struct member_log *log, const char *path, const char *name, bool is_framed)
+{
+    struct buf text = {0};
+    int failure = host_read_tail(path, TAIL_SIZE, &text);
+    if (log->problem == NULL || failure == EACCES)
+        log->problem = failure == EACCES ? arena_printf(log->arena, "%s needs sudo", path)
+                       : failure != 0    ? arena_printf(log->arena, "%s: %s", path, strerror(failure))
+                                         : arena_printf(log->arena, "%s is empty", path);
+    return add_source(log, name, &text, is_framed ? 0 : time_of(path));
+}
+
+static void read_own_file(struct member_log *log, const struct host_member *member, const char *path)
+{
+    if (path[0] == 0 || read_file(log, path, path, false) || log->count > 0) return;
+    /* logrotate leaves an empty file */
+    const char *rotated = arena_printf(log->arena, "%s.1", path);
+    if (host_member_may_read(member, rotated) && access(rotated, R_OK) == 0)
+        (void)read_file(log, rotated, rotated, false);
+}
+
+/* Each start of a container has a file. The one before the newest shows how the run before has ended. */
+static void read_container(struct member_log *log, const struct host *host, const char *pattern)
+{
+    struct words paths = host_glob(host, log->arena, pattern);
+    struct {
+        const char *path;
+        int64_t written;
+    } newest = {NULL, 0}, before = newest;
+    for (size_t i = 0; i < paths.count; i++) {
+        __typeof__(newest) file = {word_string(&paths, i), time_of(word_string(&paths, i))};
+        if (file.written > 0 && file.written >= newest.written)
+            before = newest, newest = file;
+        else if (file.written > 0 && file.written >= before.written)
+            before = file;
+    }
+    if (newest.path == NULL) {
+        log->problem = arena_printf(log->arena, "%s%s %s", host->root, pattern,
+                                    geteuid() == 0 ? "matches no file" : "needs sudo");
+        return;
+    }
+    size_t own = log->count;
+    if (before.path != NULL) (void)read_file(log, before.path, NULL, true);
+    size_t first = log->count;
+    if (own == 0) log->problem = NULL;
+    /* The words of the container before must not be taken for those of a silent one. */
+    if (!read_file(log, newest.path, NULL, true)) {
+        log->count = own;
+        return;
+    }
+    log->lines[first].begins_container = own == 0;
+    log->source = own == 0 ? newest.path : arena_printf(log->arena, "%s, %s", log->source, newest.path);
+}
+
+/* In the journal of k3s, most lines are those of Kubernetes. */
+static void keep_lines_of_etcd(struct arena *arena, struct buf *text)
+{
+    static const char *const signs[] = {"{\"level\"", "etcd", "level=fatal", "systemd[", "panic: "};
+    struct words lines = host_split(arena, buf_bytes(text), '\n');
+    buf_clear(text);
+    for (size_t i = 0; i < lines.count; i++) {
+        bool fits = false;
+        for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]); k++)
+            fits |= strstr(word_string(&lines, i), signs[k]) != NULL;
+        if (fits) buf_printf(text, "%s\n", word_string(&lines, i));
+    }
+}
+
+/* Without a unit, such as in a user's session, the lines are those of the process. */
+static void read_journal(struct member_log *log, const struct host *host, const struct host_member *member)
+{
+    struct buf text = {0};
+    bool has_unit = member->unit[0] != 0;
+    const char *match = has_unit ? arena_printf(log->arena, "--unit=%s", member->unit)
+                                 : arena_printf(log->arena, "_PID=%d", member->last_pid);
+    const char *const arguments[] = {match, arena_printf(log->arena, "--lines=%d", MEMBER_LOG_LINES_MAX),
+                                     has_unit ? NULL : "--boot", NULL};
+    host_journal(host, arguments, &text);
+    if (strstr(member->program, "etcd") == NULL) keep_lines_of_etcd(log->arena, &text);
+    const char *name =
+        arena_printf(log->arena, "journalctl %s%s", has_unit ? "-u " : "", has_unit ? member->unit : match);
+    if (has_unit && log->problem == NULL)
+        log->problem = arena_printf(log->arena, "%s %s", name,
+                                    geteuid() == 0 ? "has no lines" : "needs sudo, or has no lines");
+    (void)add_source(log, name, &text, 0);
+}
+
 void member_log_read(struct member_log *log, const struct host *host, const struct host_member *member)
 {
     log->arena = arena_new();
     log->source = "";
-    if (member->log_file[0] != 0) {
-        read_file(log, member->log_file);
-        /* logrotate leaves an empty file */
-        const char *rotated = arena_printf(log->arena, "%s.1", member->log_file);
-        if (log->text.size == 0 && host_member_may_read(member, rotated) && access(rotated, R_OK) == 0)
-            read_file(log, rotated);
-    } else if (member->log_pattern[0] != 0 && !read_container(log, host, member->log_pattern)) {
-        log->problem = arena_printf(log->arena, "%s%s %s", host->root, member->log_pattern,
-                                    geteuid() == 0 ? "matches no file" : "needs sudo");
-    }
-    if (log->text.size == 0 && (member->unit[0] != 0 || member->last_pid != 0))
+    read_own_file(log, member, member->log_file);
+    /* While the member runs, its own file has all that matters. */
+    bool has_ended = member->pid == 0;
+    if ((has_ended || log->count == 0) && strcmp(member->output_file, member->log_file) != 0)
+        read_own_file(log, member, member->output_file);
+    if ((has_ended || log->count == 0) && member->log_pattern[0] != 0)
+        read_container(log, host, member->log_pattern);
+    if (member->unit[0] != 0 ? has_ended || log->count == 0 : member->last_pid != 0 && log->count == 0)
         read_journal(log, host, member);
-    hide_passwords(&log->text);
-    member_log_parse(log, buf_bytes(&log->text));
-    if (log->count == 0 && log->problem == NULL)
-        log->problem = log->source[0] != 0 ? arena_printf(log->arena, "%s is empty", log->source)
-                                           : "it logs to a terminal or a pipe, or only root can see where";
+    if (log->count > 0)
+        log->problem = NULL;
+    else if (log->problem == NULL)
+        log->problem = "it logs to a terminal or a pipe, or only root can see where";
 }
 
 void member_log_deinit(struct member_log *log)

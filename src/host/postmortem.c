@@ -1,6 +1,7 @@
 #include "host/postmortem.h"
 
 #include "base/duration.h"
+#include "host/ending.h"
 #include "host/host_internal.h"
 #include "host/member_log.h"
 #include "net/loop.h"
@@ -18,103 +19,41 @@
 enum {
     KERNEL_LOG_MAX = 4 * 1024 * 1024,
     KERNEL_RECORD_MAX = 8192,
-    LINE_SHOWN = 300,
     DISK_FULL_BYTES = 64 * 1000 * 1000, /* the next segment of the log does not fit */
 };
 
 /* Clocks of the kernel and of the journal may differ a little. */
 #define CLOCK_SLACK (5 * SECOND)
 
-#define PORT_TAKEN "address already in use"
-#define FREE_SPACE "free space on its disk without deleting anything in the data directory"
-
-/* What a line of the log means. The first row of which a sign occurs counts, also among several lines. */
-static const struct reason {
-    const char *signs; /* separated by | */
-    const char *text, *advice;
-    bool wants_start; /* after the advice, the member is started again */
-} reasons[] = {
-    {"no free inodes", "its disk had no inodes left",
-     "remove files from its disk, however small, but none in the data directory; df -i counts them", true},
-    {"no space left on device|disk quota exceeded|the disk is full", "its disk was full", FREE_SPACE, true},
-    {"permanently removed", "it was removed from the cluster",
-     "if that was not intended, run member add at another member unless that is done, and start it with a "
-     "new data directory",
-     false},
-    {PORT_TAKEN, "another process has its port", "find that process with ss -ltnp and stop it", true},
-    {"bind: permission denied", "it may not listen on its port",
-     "choose a port above 1023, or give it CAP_NET_BIND_SERVICE", true},
-    {"Failed at step|Failed to load environment files", "systemd cannot start it",
-     "correct what the log names in its unit (systemctl cat shows it), and run systemctl daemon-reload",
-     true},
-    {"start operation timed out", "systemd stopped it because it was not ready in time",
-     "it is ready when a majority of the members runs, so start the others", true},
-    {"cannot assign requested address", "this host lacks an address that it is told to listen on",
-     "correct --listen-client-urls and --listen-peer-urls, or bring up that address", true},
-    {"file too large", "one of its files may not grow", "raise LimitFSIZE or ulimit -f", true},
-    {"read-only file system|input/output error", "its disk fails or is read-only",
-     "read dmesg, and repair or mount the file system", true},
-    {"permission denied|operation not permitted", "it may not use one of its files",
-     "give the file that the log names to the member's user", true},
-    {"too many open files", "it ran out of file descriptors", "raise LimitNOFILE or ulimit -n", true},
-    {"out of memory|cannot allocate memory|oom-kill", "it ran out of memory",
-     "raise its memory limit, or free memory on this host", true},
-    {"file already locked|is locked|is flocked|in use by another", "another process uses its data directory",
-     "stop that process: fuser names it", true},
-    {"cluster ID mismatch|do not belong to its cluster|already been bootstrapped|tocommit(",
-     "its data do not fit its cluster",
-     "check that --data-dir is the right one and is mounted. If the data are lost and the others have a "
-     "quorum, "
-     "replace the member",
-     false},
-    {"member count is unequal|unmatched member|error validating peerURLs",
-     "its --initial-cluster does not fit the member list",
-     "give it all members that member list shows, itself included, with exactly their peer URLs", true},
-    {"cannot fetch cluster info", "it cannot reach the cluster that it is to join",
-     "check that the other members in --initial-cluster run, and the way to their peer ports", true},
-    {"crc mismatch|corrupt|checksum|invalid database|freepages|failed to recover|failed to open "
-     "WAL|walpb|wal: |"
-     "snap: |snap.db|max entry size|damaged",
-     "its data are damaged", "change nothing yet: etcdutl doctor on its data directory names the way out",
-     false},
-    {"x509|tls: |.crt|.pem|.key|cert file|key file", "one of its certificates or keys cannot be used",
-     "put right the file that the log names", true},
-    {"flag provided but not defined|invalid value|invalid boolean|failed to verify flags|conflicting "
-     "environment|"
-     "error verifying flags|URLs are not set|--initial-|initial cluster|yaml",
-     "its settings are wrong", "correct the setting that the log names", true},
-    {"code=dumped", "it crashed", "keep its log and what coredumpctl has, for a report", true},
-    {"received signal|received terminated signal|received interrupt signal", "it was told to stop",
-     "make sure that nobody is working on it", true},
-};
+/* A run that has failed longer ago says nothing about the present start. */
+#define RESTART_REACH (10 * MINUTE)
 
 /* Why a member that waits at its start does not get together with the others. The first row counts. */
-static const struct reason hindrances[] = {
+static const struct hindrance {
+    const char *signs; /* for ending_has_sign */
+    const char *text, *advice;
+} hindrances[] = {
     {"cluster ID mismatch", "it and other members take themselves for different clusters",
      "they were founded or restored with different --initial-cluster or --initial-cluster-token. Give all "
      "the same; "
-     "a data directory keeps its first ones, so move it away if the cluster has never run",
-     false},
+     "a data directory keeps its first ones, so move it away if the cluster has never run"},
     {"Z is before ", "a peer certificate is not valid yet, or this host's clock is behind",
-     "compare date on the members' hosts with openssl x509 -noout -dates -in FILE for each --peer-cert-file",
-     false},
+     "compare date on the members' hosts with openssl x509 -noout -dates -in FILE for each --peer-cert-file"},
     {"certificate has expired", "a peer certificate has expired",
      "renew --peer-cert-file on each member, and --cert-file and the authority if they are as old; "
-     "openssl x509 -noout -enddate -in FILE tells. The data need no repair",
-     false},
+     "openssl x509 -noout -enddate -in FILE tells. The data need no repair"},
     {ERROR_SIGN_TLS_VERSIONS, "no TLS version or cipher suite suits both it and other members",
-     "compare --tls-min-version, --tls-max-version and --cipher-suites on all members", false},
+     "compare --tls-min-version, --tls-max-version and --cipher-suites on all members"},
     {"x509|tls: |server gave HTTP response", "TLS fails between it and other members",
      "compare the schemes of the peer URLs, and check that each peer certificate is valid, has its member's "
      "address, "
-     "allows serverAuth and clientAuth, and is signed by --peer-trusted-ca-file",
-     false},
+     "allows serverAuth and clientAuth, and is signed by --peer-trusted-ca-file"},
     {"no such host|lookup ", "the name of another member does not resolve",
-     "run getent hosts with the names in --initial-cluster", false},
+     "run getent hosts with the names in --initial-cluster"},
     {"connection refused", "nothing listens at the peer URL of another member",
-     "start the others; if they run, compare their --listen-peer-urls with --initial-cluster", false},
+     "start the others; if they run, compare their --listen-peer-urls with --initial-cluster"},
     {"i/o timeout|no route to host|network is unreachable", "the host of another member does not answer",
-     "check that the other hosts are up, and that no firewall blocks their peer ports", false},
+     "check that the other hosts are up, and that no firewall blocks their peer ports"},
 };
 
 struct inquest {
@@ -122,18 +61,26 @@ struct inquest {
     const struct host_member *member;
     struct arena *arena;
     struct member_log log;
-    size_t run; /* the first line of the last run */
+    size_t run;           /* the first line of the last run */
+    struct ending ending; /* of the last run */
     struct buf evidence;
     const char *state; /* of the member, in a word */
 };
 
+/* A text that is too long loses its middle, because an error ends with its cause. */
 static void add_line(struct buf *out, const char *label, const char *text)
 {
+    size_t size = strlen(text), most = strcmp(label, "evidence") == 0 ? MODEL_TEXT - 8 : MODEL_TEXT * 2 - 8;
+    size_t gap = size > most ? most * 2 / 3 : size, rest = size > most ? size - most / 3 : size;
+    while (gap > 0 && ((uint8_t)text[gap] & 0xc0) == 0x80) gap--;
+    while (((uint8_t)text[rest] & 0xc0) == 0x80) rest++;
     buf_printf(out, "%s: ", label);
-    for (size_t left = LINE_SHOWN; *text != 0 && (left > 0 || ((uint8_t)*text & 0xc0) == 0x80);
-         text++, left -= left > 0)
-        buf_append_byte(out, (uint8_t)*text < ' ' || *text == 0x7f ? ' ' : (uint8_t)*text);
-    buf_append_string(out, *text != 0 ? "...\n" : "\n");
+    for (size_t i = 0; i < size; i++) {
+        if (i == gap) buf_append_string(out, " ... ");
+        if (i < gap || i >= rest)
+            buf_append_byte(out, (uint8_t)text[i] < ' ' || text[i] == 0x7f ? ' ' : (uint8_t)text[i]);
+    }
+    buf_append_byte(out, '\n');
 }
 
 static const char *ago(struct arena *arena, int64_t wall)
@@ -143,83 +90,6 @@ static const char *ago(struct arena *arena, int64_t wall)
 
 /* ---- The log ---- */
 
-static const char *text_of(struct arena *arena, const struct member_log_line *line)
-{
-    return line->error[0] == 0 ? line->message : arena_printf(arena, "%s: %s", line->message, line->error);
-}
-
-static bool has_sign(struct arena *arena, const char *text, const char *signs)
-{
-    for (const char *at = signs; *at != 0;) {
-        size_t size = strcspn(at, "|");
-        if (strcasestr(text, arena_string(arena, bytes_of(at, size))) != NULL) return true;
-        at += size + (at[size] != 0);
-    }
-    return false;
-}
-
-static const struct reason *reason_of(struct arena *arena, const struct member_log_line *line)
-{
-    const char *text = text_of(arena, line);
-    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
-        if (has_sign(arena, text, reasons[i].signs)) return &reasons[i];
-    return NULL;
-}
-
-static bool begins_run(const struct member_log_line *line)
-{
-    return host_starts_with(line->message, "Running: ") || strstr(line->message, "etcd Version: ") != NULL ||
-           strcmp(line->message, "starting an etcd server") == 0;
-}
-
-/* Warnings and errors are many in a member that goes on, so only these can be its last words. */
-static bool ends_run(const struct member_log_line *line)
-{
-    static const char *const signs[] = {"permanently removed",
-                                        "received signal",
-                                        " signal, shutting down",
-                                        "verify flags",
-                                        "verifying flags",
-                                        "URLs are not set",
-                                        "oom-kill",
-                                        "Failed at step",
-                                        "Failed to load environment files",
-                                        "start operation timed out",
-                                        "code=dumped"};
-    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
-        if (strstr(line->message, signs[i]) != NULL) return true;
-    return line->level == LOG_FATAL;
-}
-
-/* The line that tells best how the last run ended; NULL: none does. */
-static const struct member_log_line *last_words(struct inquest *inquest)
-{
-    const struct member_log_line *found = NULL;
-    const struct reason *best = NULL;
-    for (size_t i = inquest->log.count; i-- > inquest->run;) {
-        const struct member_log_line *line = &inquest->log.lines[i];
-        if (!ends_run(line)) continue;
-        if (found != NULL && found->wall - line->wall > CLOCK_SLACK) break;
-        const struct reason *reason = reason_of(inquest->arena, line);
-        /* That the process has dumped core says less than its own last line. */
-        if (best != NULL && (reason == NULL ? strstr(found->message, "code=dumped") == NULL : reason >= best))
-            continue;
-        found = line;
-        best = reason;
-        /* Before a signal or a core dump, a line may say how that came. */
-        if (best != NULL && strstr(line->message, "signal") == NULL &&
-            strstr(line->message, "code=dumped") == NULL)
-            break;
-    }
-    return found;
-}
-
-static bool says_port_is_taken(struct inquest *inquest)
-{
-    const struct member_log_line *words = last_words(inquest);
-    return words != NULL && strstr(text_of(inquest->arena, words), PORT_TAKEN) != NULL;
-}
-
 /* The newest line that shows the member waiting for its peers at its start; NULL: none of the last ones does. */
 static const struct member_log_line *sign_of_waiting(const struct inquest *inquest)
 {
@@ -227,9 +97,9 @@ static const struct member_log_line *sign_of_waiting(const struct inquest *inque
                                         "prober detected unhealthy", "health check for peer",
                                         "is starting a new election"};
     const struct member_log_line *found = NULL;
+    if (ending_has_served(&inquest->log, inquest->run, inquest->log.count)) return NULL;
     for (size_t i = inquest->run; i < inquest->log.count; i++) {
         const struct member_log_line *line = &inquest->log.lines[i];
-        if (strstr(line->message, "ready to serve client requests") != NULL) return NULL;
         for (size_t k = 0; k < sizeof(signs) / sizeof(signs[0]); k++)
             if (strstr(line->message, signs[k]) != NULL && clock_wall() - line->wall < MINUTE / 2)
                 found = line;
@@ -238,8 +108,8 @@ static const struct member_log_line *sign_of_waiting(const struct inquest *inque
 }
 
 /* Looks through the recent warnings about other members, and sets `*shown` to the one that tells. NULL: none does. */
-static const struct reason *find_hindrance(const struct inquest *inquest,
-                                           const struct member_log_line **shown)
+static const struct hindrance *find_hindrance(const struct inquest *inquest,
+                                              const struct member_log_line **shown)
 {
     struct arena *arena = inquest->arena;
     for (size_t k = 0; k < sizeof(hindrances) / sizeof(hindrances[0]); k++)
@@ -247,7 +117,7 @@ static const struct reason *find_hindrance(const struct inquest *inquest,
             const struct member_log_line *line = &inquest->log.lines[i];
             if (line->level < LOG_WARN || clock_wall() - line->wall >= MINUTE / 2 ||
                 strstr(line->message, "on client endpoint") != NULL ||
-                !has_sign(arena, text_of(arena, line), hindrances[k].signs))
+                !ending_has_sign(ending_quote(arena, line), hindrances[k].signs))
                 continue;
             *shown = line;
             return &hindrances[k];
@@ -268,7 +138,7 @@ static void show_line(struct inquest *inquest, const char *label, const struct m
 {
     struct arena *arena = inquest->arena;
     add_line(&inquest->evidence, "evidence",
-             arena_printf(arena, "%s%s: %s", label, ago(arena, line->wall), text_of(arena, line)));
+             arena_printf(arena, "%s%s: %s", label, ago(arena, line->wall), ending_quote(arena, line)));
 }
 
 /* ---- The kernel ---- */
@@ -297,13 +167,20 @@ static void take_kill(const struct inquest *inquest, const char *line, int64_t w
                                                              : "the host had no memory left");
 }
 
+/* When this host was booted; 0: not known. */
+static int64_t boot_time(const struct inquest *inquest)
+{
+    struct bytes status = host_read(inquest->arena, host_path(inquest->host, inquest->arena, "/proc/stat"));
+    const char *boot = status.data == NULL ? NULL : strstr((const char *)status.data, "btime ");
+    return boot == NULL ? 0 : (uint32_t)strtoul(boot + strlen("btime "), NULL, 10) * SECOND;
+}
+
 /* Reads records "LEVEL,NUMBER,MICROSECONDS,FLAGS;TEXT". Returns false if the device cannot be opened. */
 static bool read_ring(const struct inquest *inquest, struct kill *kill)
 {
     struct arena *arena = inquest->arena;
-    struct bytes status = host_read(arena, host_path(inquest->host, arena, "/proc/stat"));
-    const char *boot = status.data == NULL ? NULL : strstr((const char *)status.data, "btime ");
-    int device = boot == NULL
+    int64_t boot = boot_time(inquest);
+    int device = boot == 0
                      ? -1
                      : open(host_path(inquest->host, arena, "/dev/kmsg"), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (device < 0) return false;
@@ -318,8 +195,7 @@ static bool read_ring(const struct inquest *inquest, struct kill *kill)
     for (size_t i = 0; i < lines.count; i++) {
         const char *line = word_string(&lines, i), *first = strchr(line, ',');
         const char *second = first == NULL ? NULL : strchr(first + 1, ',');
-        double seconds =
-            second == NULL ? -1 : strtod(boot + strlen("btime "), NULL) + strtod(second + 1, NULL) / 1e6;
+        double seconds = second == NULL ? -1 : (double)boot / 1e9 + strtod(second + 1, NULL) / 1e6;
         if (seconds >= 0 && seconds < UINT32_MAX) take_kill(inquest, line, (int64_t)(seconds * 1e9), kill);
     }
     return true;
@@ -350,13 +226,11 @@ static struct kill find_kill(const struct inquest *inquest)
 
 /* ---- The ports ---- */
 
-/* The first process that listens at a port of the member, which does not run; NULL: none is seen. */
-static const char *find_intruder(struct inquest *inquest)
+/* The process that listens at one of these addresses of the member, which does not run; NULL: none does. */
+static const char *find_intruder(struct inquest *inquest, const char *addresses)
 {
     struct arena *arena = inquest->arena;
-    const char *const *settings = inquest->member->settings;
-    const char *all = arena_printf(arena, "%s,%s", settings[HOST_LISTEN_URLS], settings[HOST_PEER_URLS]);
-    struct words urls = host_split(arena, bytes_from_string(all), ',');
+    struct words urls = host_split(arena, bytes_from_string(addresses), ',');
     for (size_t i = 0; i < urls.count && !inquest->member->has_own_network; i++) {
         const struct host_url url = host_url_parse(arena, word_string(&urls, i));
         const char *listener = host_find_listener(inquest->host, arena, &url);
@@ -366,6 +240,15 @@ static const char *find_intruder(struct inquest *inquest)
         return listener;
     }
     return NULL;
+}
+
+/* The address in "listen tcp 127.0.0.1:2381: bind: ..."; NULL: the error has none. */
+static const char *refused_address(struct arena *arena, const char *error)
+{
+    const char *start = strstr(error, "listen tcp "), *end = start == NULL ? NULL : strstr(start, ": ");
+    if (end == NULL) return NULL;
+    start += strlen("listen tcp ");
+    return end > start ? arena_string(arena, bytes_of(start, (size_t)(end - start))) : NULL;
 }
 
 /* ---- The disk ---- */
@@ -465,76 +348,160 @@ struct verdict {
     bool wants_start;
 };
 
-static struct verdict judge(struct inquest *inquest)
+/* What the host shows now. */
+struct scene {
+    const char *address; /* that the member could not listen on; or NULL */
+    const char *intruder;
+    bool is_full;
+    enum data data;
+};
+
+static struct scene survey(struct inquest *inquest)
 {
     struct arena *arena = inquest->arena;
     const struct member_log *log = &inquest->log;
-    const struct member_log_line *words = last_words(inquest);
-    const struct reason *reason = words == NULL ? NULL : reason_of(arena, words);
-    struct kill kill =
-        words == NULL || strstr(words->message, "oom-kill") != NULL ? find_kill(inquest) : (struct kill){0};
-    if (kill.text != NULL) add_line(&inquest->evidence, "evidence", kill.text);
-    if (words != NULL) show_line(inquest, "it logged", words);
-    if (words == NULL && log->count > 0) show_line(inquest, "last line", &log->lines[log->count - 1]);
-    const char *intruder = find_intruder(inquest);
+    const struct ending *ending = &inquest->ending;
+    const char *const *settings = inquest->member->settings;
+    struct scene scene = {0};
+    if (ending->line != NULL)
+        show_line(inquest, ending->line->voice == MEMBER_LOG_SYSTEMD ? "systemd logged" : "it logged",
+                  ending->line);
+    else if (log->count > 0)
+        show_line(inquest, "last line", &log->lines[log->count - 1]);
+    if (ending->prelude != NULL) show_line(inquest, "earlier line", ending->prelude);
+    if (ending->kind == ENDING_PORT_TAKEN) scene.address = refused_address(arena, ending->cause);
+    scene.intruder = find_intruder(inquest, scene.address != NULL
+                                                ? scene.address
+                                                : arena_printf(arena, "%s,%s", settings[HOST_LISTEN_URLS],
+                                                               settings[HOST_PEER_URLS]));
     add_line(&inquest->evidence, "evidence",
              arena_printf(arena, "log: %s", log->count > 0 ? log->source : log->problem));
-    bool is_full = describe_disks(arena, inquest->member, "evidence", &inquest->evidence);
-    enum data data = describe_data(arena, inquest->member, "evidence", &inquest->evidence);
-    if (kill.text != NULL)
-        return (struct verdict){"the kernel killed it when it was out of memory", kill.text,
-                                "raise its memory limit, or free memory on this host", true};
-    if (intruder != NULL && (log->count == 0 || says_port_is_taken(inquest)))
-        return (struct verdict){arena_printf(arena, "%s has its port", intruder),
-                                words == NULL ? "it cannot start while another process has its port"
-                                              : text_of(arena, words),
+    scene.is_full = describe_disks(arena, inquest->member, "evidence", &inquest->evidence);
+    scene.data = describe_data(arena, inquest->member, "evidence", &inquest->evidence);
+    return scene;
+}
+
+/* The log tells what was; the advice must fit what is. */
+static struct verdict judge_error(const struct inquest *inquest, const struct scene *scene)
+{
+    const struct ending *ending = &inquest->ending;
+    struct verdict verdict = {ending->text, ending->cause, ending->advice, ending->wants_start};
+    if (ending->kind == ENDING_DISK_FULL && !scene->is_full && scene->data != DATA_UNKNOWN)
+        verdict.advice = "its disk has some room now. Unless that has been freed since, " ENDING_FREE_SPACE;
+    if (ending->kind == ENDING_PORT_TAKEN && scene->intruder != NULL) {
+        verdict.text = arena_printf(inquest->arena, "%s has its port", scene->intruder);
+        if (strcmp(scene->intruder, HOST_HIDDEN_PROCESS) != 0)
+            verdict.advice = "stop that process, or give one of the two another port";
+    } else if (scene->address != NULL && !inquest->member->has_own_network) {
+        verdict.advice =
+            "no process has that port now. Check that its --listen-...-urls do not name it twice";
+    }
+    return verdict;
+}
+
+/* What keeps a member from starting, however its last run has ended. The text is NULL if nothing is seen to. */
+static struct verdict judge_scene(const struct inquest *inquest, const struct scene *scene)
+{
+    if (scene->intruder != NULL)
+        return (struct verdict){arena_printf(inquest->arena, "%s has its port", scene->intruder),
+                                "it cannot start while another process has its port",
                                 "stop that process, or give one of the two another port", true};
-    if (reason != NULL)
-        return (struct verdict){reason->text, text_of(arena, words), reason->advice, reason->wants_start};
-    if (words != NULL)
-        return (struct verdict){"it stopped with an error", text_of(arena, words),
-                                "put right what the log names", true};
-    if (is_full)
-        return (struct verdict){"its disk is full", "its log does not say why it ended", FREE_SPACE, true};
-    if (data == DATA_PARTIAL)
+    if (scene->data == DATA_PARTIAL)
         return (struct verdict){
             "a part of its data directory is missing", "files were deleted, or a disk is not mounted",
             "check the mounts. Then etcdutl doctor on its data directory names the way out", false};
-    if (data == DATA_NONE)
+    if (scene->data == DATA_NONE && inquest->log.count == 0 && !inquest->member->is_pod)
+        return (struct verdict){
+            "it is set up, but has no data and no log",
+            "it has never run, as after the installation of a package, or its disk is not mounted",
+            "if you mean another member, give --endpoints; one that was started by hand leaves no trace. If "
+            "this one has had data, check the mounts before you start it",
+            false};
+    if (scene->data == DATA_NONE)
         return (struct verdict){"it has no data",
                                 "it has never run, its disk is not mounted, or its data were deleted",
                                 "check the mounts. A member that has lost its data must be replaced; only a "
                                 "new one may simply be started",
                                 false};
-    if (log->count == 0)
-        return (struct verdict){"no process runs", "not known without its log", "read its log", true};
-    return (struct verdict){"it ended without a word",
-                            "it was killed (SIGKILL), it crashed, or this host went down",
-                            "look at dmesg and at uptime", true};
+    if (scene->is_full)
+        return (struct verdict){"its disk is full",
+                                "it needs room for its log; that need not be why its last run has ended",
+                                ENDING_FREE_SPACE, true};
+    return (struct verdict){.text = NULL};
 }
 
-static const char *how_to_start(struct arena *arena, const struct host_member *member)
+/* For a member whose log ends before the boot. */
+static struct verdict judge_boot(const struct inquest *inquest, int64_t boot)
 {
+    struct arena *arena = inquest->arena;
+    const char *unit = inquest->member->unit;
+    const char *text =
+        arena_printf(arena, "it has logged nothing since this host was booted%s", ago(arena, boot));
+    const char *links =
+        arena_printf(arena, "/etc/systemd/system/*.[wr][ae]*s/%s", unit); /* wants, requires */
+    if (unit[0] != 0 && host_glob(inquest->host, arena, links).count == 0)
+        return (struct verdict){text, arena_printf(arena, "%s is not enabled", unit),
+                                arena_printf(arena, "if it is to run: systemctl enable --now %s", unit),
+                                false};
+    return (struct verdict){text, "nothing has started it since, or its start fails before it can log",
+                            "see that its disks are mounted", true};
+}
+
+static struct verdict judge(struct inquest *inquest)
+{
+    const struct member_log *log = &inquest->log;
+    const struct ending *ending = &inquest->ending;
+    bool may_be_killed =
+        ending->kind == ENDING_UNKNOWN || ending->kind == ENDING_ABRUPT || ending->kind == ENDING_MEMORY;
+    struct kill kill = may_be_killed ? find_kill(inquest) : (struct kill){0};
+    if (kill.text != NULL) add_line(&inquest->evidence, "evidence", kill.text);
+    const struct scene scene = survey(inquest);
+    if (kill.text != NULL)
+        return (struct verdict){"the kernel killed it when it was out of memory", kill.text,
+                                ENDING_MORE_MEMORY, true};
+    if (ending->kind >= ENDING_ERROR) return judge_error(inquest, &scene);
+    struct verdict verdict = judge_scene(inquest, &scene);
+    if (verdict.text != NULL) return verdict;
+    if (log->count == 0 && strstr(log->problem, "sudo") != NULL)
+        return (struct verdict){"no process runs", "not known without its log", "run this again with sudo",
+                                false};
+    if (log->count == 0)
+        return (struct verdict){"no process runs", "not known, because no log of it is found",
+                                "make sure that nobody is working on it", true};
+    int64_t boot = boot_time(inquest), last = log->lines[log->count - 1].wall;
+    if (last != 0 && last + CLOCK_SLACK < boot) return judge_boot(inquest, boot);
+    return (struct verdict){ending->text, ending->cause, ending->advice, ending->wants_start};
+}
+
+static const char *how_to_start(const struct inquest *inquest)
+{
+    struct arena *arena = inquest->arena;
+    const struct host_member *member = inquest->member;
+    /* That of RKE2 and k3s is a part of their own unit. */
+    if (member->is_pod && strstr(member->origin, "/etc/kubernetes/") != NULL &&
+        !host_runs(inquest->host, arena, "kubelet"))
+        return "; no kubelet runs that would start it: journalctl -u kubelet tells why";
     if (member->is_pod) return "; the kubelet starts it again by itself (if not: journalctl -u kubelet)";
     if (member->unit[0] != 0)
         return arena_printf(arena, ", then start it: systemctl restart %s", member->unit);
     return ", then start it again";
 }
 
-/* Another process of this host that runs on the member's data directory; 0: none is seen. */
-static int find_rival(const struct inquest *inquest)
+/* For a member that does not serve yet, and whose run before has just failed. The text is NULL otherwise. */
+static struct verdict judge_restarted(struct inquest *inquest)
 {
-    const char *directory = inquest->member->settings[HOST_DATA_DIR];
-    for (size_t i = 0; i < inquest->host->count && directory[0] != 0; i++) {
-        const struct host_member *other = &inquest->host->members[i];
-        if (other != inquest->member && other->pid != 0 &&
-            strcmp(other->settings[HOST_DATA_DIR], directory) == 0)
-            return other->pid;
-    }
-    return 0;
+    const struct member_log *log = &inquest->log;
+    struct ending before = ending_before(log, inquest->run, inquest->arena);
+    if (before.kind < ENDING_ABRUPT || clock_wall() - before.line->wall > RESTART_REACH ||
+        ending_has_served(log, inquest->run, log->count))
+        return (struct verdict){.text = NULL};
+    show_line(inquest, "its run before ended", before.line);
+    return (struct verdict){
+        arena_printf(inquest->arena, "is starting again on this host; in its run before, %s", before.text),
+        before.cause, arena_printf(inquest->arena, "if it ends so again: %s", before.advice), false};
 }
 
-static struct verdict judge_waiting(const struct inquest *inquest, const struct reason *hindrance)
+static struct verdict judge_waiting(const struct inquest *inquest, const struct hindrance *hindrance)
 {
     static const char text[] = MODEL_LOCAL_WAITS;
     struct arena *arena = inquest->arena;
@@ -556,7 +523,7 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
     struct arena *arena = inquest->arena;
     int pid = inquest->member->pid;
     const struct member_log_line *waits = subject->may_wait ? sign_of_waiting(inquest) : NULL;
-    const struct reason *hindrance = waits == NULL ? NULL : find_hindrance(inquest, &waits);
+    const struct hindrance *hindrance = waits == NULL ? NULL : find_hindrance(inquest, &waits);
     inquest->state = inquest->member->is_stopped ? "stopped"
                      : waits != NULL             ? "waits"
                      : subject->is_refused       ? "closed"
@@ -569,25 +536,33 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
             arena_printf(arena, "hangs: its process %d is stopped", pid), "SIGSTOP, Control-Z or a debugger",
             arena_printf(arena, "unless somebody is working on it, let it go on: kill -CONT %d", pid), false};
     const struct member_log *log = &inquest->log;
-    int rival = find_rival(inquest);
+    const char *database = arena_printf(arena, "%s/member/snap/db", inquest->member->settings[HOST_DATA_DIR]);
+    const char *rival = host_find_locker(inquest->host, arena, database, pid);
     bool is_locked_out =
-        rival != 0 || (log->count > 0 && strstr(log->lines[log->count - 1].message, "is flocked") != NULL);
+        rival != NULL || (log->count > 0 && strstr(log->lines[log->count - 1].message, "is flocked") != NULL);
     if (waits == NULL && subject->is_mute && subject->is_late && is_locked_out) {
         inquest->state = "waits";
         return (struct verdict){
             "runs on this host, but waits for its data directory",
-            rival != 0 ? arena_printf(arena, "process %d runs on the same one", rival)
-                       : "another process has locked its database, or opening that takes long",
+            rival != NULL ? arena_printf(arena, "%s has locked its database", rival)
+                          : "another process has locked its database, or opening that takes long",
             "stop one of the two, or give each its own --data-dir; fuser -v on member/snap/db names them",
             false};
     }
     if (waits != NULL) return judge_waiting(inquest, hindrance);
-    if (subject->is_guess && subject->is_mute && subject->is_late && inquest->log.count > 0)
+    if (subject->is_refused || (subject->is_mute && subject->is_late)) {
+        struct verdict restarted = judge_restarted(inquest);
+        if (restarted.text != NULL) return restarted;
+    }
+    if (subject->is_guess && subject->is_mute && subject->is_late)
         return (struct verdict){
             arena_printf(arena, "hangs or waits: its process %d runs on this host, but does not answer", pid),
-            "one of: it is still starting, another process has locked its data directory, "
-            "its disk hangs, or it has no file descriptors left",
-            arena_printf(arena, "read the end of its log: %s", inquest->log.source), false};
+            "one of: it is still starting, it waits for a majority of the members, its data directory is "
+            "locked, its disk hangs, or it has no file descriptors left",
+            log->count > 0
+                ? arena_printf(arena, "read the end of its log: %s", log->source)
+                : arena_printf(arena, "see that the other members run, and read its log (%s)", log->problem),
+            false};
     if (!subject->is_refused) return (struct verdict){.text = NULL};
     return (struct verdict){arena_printf(arena, "does not listen, though its process %d runs", pid),
                             "it is starting or stopping, or its settings have changed since its start",
@@ -597,8 +572,9 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
 /* If something listens at its port, that may be the member under another name, unless its log says otherwise. */
 static struct verdict judge_ended(struct inquest *inquest, const struct postmortem_subject *subject)
 {
-    bool has_failed = subject->is_unstarted && last_words(inquest) != NULL;
-    if (!subject->is_refused && !has_failed && !says_port_is_taken(inquest))
+    inquest->ending = ending_of(&inquest->log, inquest->run, inquest->log.count, inquest->arena);
+    bool has_failed = subject->is_unstarted && inquest->ending.line != NULL;
+    if (!subject->is_refused && !has_failed && inquest->ending.kind != ENDING_PORT_TAKEN)
         return (struct verdict){.text = NULL};
     struct verdict verdict = judge(inquest);
     verdict.text = arena_printf(inquest->arena, "is down on this host: %s", verdict.text);
@@ -611,8 +587,7 @@ static bool explain(const struct host *host, const struct host_member *member,
     struct inquest inquest = {.host = host, .member = member, .arena = arena_new(), .state = "down"};
     struct arena *arena = inquest.arena;
     member_log_read(&inquest.log, host, member);
-    for (size_t i = 0; i < inquest.log.count; i++)
-        if (begins_run(&inquest.log.lines[i])) inquest.run = i;
+    inquest.run = ending_run_start(&inquest.log, inquest.log.count);
     struct verdict verdict =
         member->pid == 0 ? judge_ended(&inquest, subject) : judge_running(&inquest, subject);
     if (verdict.text != NULL) {
@@ -623,7 +598,7 @@ static bool explain(const struct host *host, const struct host_member *member,
         add_line(out, "cause", verdict.cause);
         add_line(out, "advice",
                  arena_printf(arena, "%s%s", verdict.advice,
-                              verdict.wants_start ? how_to_start(arena, member) : ""));
+                              verdict.wants_start ? how_to_start(&inquest) : ""));
     }
     buf_deinit(&inquest.evidence);
     member_log_deinit(&inquest.log);
@@ -638,7 +613,7 @@ static void explain_stranger(const struct host *host, const char *endpoint, stru
     const struct host_url url = host_url_parse(arena, endpoint);
     const char *listener =
         !url.is_socket && host_is_own(url.name) ? host_find_listener(host, arena, &url) : NULL;
-    if (listener != NULL && strstr(listener, "etcd") == NULL) {
+    if (listener != NULL && strstr(listener, "etcd") == NULL && strcmp(listener, HOST_HIDDEN_PROCESS) != 0) {
         add_line(out, "text",
                  arena_printf(arena, "no member answers at %s: %s has that port", endpoint, listener));
         add_line(out, "brief", "no member there");
@@ -666,6 +641,15 @@ static void explain_obstacle(const struct host *host, const char *obstacle, stru
         add_line(out, "cause",
                  "they may belong to different clusters, and none has the default address; none was asked");
         add_line(out, "advice", "run this again with --endpoints and one of these URLs");
+        return;
+    }
+    if (strstr(obstacle, HOST_NO_ADDRESS) != NULL) {
+        add_line(out, "brief", "address gone");
+        add_line(
+            out, "cause",
+            "this host has lost that address since the member's start, or it is a name that leads elsewhere");
+        add_line(out, "advice",
+                 "compare it with ip address. Bring it back, or correct the member's URLs and restart it");
         return;
     }
     add_line(out, "brief", strstr(obstacle, "sudo") != NULL ? "sudo needed" : "no access");
@@ -715,6 +699,8 @@ void postmortem_write(const struct host *host, const struct postmortem_subject *
     if (!subject->is_silent) return;
     const struct host_member *member =
         host_member_at(host, subject->endpoint, subject->name, subject->peer_url);
+    /* The member that is meant may be down just because it has no address to connect to. */
+    if (obstacle != NULL && host->count > 0 && host->members[0].pid == 0) member = &host->members[0];
     /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */
     bool has_others =
         host->denied != NULL || host->mistake != NULL || (host->count > 0 && host->members[0].pid != 0);

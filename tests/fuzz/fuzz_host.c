@@ -1,5 +1,6 @@
 /* Arbitrary bytes as a unit, an environment file, a manifest, a file of settings and a log, all on one host.
  * Whatever is found there, no text is missing, and folding a log loses no line. */
+#include "host/ending.h"
 #include "host/host_internal.h"
 #include "host/member_log.h"
 
@@ -82,6 +83,9 @@ static void check_log(struct bytes text)
     member_log_parse(&log, text);
     size_t lines = log.count;
     FUZZ_CHECK(lines <= MEMBER_LOG_LINES_MAX);
+    size_t run = ending_run_start(&log, lines);
+    FUZZ_CHECK(ending_of(&log, run, lines, log.arena).cause != NULL &&
+               ending_before(&log, run, log.arena).text != NULL);
     member_log_fold(&log);
     for (size_t i = 0; i < log.count; i++) {
         FUZZ_CHECK(log.lines[i].message != NULL && log.lines[i].details != NULL &&

@@ -331,7 +331,24 @@ def test_a_second_process_on_a_data_directory_is_named(sandbox):
             --listen-peer-urls http://127.0.0.1:2 2>second.log &
         until grep -q "starting an etcd server" second.log; do kill -0 $!; sleep 0.1; done 2>/dev/null
         etcdtop --once -d 200ms -o json --endpoints=127.0.0.1:1 || true""")
-    assert f"process {sandbox.path('pid').read_text().strip()} runs" in json.loads(done.stdout)["findings"][0]["cause"]
+    assert f"process {sandbox.path('pid').read_text().strip()} (etcd) has locked" in json.loads(done.stdout)["findings"][0]["cause"]
+
+
+def test_any_program_that_has_locked_the_database_is_named(sandbox):
+    finding = bare_report(sandbox, """
+        etcd 2>log & serves log; kill $!; wait
+        mkfifo held; flock default.etcd/member/snap/db sh -c 'echo > held; exec sleep 600' & read -r < held
+        etcd 2>second.log &
+        until grep -q "starting an etcd server" second.log; do kill -0 $!; sleep 0.1; done 2>/dev/null""")["findings"][0]
+    assert finding["cause"].endswith("(flock) has locked its database")
+
+
+def test_a_member_whose_address_is_gone_is_told_so(sandbox):
+    finding = bare_report(sandbox, """
+        ip address add 192.0.2.1/32 dev lo
+        etcd --listen-client-urls http://192.0.2.1:2379 --advertise-client-urls http://192.0.2.1:2379 2>log &
+        serves log; ip address del 192.0.2.1/32 dev lo""")["findings"][0]
+    assert "has lost that address" in finding["cause"]
 
 
 def test_a_second_process_on_a_data_directory_is_no_member_to_choose(sandbox):
@@ -452,6 +469,65 @@ def test_the_process_that_has_the_port_is_named(sandbox, host):
         set_up(host, f"127.0.0.1:{port}")
         host.journal(record("fatal", "discovery failed", error="bind: address already in use") + "\n")
         assert text() == "node-1 is down on this host: process 77 (nginx) has its port"
+
+
+def test_a_port_that_was_taken_is_looked_at_now(sandbox, host):
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address)
+    host.journal(record("fatal", "failed", error="listen tcp 127.0.0.1:2381: bind: address already in use") + "\n")
+    assert first_finding(host, address)["advice"].startswith("no process has that port now")
+    host.process(77, ["exporter"])
+    host.path("/proc/77/fd/5").symlink_to("socket:[4711]")
+    host.write("/proc/net/tcp", f"1: 0100007F:{2381:04X} 0:0 0A 0:0 0:0 0 0 0 4711\n")
+    assert first_finding(host, address)["text"].endswith("process 77 (exporter) has its port")
+
+
+def test_a_start_that_fails_before_its_log_is_open_is_not_hidden_by_that_log(sandbox, host):
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address)
+    host.write("/etc/systemd/system/etcd.service.d/log.conf", "[Service]\nEnvironment=ETCD_LOG_OUTPUTS=/etcd.log\n")
+    host.write("/etcd.log", record("info", "received signal; shutting down", 60) + "\n")
+    host.journal(f"{stamp(90)} node-1 etcd[7]: panic: older\n")
+    assert first_finding(host, address)["text"].endswith("it was told to stop")
+    host.journal(f"{stamp()} node-1 etcd[8]: flag provided but not defined: -nme\n")
+    assert first_finding(host, address)["cause"].endswith("-nme")
+
+
+def test_a_container_does_not_inherit_the_words_of_the_one_before(sandbox, host):
+    address, folder = f"127.0.0.1:{sandbox.port()}", "/var/log/pods/kube-system_etcd-node-1_0a1b/etcd"
+    set_up(host, address, pod=True)
+    host.write(f"{folder}/1.log", f"{stamp()} stderr F {ENDS['its disk was full'][0]}\n")
+    os.utime(host.path(f"{folder}/1.log"), (1, 1))
+    for output, cause in ("", "not known"), (f"{stamp()} stderr F sh: NODE: not set\n", "sh: NODE: not set"):
+        host.write(f"{folder}/2.log", output)
+        finding = first_finding(host, address)
+        assert finding["cause"].startswith(cause)
+    assert "no kubelet runs" in finding["advice"]
+
+
+def test_what_has_happened_since_an_orderly_stop_comes_first(sandbox, host):
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address)
+    host.journal(record("info", "received signal; shutting down", 600) + "\n")
+    host.write("/proc/stat", f"btime {int(time.time()) - 300}\n")
+    assert first_finding(host, address)["cause"] == "etcd.service is not enabled"
+    shutil.rmtree(host.path("/var/lib/etcd"))
+    assert first_finding(host, address)["text"].endswith("it has no data")
+
+
+def test_a_member_that_is_started_again_and_again_is_told_by_its_run_before(sandbox, host):
+    address = f"127.0.0.1:{sandbox.port()}"
+    host.write("/log", "\n".join([*ENDS["its disk was full"], record("info", "Running: "), ""]))
+    host.process(812, ["etcd", f"--listen-client-urls=http://{address}", "--log-outputs=/log"])
+    assert first_finding(host, address)["text"].endswith("in its run before, its disk was full")
+
+
+@pytest.mark.parametrize("url", ["http://192.0.2.1:2379", "127.0.0.1:2379"])
+def test_a_member_without_an_address_to_connect_to_is_explained(sandbox, host, url):
+    host.write("/etc/systemd/system/etcd.service", f"[Service]\nExecStart=/usr/bin/etcd --listen-client-urls={url}\n")
+    host.journal(record("fatal", "failed", error=f"{'long ' * 90}the true cause") + "\n")
+    done = in_own_host(sandbox, f"HOST_ROOT={host.root} PATH={host.root}/bin:$PATH etcdtop --once -d 200ms -o json || true")
+    assert json.loads(done.stdout)["findings"][0]["cause"].endswith("the true cause")
 
 
 def test_a_log_is_found_after_its_rotation_and_without_a_unit(sandbox, host):

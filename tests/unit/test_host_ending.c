@@ -1,0 +1,121 @@
+/* How a run has ended is read from that run alone, and from the words of an error rather than from its paths. */
+#include "host/ending.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define FRAME(name)   "2026-01-02T03:04:05.000000+0000 node-1 " name "[7]: "
+#define SYSTEMD(text) FRAME("systemd") text "\n"
+#define PRINTS(text)  FRAME("etcd") text "\n"
+#define LOGS(level, message, error)                                                                          \
+    PRINTS("{\"level\":\"" level "\",\"msg\":\"" message "\",\"error\":\"" error "\"}")
+#define EXITS(how) SYSTEMD("etcd.service: Main process exited, code=" how) SYSTEMD("etcd.service: Failed.")
+#define FAILS      EXITS("exited, status=1/FAILURE")
+#define STARTS     SYSTEMD("Starting etcd.service - etcd...")
+#define RUNS       STARTS LOGS("info", "Running: ", "") LOGS("info", "starting an etcd server", "")
+#define SERVES     RUNS LOGS("info", "ready to serve client requests", "") SYSTEMD("Started etcd.service - etcd.")
+#define ENDS       SYSTEMD("etcd.service: Deactivated successfully.")
+
+static const struct {
+    const char *journal, *text, *cause;
+} runs[] = {
+    {SERVES LOGS("info", "received signal; shutting down", "") ENDS, "it was told to stop",
+     "received signal"},
+    {STARTS ENDS, "it ended without an error", "Deactivated"},
+    {SERVES LOGS("error", "lost a peer", "permission denied") EXITS("killed, status=9/KILL"),
+     "a signal has killed it", "9/KILL"},
+    {SERVES PRINTS("WARNING: 2026/01/02 03:04:05 grpc: closed") FAILS, "it exited with a failure",
+     "1/FAILURE"},
+    {SERVES PRINTS("SIGSEGV: segmentation violation") PRINTS("rip 0x47") FAILS, "it crashed", "SIGSEGV"},
+    {SERVES PRINTS("SIGQUIT: quit") PRINTS("goroutine 0") FAILS, "it was told to quit, with SIGQUIT", "quit"},
+    {SERVES EXITS("dumped, status=6/ABRT") FRAME("systemd-coredump") "Process 7 dumped core.\n   #0 raise\n",
+     "it crashed", "ABRT"},
+    {SERVES LOGS("warn", "server error", "the member has been permanently removed from the cluster") ENDS,
+     "it was removed from the cluster", "removed"},
+    {SERVES SYSTEMD("etcd.service: Watchdog timeout (limit 30s)!") PRINTS("SIGABRT: abort") FAILS,
+     "systemd's watchdog has ended it", "limit 30s"},
+    {SERVES SYSTEMD("etcd.service: A process of this unit has been killed by the OOM killer.")
+         EXITS("killed, status=9/KILL"),
+     "it ran out of memory", "OOM"},
+    {STARTS PRINTS("etcd: error while loading shared libraries: libz.so.1: No such file or directory") FAILS,
+     "its program does not run on this host", "libz"},
+    {SYSTEMD("Started etcd.service.") PRINTS("start.sh: line 3: NODE: unbound variable") FAILS,
+     "it stopped with an error", "NODE"},
+    {STARTS PRINTS("flag needs an argument: -name") PRINTS("Usage:") FAILS, "its settings are wrong",
+     "-name"},
+    {STARTS SYSTEMD("etcd.service: Control process exited, code=exited, status=1/FAILURE"),
+     "another command of its unit has failed", "Control"},
+    {SYSTEMD("Dependency failed for etcd.service - etcd."),
+     "a unit that it needs has failed, such as a mount", "Dependency"},
+    {SYSTEMD("etcd.service - etcd was skipped because of an unmet condition check (ConditionPathExists=/x)."),
+     "systemd cannot start it", "=/x"},
+    {RUNS LOGS("warn", "a refusal of a later release", "why") FAILS, "it stopped with an error",
+     "release: why"},
+    {RUNS LOGS("panic", "failed to recover", "no snapshot") PRINTS("panic: failed to recover") FAILS,
+     "its data are damaged", "no snapshot"},
+    {RUNS LOGS("fatal", "failed", "wal: open /d/0.wal: stale file handle") FAILS, "it stopped with an error",
+     "stale file handle"},
+    {RUNS LOGS("fatal", "failed", "open /corrupt/x509/db: no such device") FAILS, "it stopped with an error",
+     "/corrupt/x509/db"},
+    {RUNS LOGS("fatal", "failed", "open /damaged/a.crt: no such file or directory") FAILS,
+     "one of its certificates or keys cannot be used", "a.crt"},
+};
+
+enum { RUNS_COUNT = sizeof(runs) / sizeof(runs[0]) };
+
+static void assert_is(struct ending ending, size_t run)
+{
+    assert_string_equal(ending.text, runs[run].text);
+    if (strstr(ending.cause, runs[run].cause) == NULL) fail_msg("%s lacks %s", ending.cause, runs[run].cause);
+}
+
+static void each_run_is_told_whichever_came_before_it(void **state)
+{
+    (void)state;
+    for (size_t last = 0; last < RUNS_COUNT; last++)
+        for (size_t earlier = 0; earlier <= RUNS_COUNT; earlier++) {
+            struct member_log log = {0};
+            if (earlier < RUNS_COUNT) member_log_parse(&log, bytes_from_string(runs[earlier].journal));
+            member_log_parse(&log, bytes_from_string(runs[last].journal));
+            assert_is(ending_of(&log, ending_run_start(&log, log.count), log.count, log.arena), last);
+            member_log_deinit(&log);
+        }
+}
+
+static void the_run_before_a_start_is_found(void **state)
+{
+    (void)state;
+    for (size_t earlier = 0; earlier < RUNS_COUNT; earlier++) {
+        struct member_log log = {0};
+        member_log_parse(&log, bytes_from_string(runs[earlier].journal));
+        member_log_parse(&log, BYTES_LITERAL(RUNS));
+        assert_is(ending_before(&log, ending_run_start(&log, log.count), log.arena), earlier);
+        member_log_deinit(&log);
+    }
+}
+
+static void a_vague_error_comes_with_the_warning_before_it(void **state)
+{
+    (void)state;
+    struct member_log log = {0};
+    member_log_parse(&log, BYTES_LITERAL(RUNS LOGS("warn", "problem loading JWT options", "open /a.pub")
+                                             LOGS("warn", "failed", "invalid auth")
+                                                 LOGS("fatal", "discovery failed", "invalid auth")));
+    struct ending ending = ending_of(&log, 0, log.count, log.arena);
+    assert_string_equal(ending.cause, "invalid auth");
+    assert_string_equal(ending.prelude->error, "open /a.pub");
+    member_log_deinit(&log);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_run_is_told_whichever_came_before_it),
+        cmocka_unit_test(the_run_before_a_start_is_found),
+        cmocka_unit_test(a_vague_error_comes_with_the_warning_before_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
