@@ -127,7 +127,7 @@ def test_a_seed_of_the_simulator_opens_where_it_ends(terminal):
     last = event(session.wait("ended the cluster's process", "seed 17"))
     assert last > 1000
     assert event(session.send(LEFT, LEFT, LEFT).wait("q quit", absent=f"event {last}")) < last
-    session.send("k").wait("it can only be looked at")
+    session.send("r").wait("it can only be looked at")
     session.send("b").wait("q quit")
 
 
@@ -135,7 +135,7 @@ def test_it_is_told_in_chinese(terminal):
     lesson = terminal(OURS.etcdtop, "lab", "--lesson", "1", LANG="zh_CN.UTF-8", LC_ALL="", LC_CTYPE="C.UTF-8")
     lesson.wait("退")
     lesson.send("1k").wait("已停机")
-    lesson.send("k").wait("S1 已停机：请先重新启动它")
+    lesson.send("k").wait("S1 已经停机")
     lesson.send(":fly", ENTER).wait('没有命令 "fly"')
     printed = run_lab("--language", "zh", "--help").stdout
     assert "从第一课开始" in printed

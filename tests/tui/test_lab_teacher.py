@@ -145,7 +145,7 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     (tmp_path / "bo/circle").symlink_to(tmp_path)
     (tmp_path / "cy").mkdir()
     (tmp_path / "di").symlink_to("bo/week-1")
-    (tmp_path / "a-far-end").write_text(good + "to 99999999999\n")
+    (tmp_path / "a-far-end").write_text(good.replace("# saved", "to 99999999999\n# saved"))
     printed = run_lab("--grade", tmp_path).stdout
     rows = {line.split()[0]: " ".join(line.split()[1:]) for line in printed.splitlines() if line}
     assert re.fullmatch(r"lose-an-entry passed 2 \S+ 1/1", rows["ada"])
@@ -477,12 +477,12 @@ def test_each_piece_of_homework_in_a_file_gets_a_row(tmp_path):
     first, second = ((SOURCE / f"tests/tui/lab/format-2/{name}.lab").read_text() for name in ("stale-read", "silent-commit"))
     given_up = second[:second.index("\nto ")] + "\n"
     (tmp_path / "ada").write_text(given_up + textwrap.indent(first, "    ") + second)
-    (tmp_path / "bo").write_text(first + given_up + "nonsense\n")
+    (tmp_path / "bo").write_text(first + given_up + "crash nobody\n")
     _, *rows, _, total = run_lab("--grade", tmp_path).stdout.splitlines()
     assert re.fullmatch("ada +silent-commit +passed .* the last counts", rows[0])
     assert re.match("ada +stale-read +passed", rows[1])
     assert re.match("bo +stale-read +passed", rows[2])
-    assert f'line {len((first + given_up).splitlines()) + 1}, "nonsense"' in rows[3]
+    assert f'line {len((first + given_up).splitlines()) + 1}, "crash nobody"' in rows[3]
     assert total == "3 of 4 passed"
 
 

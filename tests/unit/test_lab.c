@@ -121,7 +121,7 @@ static void a_run_with_mistakes_is_repeated_exactly(void **state)
 {
     (void)state;
     struct session *session = BEGIN("seed 3", "until leader", "crash S1", "run 2s");
-    must_fail(session_do(session, "put S1"), ERROR_UNAVAILABLE, "S1 is down");
+    must_fail(session_do(session, "put S1"), ERROR_INVALID, "S1 is down");
     must_fail(session_do(session, "restart S2"), ERROR_INVALID, "is up already");
     char line[JOURNAL_LINE_MAX + 16];
     snprintf(line, sizeof(line), "put x=%0*d", JOURNAL_LINE_MAX, 1);

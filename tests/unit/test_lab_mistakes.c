@@ -2,6 +2,7 @@
 #include "base/rng.h"
 #include "tests/unit/lab_fixture.h"
 #include "tui/app/plain_text.h"
+#include "tui/lab/export.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/grade.h"
 #include "tui/lab/lesson_check.h"
@@ -42,6 +43,8 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         {"put x 1", "put takes KEY=VALUE"},
         {"put x=1 S1 S2", "\"S2\" is too much"},
         {"get S2", "get x S2"},
+        {"get x=1", "a key without a value"},
+        {"restart leader", "write restart down"},
         {"cut S1, S2", "a group has no blanks"},
         {"cut S1 S1", "no link"},
         {"cut S1,S2,S3", "no link"},
@@ -68,6 +71,7 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         {"until term >= 3", "does not fit the condition: term N"},
         {"until committed x = 1", "no entry is called"},
         {"until down leader", "never down"},
+        {"until not up follower", "never down"},
         {"until told x", "does not fit"},
         {"until down S4", "S1 to S3"},
         {"until count down > 3", "never reached"},
@@ -125,6 +129,11 @@ static void a_session_opens_but_names_the_line_that_it_has_not_obeyed(void **sta
          "line 1, \"members 3\": only the last run"},
         {"members 3\nuntil settled\nput x=1\nuntil answered OK\nput x=2\nuntil answered OK\n",
          "line 6, \"until answered OK\": this holds already, so no time passes, and \"put x=2\" has no"},
+        {"members 3\ntimeout S1\nuntil settled\ntimeout S2\nuntil leader\n",
+         "line 5, \"until leader\": this holds already, so no time passes, and S2 has not yet acted"},
+        {"members 3\nrun 50ms\nrun 1ms\n", "line 3, \"run 1ms\": no time passes"},
+        {"members 3\nrun 200ms\npre-vote off\nrun 200ms\n", "\"pre-vote off\" has no effect"},
+        {"members 3\nseed 1\nformat 2\n# saved at page 1.1 of 0 x\ntime spent\n", "line 5, \"time spent\""},
         {"pre-vote off\nmembers 5\n",
          "line 2, \"members 5\": \"members\" starts the cluster again, which undoes line 1"},
     };
@@ -152,6 +161,59 @@ static void the_advice_to_wait_for_a_client_works(void **state)
     must(session_read_with_slip(session, "put x=2\nuntil not waits\nuntil leader\n", &slip));
     assert_null(slip);
     assert_true(holds(session, "told x=2"));
+    session_free(session);
+}
+
+static void a_file_that_does_what_it_says_gets_no_warning(void **state)
+{
+    static const char *const files[] = {
+        "members 3\ncut S1\nheal #repair\n",
+        "members 3\npre-vote off\nrun 200ms\ncheck-quorum off\ncrash S1\nrestart down\n",
+        "members 1\ncrash S1\nrun 1s\n",
+        "members 3\ntimeout S1\nuntil sending S1 S2\ndelay s1->s2\nuntil settled\ntimeout S2\nrun "
+        "200ms\nuntil leader\n",
+    };
+    (void)state;
+    struct session *session = BEGIN("seed 1");
+    for (size_t i = 0; i < COUNT(files); i++) {
+        struct error *slip;
+        must(session_read_with_slip(session, files[i], &slip));
+        must(slip);
+    }
+    session_free(session);
+}
+
+static void a_refusal_names_the_state_that_causes_it(void **state)
+{
+    static const char *const files[][2] = {
+        {"crash S2\ncrash S2", "S2 is down already"},
+        {"remove S3\nuntil removed S3\nput x=1 S3", "S3 was removed"},
+        {"wipe S3\nuntil fenced S3\nfreeze S3", "S3 does not share the past"},
+        {"add\npromote S4", "To wait for it: until learner S4"},
+        {"crash S1\ncrash S2\ncrash S3\nuntil leader", "S3 is down; the timers are off"},
+    };
+    (void)state;
+    struct session *session = BEGIN("log plain", "timers off");
+    for (size_t i = 0; i < COUNT(files); i++) {
+        must(session_read(session, "members 3\ntimeout S1\nuntil settled"));
+        must_say(session_read(session, files[i][0]), files[i][0], files[i][1]);
+        assert_int_equal(session_journal(session)->end, session_frame(session)->event);
+    }
+    struct error *slip;
+    must(session_read_with_slip(session,
+                                "members 3\ntimeout S1\nuntil settled\nadd\nuntil learner S4\ntimeout S4",
+                                &slip));
+    must_say(slip, "a new member", "S4 is a learner");
+    session_free(session);
+}
+
+static void a_condition_sees_every_follower_and_earlier_clients(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("log plain", "timeout S1", "until settled", "cut S1 S3");
+    assert_true(holds(session, "cut leader follower and not alone follower"));
+    must(session_read(session, "cut S3\nput a=1 S3\nput b=1\nput c=1\nput d=1\nput e=1\nuntil told e=1"));
+    assert_true(holds(session, "alone follower and count alone = 1 and waits and told b=1"));
     session_free(session);
 }
 
@@ -197,6 +259,60 @@ static void write_random_line(struct rng *rng, struct buf *line)
 }
 
 static uint64_t runs = 4;
+
+static size_t count_in(const char *text, const char *words)
+{
+    size_t count = 0;
+    for (const char *at = strstr(text, words); at != NULL; at = strstr(at + 1, words)) count++;
+    return count;
+}
+
+/* `lesson` may be NULL. */
+static void write_story(struct session *session, const char *lesson, struct buf *story)
+{
+    char path[] = "/tmp/test-lab-XXXXXX";
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    write_file(path, lesson != NULL ? lesson : "");
+    if (lesson != NULL) must(controller_open_lesson(controller, path));
+    must(lab_export(session, controller, &(const struct export_files){.paths[EXPORT_STORY] = path}));
+    buf_clear(story);
+    must(plain_text_read(path, story));
+    unlink(path);
+    *strstr(buf_string(story), " event ") = 0; /* the last picture begins here */
+    controller_free(controller);
+}
+
+static void the_story_has_every_action_and_every_answer(void **state)
+{
+    (void)state;
+    struct buf text = {0};
+    for (uint64_t seed = 1; seed <= runs / 2; seed++) {
+        struct rng rng;
+        rng_init(&rng, seed);
+        struct session *session = BEGIN("timeout S1", "until settled");
+        size_t requests = LAB_NOTES_MAX + rng_below(&rng, 40);
+        for (size_t i = 0; i < requests; i++) {
+            buf_clear(&text);
+            buf_printf(&text, "%s S%d", rng_chance(&rng, 1, 4) ? "get x" : "put",
+                       rng_chance(&rng, 1, 4) ? 2 : 1);
+            must(session_do(session, buf_string(&text)));
+        }
+        must(session_read(session, "until sending S1 S3\ndelay S1>S3 1ms\nrun 300ms"));
+        write_story(session, NULL, &text);
+        assert_int_equal(count_in(buf_string(&text), "action: "), session_journal(session)->count);
+        assert_int_equal(count_in(buf_string(&text), "client of "), requests);
+        assert_non_null(strstr(buf_string(&text), " S1 > S3)"));
+        session_free(session);
+    }
+    struct session *session = BEGIN("seed 1");
+    write_story(session,
+                "title: T\ndo: crash S1\npage:\ntext: a\npage:\ndo: members 5\ndo: pre-vote off\ntext: b\n",
+                &text);
+    assert_non_null(strstr(buf_string(&text), "the cluster starts again\n    0.000  action: pre-vote off\n"
+                                              "    0.000  pre-vote off, for all members"));
+    session_free(session);
+    buf_deinit(&text);
+}
 
 static void whatever_is_typed_is_saved_and_replayed_to_the_same_state(void **state)
 {
@@ -300,6 +416,7 @@ static void a_slip_in_a_lesson_is_named_with_its_line(void **state)
         {"do: until settled\npage:\ndo: put x=1\nplay: same", "line 5: page 1: the condition holds at once"},
         {"do: until settled\npage:\ndo: put x=1\ndo: until same",
          "line 5: page 1: \"until same\": this holds already"},
+        {"do: run 200ms\ndo: pre-vote off\npage:\ntext: x", "\"pre-vote off\" has no effect"},
         {"page:\ntext:", "line 3: nothing follows"},
         {"page:\ntext: { leader }", "line 3: { leader } would be shown"},
         {"page:\ntxet: x", "line 3: there is no key \"txet\""},
@@ -339,6 +456,23 @@ static bool shows(struct controller *controller, const char *text)
     buf_deinit(&screen);
     canvas_deinit(&canvas);
     return has_text;
+}
+
+static void the_screen_says_why_time_stands_still(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("run 50ms");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_do(controller, "run 1ms"));
+    assert_true(shows(controller, "no time passes"));
+    must(controller_do(controller, "until not down"));
+    assert_true(shows(controller, "this holds already"));
+    must(controller_do(controller, "to 0"));
+    must(controller_do(controller, "slow 1s S1"));
+    must(controller_do(controller, "back"));
+    assert_true(shows(controller, "time begins here") && shows(controller, "slow links"));
+    controller_free(controller);
+    session_free(session);
 }
 
 static void a_question_needs_no_answer_line(void **state)
@@ -522,7 +656,19 @@ static void grading_agrees_with_the_screen(void **state)
     save(controller, &run);
     assert_graded(buf_string(&run), exam, "the task is lost, because a member is down");
     assert_graded(buf_string(&run), changed, "with other rules");
-    buf_printf(&signed_run, "Name: 李明\n\n%s\nRegards\n", buf_string(&run));
+    buf_printf(&signed_run, "Name: 李明\n\n%s\nRegards\nto Dr. Li\n", buf_string(&run));
+    assert_graded(buf_string(&signed_run), changed, "1 of 1 passed");
+    static const char *const remarks[] = {"members Li and Wang", "reset my grade", "task 4 was hard",
+                                          "seed money"};
+    for (size_t i = 0; i < COUNT(remarks); i++) {
+        buf_clear(&signed_run);
+        buf_printf(&signed_run, "%s\n%s%s\n", remarks[i], buf_string(&run), remarks[i]);
+        assert_graded(buf_string(&signed_run), changed, "1 of 1 passed");
+    }
+    buf_clear(&signed_run);
+    const char *saved = buf_string(&run);
+    buf_printf(&signed_run, "%.*sRegards\n", (int)strcspn(saved, "#"),
+               saved); /* as earlier releases saved it */
     assert_graded(buf_string(&signed_run), changed, "1 of 1 passed");
     unlink(exam);
     unlink(changed);
@@ -631,6 +777,11 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_key_may_be_named_like_a_member),
         cmocka_unit_test(a_session_opens_but_names_the_line_that_it_has_not_obeyed),
         cmocka_unit_test(the_advice_to_wait_for_a_client_works),
+        cmocka_unit_test(a_file_that_does_what_it_says_gets_no_warning),
+        cmocka_unit_test(a_refusal_names_the_state_that_causes_it),
+        cmocka_unit_test(a_condition_sees_every_follower_and_earlier_clients),
+        cmocka_unit_test(the_story_has_every_action_and_every_answer),
+        cmocka_unit_test(the_screen_says_why_time_stands_still),
         cmocka_unit_test(the_story_has_only_the_words_that_were_obeyed),
         cmocka_unit_test(whatever_is_typed_is_saved_and_replayed_to_the_same_state),
         cmocka_unit_test(a_lesson_may_be_laid_out_in_other_ways),

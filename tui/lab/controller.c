@@ -402,11 +402,11 @@ static struct error *run_on_cluster(struct controller *controller, const char *l
     /* A lesson may make sure that no message is left. */
     if (controller->is_strict && command->kind == LAB_CHANGE && strcmp(line, "drop all") != 0)
         TRY(grammar_check_command(line, session_frame(controller->session)));
-    if (controller->is_strict && strcmp(command->name, "until") == 0)
-        TRY(grammar_check_until(line, session_frame(controller->session)));
     if (strcmp(command->name, "find") == 0) show_searching(controller);
-    struct error *error = run(controller->session, line);
     const struct lab_frame *frame = session_frame(controller->session);
+    uint64_t before = frame->event;
+    struct error *error = run(controller->session, line);
+    if (error == NULL && controller->is_strict) error = grammar_check_time(line, before, frame);
     if (controller->member >= (int)frame->members) controller->member = 0;
     /* A change while time runs does not set the clock back. */
     if (command->kind != LAB_CHANGE || frame->now > controller->clock) controller->clock = frame->now;
@@ -461,6 +461,23 @@ static bool is_one_of(const struct lab_command *command, const char *const *name
     return *names != NULL;
 }
 
+/* After a command that is to move in time, the screen must not stand still without a word. */
+static void tell_standstill(struct controller *controller, const char *line, uint64_t before)
+{
+    const struct lab_frame *frame = session_frame(controller->session);
+    if (frame->event != before || frame->is_live) return;
+    struct error *slip = grammar_check_time(line, before, frame);
+    if (slip != NULL)
+        controller_warn(controller, slip->text);
+    else if (is_one_of(controller->command, LAB_LIST("until")))
+        controller_tell(controller, SAY_HOLDS_ALREADY);
+    else if (is_one_of(controller->command, LAB_LIST("run")))
+        controller_tell(controller, SAY_NOTHING_MORE);
+    else if (is_one_of(controller->command, LAB_LIST("back", "previous")) && before == 0)
+        controller_tell(controller, SAY_AT_BEGINNING);
+    error_free(slip);
+}
+
 static struct error *check_line(struct controller *controller, const struct lab_command *command,
                                 const char *line)
 {
@@ -503,6 +520,7 @@ static struct error *do_line(struct controller *controller, char *line)
     if (error == NULL && strcmp(command->name, "find") == 0) tell_search(controller);
     /* These stop at the goal, as playing does: the next page may rely on that moment. */
     bool runs = is_one_of(command, LAB_LIST("run", "until"));
+    if (error == NULL) tell_standstill(controller, line, before);
     if (runs) controller_return_to_goal(controller, before);
     /* Even while a command has waited in vain, the task may have been fulfilled. */
     controller_look_at_lesson(controller, true);

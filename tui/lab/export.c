@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "fs/replacement.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/frame/notes.h"
 #include "tui/lab/web_page.h"
 #include "tui/screen/screen.h"
 #include "tui/screen/svg.h"
@@ -25,7 +26,8 @@ struct film {
     struct buf cast, story;
     struct canvas canvas, before;
     struct buf line;
-    int64_t time; /* time in the film */
+    int64_t time;    /* time in the film */
+    unsigned starts; /* of the cluster, when the story was last told */
     uint64_t noted;
     uint64_t end; /* the last event to show */
 };
@@ -87,14 +89,21 @@ static void take_picture(struct film *film)
 static void tell_news(struct film *film)
 {
     const struct lab_frame *frame = session_frame(film->session);
-    /* The number has decreased because a page started the cluster anew. */
-    if (frame->notes_in_all < film->noted) film->noted = 0;
-    uint64_t news = frame->notes_in_all - film->noted;
-    if (news > frame->note_count) buf_printf(&film->story, "%9s  [...]\n", "");
-    for (size_t i = news < frame->note_count ? (size_t)news : frame->note_count; i-- > 0;) {
+    unsigned starts = session_history(film->session)->starts;
+    if (starts != film->starts) {
+        buf_printf(&film->story, "%9s  %s\n", "", lab_text(SAY_STARTS_AGAIN));
+        film->starts = starts;
+        film->noted = 0;
+    }
+    if (frame->notes_in_all > film->noted + LAB_NOTES_KEPT) {
+        buf_printf(&film->story, "%9s  [...]\n", "");
+        film->noted = frame->notes_in_all - LAB_NOTES_KEPT;
+    }
+    for (uint64_t i = film->noted; i < frame->notes_in_all; i++) {
+        struct lab_note note = session_recall(film->session, i);
         buf_clear(&film->line);
-        lab_note_text(frame, &frame->notes[i], &film->line);
-        buf_printf(&film->story, "%9.3f  %s\n", (double)frame->notes[i].at / 1e9, buf_string(&film->line));
+        lab_note_text(frame, &note, &film->line);
+        buf_printf(&film->story, "%9.3f  %s\n", (double)note.at / 1e9, buf_string(&film->line));
     }
     film->noted = frame->notes_in_all;
 }
@@ -250,7 +259,10 @@ struct error *lab_export(struct session *session, struct controller *controller,
 {
     if (files->paths[EXPORT_PAGE] != NULL)
         return web_page_write(session, controller, files->paths[EXPORT_PAGE]);
-    struct film film = {.session = session, .controller = controller, .end = UINT64_MAX};
+    struct film film = {.session = session,
+                        .controller = controller,
+                        .starts = session_history(session)->starts,
+                        .end = UINT64_MAX};
     struct buf picture = {0};
     open_film(&film);
     buf_append_string(&film.story, STORY_HEAD);

@@ -138,7 +138,8 @@ static struct error *play(struct trial *trial, const char *name)
         struct error *error = play_page(trial, &lesson->pages[i]);
         if (error != NULL) return lesson_error_at(lesson, &lesson->pages[i], trial->culprit, error);
     }
-    return NULL;
+    struct error *slip = trial->is_strict ? grammar_check_settings(session_journal(trial->session)) : NULL;
+    return slip == NULL ? NULL : lesson_error_at(lesson, NULL, NULL, slip);
 }
 
 static struct error *try_lesson(struct trial trial, const char *name)

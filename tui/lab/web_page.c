@@ -148,7 +148,7 @@ static void record_rest(struct recording *recording, const struct lab_frame *fra
         add_text(recording, NULL);
     }
     end_list(out, ']');
-    lab_rules_off(frame, &recording->text);
+    lab_remarks(frame, &recording->text);
     add_text(recording, "off");
     buf_append_string(out, "\"notes\":[");
     for (size_t i = 0; i < frame->note_count && i < 2 && frame->notes[i].event > 0; i++) {

@@ -33,12 +33,23 @@ const char *lab_word(const struct lab_words *words, size_t position)
     return position < words->count ? words->items[position] : "";
 }
 
+static bool is_being_added(const struct lab_frame *frame, const char *name)
+{
+    char asked[LAB_TEXT];
+    snprintf(asked, sizeof(asked), "add %s", name);
+    for (size_t i = 0; i < frame->call_count; i++)
+        if (frame->calls[i].state == LAB_CALL_WAITS && strcmp(frame->calls[i].asked, asked) == 0) return true;
+    return false;
+}
+
 struct error *lab_parse_member(const struct lab_frame *frame, const char *name, size_t *member)
 {
     int found = condition_member(name, frame);
     if (found == LAB_NOBODY && strcmp(name, "leader") == 0) return lab_error(ERROR_INVALID, SAY_NOBODY_LEADS);
     if (found == LAB_NOBODY && (strcmp(name, "follower") == 0 || strcmp(name, "down") == 0))
         return lab_error(ERROR_INVALID, SAY_NOBODY_IS, name);
+    if (found == LAB_NOBODY && is_being_added(frame, name))
+        return lab_error(ERROR_INVALID, SAY_NOT_ADDED_YET, name);
     if (found == LAB_NOBODY)
         return lab_error(ERROR_INVALID, SAY_NO_MEMBER, name, lab_name((int)frame->members - 1));
     *member = (size_t)found;
@@ -93,7 +104,7 @@ struct error *lab_parse_message(const struct lab_frame *frame, const char *name,
     int from = 0, to = 0, end = 0;
     bool any = strcmp(name, "next") == 0;
     if (!any && text_parse_uint64(name, 10, number, NULL)) return NULL;
-    bool is_pair = sscanf(name, "S%d>S%d%n", &from, &to, &end) == 2 && name[end] == 0;
+    bool is_pair = sscanf(name, "%*1[Ss]%1d%*2[->]%*1[Ss]%1d%n", &from, &to, &end) == 2 && name[end] == 0;
     if (!any && !is_pair) return lab_error(ERROR_INVALID, SAY_NO_MESSAGE, name);
     for (size_t i = 0; i < lab_messages_shown(frame); i++) {
         const struct lab_message *message = &frame->messages[i];
@@ -169,10 +180,16 @@ static bool is_command(const char *line, const char *name)
     return strcspn(line, " ") == strlen(name) && strncmp(line, name, strlen(name)) == 0;
 }
 
+static bool is_about_message(const char *line)
+{
+    return (is_command(line, "drop") && strstr(line, "all") == NULL) || is_command(line, "delay") ||
+           is_command(line, "duplicate");
+}
+
 bool lab_action_needs_frame(const char *line)
 {
-    return is_command(line, "rule") || strstr(line, "leader") != NULL || strstr(line, "follower") != NULL ||
-           strstr(line, "down") != NULL;
+    return is_command(line, "rule") || is_about_message(line) || strstr(line, "leader") != NULL ||
+           strstr(line, "follower") != NULL || strstr(line, "down") != NULL;
 }
 
 /* Adds the members that a group names by their roles. */
@@ -185,6 +202,14 @@ static void add_meant_members(const struct lab_frame *frame, char *group, struct
     }
 }
 
+static void add_meant_message(const struct lab_frame *frame, const char *name, struct buf *meant)
+{
+    uint64_t number = 0;
+    error_free(lab_parse_message(frame, name, &number));
+    for (size_t i = 0; i < lab_messages_shown(frame); i++)
+        if (frame->messages[i].number == number) lab_message_name(&frame->messages[i], ">", meant);
+}
+
 void lab_action_text(const struct lab_frame *frame, const char *line, char text[LAB_ANSWER])
 {
     struct lab_words words;
@@ -192,6 +217,7 @@ void lab_action_text(const struct lab_frame *frame, const char *line, char text[
     lab_words_split(line, &words);
     bool has_key = is_command(line, "get") || strchr(lab_word(&words, 0), '=') != NULL;
     for (size_t i = has_key; i < words.count; i++) add_meant_members(frame, words.items[i], &meant);
+    if (is_about_message(line)) add_meant_message(frame, lab_word(&words, 0), &meant);
     for (enum lab_rule i = 0; i < LAB_RULES && is_command(line, "rule"); i++)
         if (strcmp(words.rest, lab_rule_name(i)) == 0)
             buf_append_string(&meant, (frame->rules_off >> i & 1) != 0 ? "on" : "off");

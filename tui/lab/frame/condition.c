@@ -100,8 +100,8 @@ bool condition_is_member_name(const char *name)
 /* The arguments of a condition. */
 struct question {
     const struct lab_frame *frame;
-    int member, other; /* LAB_NOBODY: not given */
-    bool any_follower; /* "follower" was given instead of a member */
+    int member, other;                     /* LAB_NOBODY: not given */
+    bool any_follower, any_other_follower; /* "follower" was given instead of an optional member */
     const char *text;
 };
 
@@ -203,10 +203,13 @@ static bool is_frozen(const struct question *question)
 static bool is_cut(const struct question *question)
 {
     const struct lab_frame *frame = question->frame;
+    const struct question other = {.frame = frame,
+                                   .member = question->other,
+                                   .any_follower = question->any_other_follower};
     for (size_t i = 0; i < frame->members; i++)
         for (size_t k = 0; k < frame->members; k++) {
             if (!concerns(question, i)) continue;
-            if (question->other != LAB_NOBODY && question->other != (int)k) continue;
+            if (!concerns(&other, k)) continue;
             if (frame->cut[i][k] || frame->cut[k][i]) return true;
         }
     return false;
@@ -214,10 +217,13 @@ static bool is_cut(const struct question *question)
 
 static bool is_alone(const struct question *question)
 {
-    for (size_t i = 0; i < question->frame->members; i++)
-        if ((int)i != question->member && hear_each_other(question->frame, (size_t)question->member, i))
-            return false;
-    return true;
+    for (size_t i = 0; i < question->frame->members; i++) {
+        size_t heard = 0;
+        for (size_t k = 0; k < question->frame->members; k++)
+            heard += k != i && hear_each_other(question->frame, i, k);
+        if (heard == 0 && concerns(question, i)) return true;
+    }
+    return false;
 }
 
 /* "x=1" matches the put of a client. */
@@ -514,7 +520,7 @@ static const struct condition {
     CONDITION("voters", "N", has_voters, VOTERS),
     CONDITION("joint", "", is_joint, JOINT),
     COUNTABLE("cut", "mo", is_cut, CUT),
-    COUNTABLE("alone", "M", is_alone, ALONE),
+    COUNTABLE("alone", "m", is_alone, ALONE),
     COUNTABLE("sending", "mo", is_sending, SENDING),
     COUNTABLE("logged", "mE", has_logged, LOGGED),
     COUNTABLE("entry", "MI", has_entry, ENTRY),
@@ -656,6 +662,7 @@ static struct error *read_arguments(struct part *part, char *rest)
         *(is_first ? &question->member : &question->other) = member;
         *(is_first ? &part->member : &part->other) = word;
         if (*argument == 'm') question->any_follower = strcmp(word, "follower") == 0;
+        if (*argument == 'o') question->any_other_follower = strcmp(word, "follower") == 0;
     }
     return *rest == 0 ? NULL : lab_error(ERROR_INVALID, SAY_TAKES_NO, condition->name, rest);
 }
@@ -830,7 +837,9 @@ static bool is_possible(char kind, const char *text)
 static bool is_about_stopped_role(const struct part *part)
 {
     bool (*test)(const struct question *question) = part->condition->test;
-    bool is_stopped = test == is_down || test == is_frozen || test == is_fenced || test == is_removed;
+    bool is_stopped = part->is_negated
+                          ? test == is_up
+                          : test == is_down || test == is_frozen || test == is_fenced || test == is_removed;
     return is_stopped && part->member != NULL &&
            (strcmp(part->member, "leader") == 0 || strcmp(part->member, "follower") == 0);
 }
@@ -844,8 +853,9 @@ static struct error *check_part(const struct part *part, size_t most,
     for (size_t i = 0; i < 2; i++)
         if (named[i] != NULL && numbered_member(named[i]) >= (int)most)
             return lab_error(ERROR_INVALID, SAY_NO_MEMBER, named[i], lab_name((int)most - 1));
-    if (is_about_stopped_role(part) && !part->is_negated)
-        return lab_error(ERROR_INVALID, SAY_ROLE_RUNS, part->member, part->condition->name);
+    if (is_about_stopped_role(part))
+        return lab_error(ERROR_INVALID, SAY_ROLE_RUNS, part->member,
+                         part->is_negated ? "down" : part->condition->name);
     if (part->counts && !part->comparison->if_less && part->number > most - !part->comparison->if_equal)
         return lab_error(ERROR_INVALID, SAY_COUNT_TOO_HIGH, LAB_NUMBER(most));
     for (const char *at = text; tolower((unsigned char)*last) == 'a' && *at != 0; at += strspn(at, ", ")) {

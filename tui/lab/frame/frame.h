@@ -16,7 +16,7 @@ enum {
     LAB_OLDER_MAX = 200, /* committed entries that are remembered beyond the logs */
     LAB_KEYS_MAX = 32,
     LAB_NOTES_MAX = 24,
-    LAB_CALLS_MAX = 3,
+    LAB_CALLS_MAX = 50,    /* the help of the conditions names this number */
     LAB_COMMANDS_MAX = 32, /* kinds of actions */
     LAB_TEXT = 24,         /* length of a key, a value or an entry */
     LAB_ANSWER = 96,

@@ -82,9 +82,10 @@ const char *lab_rule_text(enum lab_rule rule)
     return lab_text(rules[rule].text);
 }
 
-void lab_rules_off(const struct lab_frame *frame, struct buf *out)
+void lab_remarks(const struct lab_frame *frame, struct buf *out)
 {
     struct buf names = {0};
+    if (frame->has_slow_link) lab_say(out, SAY_LINKS_ARE_SLOW);
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
         if ((frame->rules_off >> i & 1) != 0)
             buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", rules[i].name);
@@ -194,10 +195,15 @@ void lab_message_word(const struct lab_message *message, struct buf *out)
     fill_message(out, text, message);
 }
 
-void lab_message_heading(const struct lab_message *message, const char *arrow, struct buf *out)
+void lab_message_name(const struct lab_message *message, const char *arrow, struct buf *out)
 {
     buf_printf(out, "%s %s %s %s", lab_text(kinds[message->type].name), lab_name(message->from), arrow,
                lab_name(message->to));
+}
+
+void lab_message_heading(const struct lab_message *message, const char *arrow, struct buf *out)
+{
+    lab_message_name(message, arrow, out);
     if (message->term != 0) fill_message(out, SAY_CARRIES_TERM, message);
     if (message->type == RAFT_APP) fill_message(out, SAY_CARRIES_ENTRIES, message);
     if (message->type == RAFT_VOTE || message->type == RAFT_PRE_VOTE)
@@ -294,7 +300,9 @@ void lab_note_text(const struct lab_frame *frame, const struct lab_note *note, s
     /* The server's own words are English. */
     bool is_quoted = lab_spoken() == LAB_ENGLISH || note->call.state == LAB_CALL_WAITS ||
                      note->call.state == LAB_CALL_FAILED;
-    lab_fill(out, lab_text(is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT), values, COUNT(values));
+    enum lab_text text = is_quoted ? texts[note->kind] : SAY_NOTE_ANSWER_SHORT;
+    if (note->kind == LAB_NOTE_SETTING && note->event == 0) text = SAY_NOTE_FIRST_SETTING;
+    lab_fill(out, lab_text(text), values, COUNT(values));
     buf_deinit(&answer);
 }
 

@@ -14,6 +14,8 @@ void lab_message_label(const struct lab_message *message, struct buf *out);
 void lab_message_word(const struct lab_message *message, struct buf *out);
 /* Its name in the Raft paper, its way and what it carries. */
 void lab_message_heading(const struct lab_message *message, const char *arrow, struct buf *out);
+/* The beginning of that: its kind, its sender and its receiver. */
+void lab_message_name(const struct lab_message *message, const char *arrow, struct buf *out);
 /* What happens when it arrives, and why. */
 void lab_explain(const struct lab_message *message, struct buf *out);
 
@@ -31,8 +33,8 @@ const char *lab_rule_name(enum lab_rule rule);
 /* The error for a word that names no rule. `phrase` is this word with those after it. */
 struct error *lab_no_rule(const char *word, const char *phrase) __attribute__((warn_unused_result));
 const char *lab_rule_text(enum lab_rule rule);
-/* Names the rules that are off, if any is. */
-void lab_rules_off(const struct lab_frame *frame, struct buf *out);
+/* Names what the members and their logs do not show: slow links, and rules that are off. */
+void lab_remarks(const struct lab_frame *frame, struct buf *out);
 const char *lab_property_name(enum lab_property property);
 struct error *lab_no_property(const char *phrase) __attribute__((warn_unused_result));
 const char *lab_property_title(enum lab_property property);

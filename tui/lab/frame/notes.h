@@ -1,19 +1,40 @@
-/* notes: the most recent events of a cluster. */
+/* notes: the events of a cluster. A frame has only the most recent of them. */
 #ifndef TUI_LAB_FRAME_NOTES_H
 #define TUI_LAB_FRAME_NOTES_H
 
+#include "base/memory.h"
 #include "tui/lab/frame/frame.h"
+
+#include <stdlib.h>
+
+enum { LAB_NOTES_KEPT = 1 << 14 };
 
 /* Zero-initialised is empty. */
 struct lab_notes {
-    struct lab_note ring[LAB_NOTES_MAX];
-    uint64_t count; /* number of all notes so far */
+    struct lab_note *ring; /* it grows up to LAB_NOTES_KEPT */
+    uint64_t count;        /* number of all notes so far */
 };
 
-/* Overwrites the oldest note if there is no room. */
+static inline void lab_notes_deinit(struct lab_notes *notes)
+{
+    free(notes->ring);
+    *notes = (struct lab_notes){.count = 0};
+}
+
+/* They are numbered from 0. NULL: it is not kept, or not there yet. */
+static inline struct lab_note *lab_notes_at(const struct lab_notes *notes, uint64_t number)
+{
+    bool is_kept = number < notes->count && notes->count - number <= LAB_NOTES_KEPT;
+    return is_kept ? &notes->ring[number % LAB_NOTES_KEPT] : NULL;
+}
+
+/* Overwrites the oldest note if there is no room. The result is valid until the next call. */
 static inline struct lab_note *lab_notes_add(struct lab_notes *notes, struct lab_note note)
 {
-    struct lab_note *place = &notes->ring[notes->count++ % LAB_NOTES_MAX];
+    uint64_t count = notes->count++;
+    if (count < LAB_NOTES_KEPT && (count & (count - 1)) == 0)
+        notes->ring = mem_realloc(notes->ring, (count == 0 ? 1 : 2 * count) * sizeof(note));
+    struct lab_note *place = &notes->ring[count % LAB_NOTES_KEPT];
     *place = note;
     return place;
 }
@@ -21,10 +42,10 @@ static inline struct lab_note *lab_notes_add(struct lab_notes *notes, struct lab
 /* Puts the newest note before all that were added since `count` was `earlier`. */
 static inline void lab_notes_move_back(struct lab_notes *notes, uint64_t earlier)
 {
-    for (uint64_t i = notes->count - 1; i > earlier && i + LAB_NOTES_MAX > notes->count; i--) {
-        struct lab_note moved = notes->ring[i % LAB_NOTES_MAX];
-        notes->ring[i % LAB_NOTES_MAX] = notes->ring[(i - 1) % LAB_NOTES_MAX];
-        notes->ring[(i - 1) % LAB_NOTES_MAX] = moved;
+    for (uint64_t i = notes->count - 1; i > earlier && i + LAB_NOTES_KEPT > notes->count; i--) {
+        struct lab_note moved = notes->ring[i % LAB_NOTES_KEPT];
+        notes->ring[i % LAB_NOTES_KEPT] = notes->ring[(i - 1) % LAB_NOTES_KEPT];
+        notes->ring[(i - 1) % LAB_NOTES_KEPT] = moved;
     }
 }
 
@@ -33,7 +54,7 @@ static inline void lab_notes_show(const struct lab_notes *notes, struct lab_fram
     frame->notes_in_all = notes->count;
     frame->note_count = notes->count < LAB_NOTES_MAX ? (size_t)notes->count : LAB_NOTES_MAX;
     for (size_t i = 0; i < frame->note_count; i++)
-        frame->notes[i] = notes->ring[(notes->count - 1 - i) % LAB_NOTES_MAX];
+        frame->notes[i] = notes->ring[(notes->count - 1 - i) % LAB_NOTES_KEPT];
 }
 
 #endif

@@ -250,6 +250,7 @@ void live_free(struct live *live)
     if (live->has_cut) error_free(links_set(live->processes, live->count, live->cut));
     client_free(live->client);
     loop_free(live->loop);
+    lab_notes_deinit(&live->notes);
     free(live);
 }
 

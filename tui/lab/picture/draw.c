@@ -171,7 +171,7 @@ static void write_remarks(const struct lab_picture *picture, struct buf *out)
     if (picture->branch_count > 1)
         lab_say(out, SAY_BRANCH, LAB_NUMBER(picture->branch + 1), LAB_NUMBER(picture->branch_count));
     if (picture->frame->holds_timers) lab_say(out, SAY_TIMERS_ARE_OFF);
-    lab_rules_off(picture->frame, out);
+    lab_remarks(picture->frame, out);
 }
 
 /* The past is bold. The part of the future that was already seen is thin; the user can return to it. Other branches

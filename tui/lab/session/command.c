@@ -300,7 +300,17 @@ static struct error *run_until(struct player *player, struct lab_words *words)
     bool holds = false;
     if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_CONDITION);
     TRY(go_on(player, stage_now(player_stage(player)) + PATIENCE, words->rest, &holds));
-    return holds ? NULL : lab_error(ERROR_TIMEOUT, SAY_NOT_REACHED, words->rest);
+    if (holds) return NULL;
+    struct lab_frame frame;
+    struct buf situation = {0};
+    lab_situation(look(player, &frame), &situation);
+    if (frame.holds_timers && condition_leader(&frame) == LAB_NOBODY) {
+        lab_say(&situation, SAY_NEXT_FACT);
+        lab_say(&situation, SAY_FACT_TIMERS_OFF);
+    }
+    struct error *error = lab_error(ERROR_TIMEOUT, SAY_NOT_REACHED, words->rest, buf_string(&situation));
+    buf_deinit(&situation);
+    return error;
 }
 
 /* ---- members ---- */

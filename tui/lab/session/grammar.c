@@ -48,9 +48,12 @@ void grammar_narrow(char *line)
 void grammar_strip_comment(char *line)
 {
     char *word = line + strspn(line, " "), *end = line;
+    const struct lab_command *command = NULL;
+    error_free(lab_command_find(line, &command));
+    bool may_have_text = command == NULL || strstr(command->arguments, "KEY") != NULL;
     for (size_t number = 1; *word != 0; number++) {
         size_t size = strcspn(word, " ");
-        if (*word == '#' && (number != 2 || size == 1)) break;
+        if (*word == '#' && (number != 2 || size == 1 || !may_have_text)) break;
         end = word + size;
         word = end + strspn(end, " ");
     }
@@ -138,6 +141,8 @@ static struct error *check_words(const struct lab_command *command, struct lab_w
         if (request.value == NULL && (words->count > 1 || !condition_is_member_name(request.member)))
             return lab_error(ERROR_INVALID, SAY_PUT_NEEDS);
     }
+    if (is_called(command, "get") && strchr(lab_word(words, 0), '=') != NULL)
+        return lab_error(ERROR_INVALID, SAY_GET_WITH_VALUE);
     if (is_called(command, "rule") && words->count > 0) {
         enum lab_rule rule;
         TRY(lab_parse_rule(words, 0, &rule));
@@ -216,6 +221,8 @@ static struct error *check_member(const struct lab_command *command, const char 
                                   const struct lab_frame *frame)
 {
     size_t number, voters = 0;
+    if (is_called(command, "restart") && (strcmp(name, "leader") == 0 || strcmp(name, "follower") == 0))
+        return lab_error(ERROR_INVALID, SAY_RESTART_ROLE, name);
     TRY(lab_parse_member(frame, name, &number));
     const struct lab_member *member = &frame->member[number];
     for (size_t i = 0; i < frame->members; i++) voters += frame->member[i].is_voter;
@@ -226,6 +233,10 @@ static struct error *check_member(const struct lab_command *command, const char 
         objection = SAY_WAS_REMOVED;
     else if (member->life == LAB_FROZEN && (is_called(command, "freeze") || is_called(command, "timeout")))
         objection = SAY_IS_FROZEN;
+    else if (is_called(command, "crash") && member->life == LAB_DOWN)
+        objection = SAY_IS_DOWN_ALREADY;
+    else if (is_called(command, "timeout") && member->is_learner && !member->voters[number])
+        objection = SAY_IS_LEARNER;
     else if (is_called(command, "remove") && member->is_voter && voters == 1)
         objection = SAY_IS_LAST_VOTER;
     else if (is_called(command, "remove") && member->is_voter && do_other_voters_leave(frame, number))
@@ -266,14 +277,34 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     return is_about_links(command) ? check_links(command, &words, frame) : NULL;
 }
 
-struct error *grammar_check_until(const char *line, const struct lab_frame *frame)
+/* ---- what has had no effect ---- */
+
+struct error *grammar_check_time(const char *line, uint64_t before, const struct lab_frame *frame)
 {
-    struct lab_words words;
-    bool holds = false;
-    lab_words_split(line, &words);
-    TRY(condition_test(words.rest, frame, &holds));
-    for (size_t i = 0; holds && i < frame->call_count; i++)
+    const struct lab_command *command = NULL;
+    TRY(lab_command_find(line, &command));
+    bool waits = is_called(command, "until");
+    if (frame->event != before || frame->is_live || (!waits && !is_called(command, "run"))) return NULL;
+    for (size_t i = 0; waits && i < frame->call_count; i++)
         if (frame->calls[i].state == LAB_CALL_WAITS)
             return lab_error(ERROR_INVALID, SAY_WAITS_FOR_NOTHING, frame->calls[i].asked);
+    for (size_t i = 0; i < frame->members; i++) {
+        if (frame->member[i].life != LAB_UP) continue;
+        if (!waits) return lab_error(ERROR_INVALID, SAY_RUN_TOO_SHORT);
+        if (frame->member[i].is_prompted)
+            return lab_error(ERROR_INVALID, SAY_TIMEOUT_PENDING, lab_name((int)i));
+    }
+    return NULL;
+}
+
+struct error *grammar_check_settings(const struct journal *journal)
+{
+    for (size_t i = journal->count; i-- > 0 && journal->actions[i].event > 0;) {
+        const struct lab_command *command = NULL;
+        TRY(lab_command_find(journal->actions[i].line, &command));
+        if (is_called(command, "restart") || is_called(command, "wipe") || is_called(command, "add")) break;
+        if (is_called(command, "pre-vote") || is_called(command, "check-quorum"))
+            return lab_error(ERROR_INVALID, SAY_SETTING_UNUSED, journal->actions[i].line);
+    }
     return NULL;
 }

@@ -65,6 +65,7 @@ void history_begin(struct history *history, const struct stage_options *options)
     history->journal.end = 0;
     history->branch = 0;
     history->branch_count = 1;
+    history->starts++;
     history->outcomes.course++;
 }
 

@@ -47,6 +47,7 @@ struct history {
     /* The courses of events, the oldest first. The place of the present one, `branch`, is not up to date. */
     struct journal branches[JOURNAL_BRANCHES_MAX];
     size_t branch, branch_count;
+    unsigned starts;                        /* counts the calls of history_begin */
     char task[JOURNAL_LINE_MAX];            /* the homework that is being done; "": none */
     uint8_t predictions[JOURNAL_PAGES_MAX]; /* for each of its pages the choice, from 1; 0: none */
     uint64_t reached;                       /* the last event of the current run */

@@ -158,6 +158,7 @@ struct error *player_do(struct player *player, const char *line)
     if (command->kind == LAB_SCREEN) return lab_error(ERROR_INVALID, SAY_FOR_THE_SCREEN, command->name);
     if (command->kind != LAB_TIME && player->journal->options.guest != NULL)
         return lab_error(ERROR_INVALID, SAY_ONLY_LOOKED_AT);
+    struct error *error = NULL;
     if (command->kind == LAB_CHANGE) {
         do_what_is_due(player);
         TRY(check_room(player, line));
@@ -165,11 +166,12 @@ struct error *player_do(struct player *player, const char *line)
         TRY(act(player, line));
         add_action(player, line);
     } else {
-        TRY(lab_command_act(player, line));
+        error = lab_command_act(player, line); /* time may have passed in vain */
     }
+    if (error != NULL && command->kind != LAB_TIME) return error;
     uint64_t event = stage_event(player->stage);
     if (event > player->journal->end) player->journal->end = event;
-    return NULL;
+    return error;
 }
 
 /* ---- looking ahead ---- */

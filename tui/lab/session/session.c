@@ -26,7 +26,7 @@
 enum { PATIENCE_MS = 30000, SEARCH_PATIENCE_MS = 600000, LOOK_MS = 100, REASON_MAX = 1024 };
 
 /* What the child is to do with a line. */
-enum request { REQUEST_DO, REQUEST_FORESEE, REQUEST_WOULD_REACH, REQUEST_GO_UNTIL };
+enum request { REQUEST_DO, REQUEST_FORESEE, REQUEST_WOULD_REACH, REQUEST_GO_UNTIL, REQUEST_RECALL };
 
 /* The memory that both processes share. */
 struct shared {
@@ -36,7 +36,8 @@ struct shared {
     enum request request;
     enum lab_language language;
     bool would_reach;
-    uint64_t target;     /* the event of REQUEST_GO_UNTIL */
+    struct lab_note note;
+    uint64_t target;     /* the event of REQUEST_GO_UNTIL, the note of REQUEST_RECALL */
     uint64_t safe_event; /* the event before the current command */
     size_t safe_count;
     bool failed;
@@ -90,6 +91,8 @@ static struct error *carry_out(struct shared *shared, const struct show *show, c
     if (shared->request == REQUEST_GO_UNTIL) return player_go_until(show->player, shared->target, line);
     if (shared->request == REQUEST_FORESEE)
         player_foresee(show->player);
+    else if (shared->request == REQUEST_RECALL)
+        shared->note = stage_recall(player_stage(show->player), shared->target);
     else
         shared->would_reach = player_would_reach(show->player, line);
     return NULL;
@@ -345,6 +348,17 @@ void session_foresee(struct session *session)
     if (!is_known) error_free(ask(session, REQUEST_FORESEE, "foresee"));
 }
 
+struct lab_note session_recall(struct session *session, uint64_t number)
+{
+    struct shared *shared = session->shared;
+    uint64_t age = shared->frame.notes_in_all - 1 - number;
+    if (age < shared->frame.note_count) return shared->frame.notes[age];
+    shared->target = number;
+    shared->note = (struct lab_note){.kind = LAB_NOTE_NONE};
+    error_free(ask(session, REQUEST_RECALL, "recall"));
+    return shared->note;
+}
+
 bool session_would_reach(struct session *session, const char *condition)
 {
     session->shared->would_reach = false;
@@ -394,8 +408,7 @@ static struct error *read_line(struct session *session, struct reading *reading,
     const struct lab_command *command = NULL;
     TRY(lab_command_find(line, &command));
     *slip = grammar_check_command(line, session_frame(session));
-    if (*slip == NULL && strcmp(command->name, "until") == 0)
-        *slip = grammar_check_until(line, session_frame(session));
+    uint64_t before = session_frame(session)->event;
     if (command->kind == LAB_SETUP && *slip == NULL && reading->first_action != 0 &&
         strcmp(command->name, "reset") != 0)
         *slip = lab_error(ERROR_INVALID, SAY_UNDOES_LINE, command->name, LAB_NUMBER(reading->first_action));
@@ -407,6 +420,7 @@ static struct error *read_line(struct session *session, struct reading *reading,
         reading->first_action = number;
     struct error *error =
         reading->has_rules ? session_do_keeping_rules(session, line) : session_do(session, line);
+    if (error == NULL && *slip == NULL) *slip = grammar_check_time(line, before, session_frame(session));
     if (error == NULL || *slip == NULL) return error;
     /* The slip is the cause. */
     error_free(error);
@@ -415,13 +429,31 @@ static struct error *read_line(struct session *session, struct reading *reading,
     return error;
 }
 
-/* People write their name above a saved run, or a greeting below it. */
-static bool is_remark(const char *line, bool is_above, bool is_below)
+/* Where a line stands in a file with a saved run. Every line of another file is within. */
+enum place { PLACE_WITHIN, PLACE_ABOVE, PLACE_BELOW, PLACE_LAST_OF_HOMEWORK };
+
+/* `run` and `bookmark` may be NULL. Earlier releases wrote no bookmark, so the end of their runs is not marked. */
+static enum place place_of(const struct session *session, const char *line, const char *run,
+                           const char *bookmark)
+{
+    if (run != NULL && line < run) return PLACE_ABOVE;
+    if (bookmark != NULL) return line > bookmark ? PLACE_BELOW : PLACE_WITHIN;
+    bool is_homework = run != NULL && session_history(session)->task[0] != 0;
+    return is_homework && strstr(line, "\nto ") == NULL ? PLACE_LAST_OF_HOMEWORK : PLACE_WITHIN;
+}
+
+/* People write their name above a saved run, or a greeting below it. These may begin like a command. */
+static bool is_remark(const char *line, enum place place)
 {
     const struct lab_command *command = NULL;
+    if (place == PLACE_WITHIN) return false;
     error_free(lab_command_find(line, &command));
-    if (command == NULL) return is_above || is_below;
-    return is_above && command->kind != LAB_SETUP && strcmp(command->name, "rule") != 0;
+    if (command == NULL || place == PLACE_LAST_OF_HOMEWORK) return command == NULL;
+    struct error *malformed = grammar_check_command(line, NULL);
+    bool is_text = malformed != NULL || strcmp(command->name, "task") == 0;
+    error_free(malformed);
+    return is_text ||
+           (place == PLACE_ABOVE && command->kind != LAB_SETUP && strcmp(command->name, "rule") != 0);
 }
 
 struct error *session_read_with_slip(struct session *session, const char *text, struct error **first_slip)
@@ -435,15 +467,20 @@ struct error *session_read_with_slip(struct session *session, const char *text, 
     for (unsigned number = 1; *text != 0 && error == NULL; number++) {
         size_t size = strcspn(text, "\n"), start = strspn(text, " \t");
         char *line = mem_printf("%.*s", (int)strcspn(text + start, "\r\n"), text + start);
+        enum place place = place_of(session, text, first, last);
         struct error *slip = NULL;
         grammar_narrow(line);
         if (strncmp(line, "task ", strlen("task ")) != 0) grammar_strip_comment(line); /* that names a file */
-        if (*line != 0 && has_several && text < first)
+        if (*line != 0 && has_several && place == PLACE_ABOVE)
             slip = lab_error(ERROR_INVALID, SAY_SEVERAL_RUNS);
-        else if (*line != 0 && is_remark(line, first != NULL && text < first, last != NULL && text > last))
+        else if (*line != 0 && is_remark(line, place))
             slip = lab_error(ERROR_INVALID, SAY_OUTSIDE_RUN);
         else if (*line != 0)
             error = read_line(session, &reading, line, number, &slip);
+        if (error != NULL && (place == PLACE_ABOVE || place == PLACE_BELOW)) {
+            slip = error;
+            error = NULL;
+        }
         if (error != NULL) error = lab_error_in(error, SAY_AT_LINE_WITH, LAB_NUMBER(number), line);
         /* Lessons and earlier releases have saved such lines, which is no mistake of the user. */
         bool is_harmless = first != NULL && error_is(slip, ERROR_EXISTS);
@@ -454,6 +491,9 @@ struct error *session_read_with_slip(struct session *session, const char *text, 
         free(line);
         text += size + (text[size] == '\n');
     }
+    /* A run that was saved may be unfinished. */
+    if (error == NULL && *first_slip == NULL && first == NULL)
+        *first_slip = grammar_check_settings(session_journal(session));
     return error;
 }
 

@@ -32,6 +32,8 @@ const struct history *session_history(const struct session *session);
 const struct journal *session_journal(const struct session *session);
 /* Completes the outcomes of the frame's messages. Nothing else changes. */
 void session_foresee(struct session *session);
+/* As stage_recall. Not for real processes. */
+struct lab_note session_recall(struct session *session, uint64_t number);
 /* Whether the condition comes to hold within a minute if nobody interferes. */
 bool session_would_reach(struct session *session, const char *condition);
 /* Runs each line of a session file or script. # begins a comment. */

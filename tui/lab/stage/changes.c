@@ -240,16 +240,16 @@ static bool look_at_messages(struct stage *stage)
 
 bool stage_look(struct stage *stage)
 {
-    bool is_new = stage->answer_count > 0;
+    bool is_new = stage->answers.count > 0;
     for (size_t i = 0; i < sim_cluster_members(stage->cluster); i++)
         if (look_at_member(stage, i)) is_new = true;
-    for (size_t i = 0; i < stage->answer_count; i++) {
-        const struct lab_note *answer = &stage->answers[i];
+    const struct lab_note *answer;
+    for (size_t i = 0; (answer = lab_notes_at(&stage->answers, i)) != NULL; i++) {
         struct lab_note *note = stage_note(stage, LAB_NOTE_ANSWER, (size_t)answer->member);
         memcpy(note->text, answer->text, LAB_ANSWER);
         note->call = answer->call;
     }
-    stage->answer_count = 0;
+    lab_notes_deinit(&stage->answers);
     look_at_properties(stage);
     return look_at_messages(stage) || is_new;
 }

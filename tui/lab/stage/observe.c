@@ -334,6 +334,14 @@ static void renumber(struct lab_frame *frame, uint64_t hidden)
     for (size_t i = 0; i < LAB_PROPERTIES; i++) shift(&frame->violations[i].index, hidden);
 }
 
+struct lab_note stage_recall(const struct stage *stage, uint64_t number)
+{
+    const struct lab_note *kept = lab_notes_at(&stage->notes, number);
+    struct lab_note note = kept != NULL ? *kept : (struct lab_note){.kind = LAB_NOTE_NONE};
+    shift(&note.index, hidden_entries(stage));
+    return note;
+}
+
 void stage_observe(const struct stage *stage, struct lab_frame *frame)
 {
     *frame = (struct lab_frame){

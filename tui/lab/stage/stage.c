@@ -165,6 +165,8 @@ void stage_free(struct stage *stage)
     raft_ids_deinit(&stage->hooks.started);
     raft_ids_deinit(&stage->hooks.wiped);
     joint_history_deinit(&stage->joints);
+    lab_notes_deinit(&stage->notes);
+    lab_notes_deinit(&stage->answers);
     free(stage->stops.events);
     free(stage->sights.events);
     free(stage);
@@ -320,27 +322,29 @@ static struct error *check_exists(const struct stage *stage, size_t member)
     return lab_error(ERROR_INVALID, SAY_NO_SUCH_MEMBER, lab_name((int)member));
 }
 
-static struct error *check_up(const struct stage *stage, size_t member)
-{
-    TRY(check_exists(stage, member));
-    if (sim_cluster_is_up(stage->cluster, member)) return NULL;
-    return lab_error(ERROR_INVALID, SAY_IS_DOWN, lab_name((int)member));
-}
-
-struct error *stage_crash(struct stage *stage, size_t member)
-{
-    TRY(check_up(stage, member));
-    stage_keep_remains(stage, member);
-    sim_cluster_crash(stage->cluster, member, FS_SIM_LOSE_ALL);
-    stage_look(stage);
-    return NULL;
-}
-
 static struct error *check_belongs(const struct stage *stage, size_t member)
 {
     TRY(check_exists(stage, member));
     if (!sim_member_was_removed(sim_cluster_member(stage->cluster, member))) return NULL;
     return lab_error(ERROR_INVALID, SAY_WAS_REMOVED, lab_name((int)member));
+}
+
+struct error *stage_check_up(const struct stage *stage, size_t member, enum lab_text if_down)
+{
+    TRY(check_exists(stage, member));
+    if (sim_cluster_is_up(stage->cluster, member)) return NULL;
+    TRY(check_belongs(stage, member));
+    return lab_error(ERROR_INVALID, stage->is_fenced[member] ? SAY_IS_FENCED : if_down,
+                     lab_name((int)member));
+}
+
+struct error *stage_crash(struct stage *stage, size_t member)
+{
+    TRY(stage_check_up(stage, member, SAY_IS_DOWN));
+    stage_keep_remains(stage, member);
+    sim_cluster_crash(stage->cluster, member, FS_SIM_LOSE_ALL);
+    stage_look(stage);
+    return NULL;
 }
 
 struct error *stage_restart(struct stage *stage, size_t member)
@@ -377,14 +381,14 @@ struct error *stage_wipe(struct stage *stage, size_t member)
 
 struct error *stage_freeze(struct stage *stage, size_t member)
 {
-    TRY(check_up(stage, member));
+    TRY(stage_check_up(stage, member, SAY_IS_DOWN));
     sim_cluster_pause(stage->cluster, member, false);
     return NULL;
 }
 
 struct error *stage_thaw(struct stage *stage, size_t member)
 {
-    TRY(check_up(stage, member));
+    TRY(stage_check_up(stage, member, SAY_IS_DOWN));
     if (!sim_cluster_is_paused(stage->cluster, member))
         return lab_error(ERROR_INVALID, SAY_NOT_FROZEN, lab_name((int)member));
     sim_cluster_resume(stage->cluster, member);
@@ -394,7 +398,7 @@ struct error *stage_thaw(struct stage *stage, size_t member)
 
 struct error *stage_time_out(struct stage *stage, size_t member)
 {
-    TRY(check_up(stage, member));
+    TRY(stage_check_up(stage, member, SAY_IS_DOWN));
     struct node *node = sim_member_node(sim_cluster_member(stage->cluster, member));
     struct raft_status status = raft_status(node_raft(node));
     if (status.soft_state.role == RAFT_LEADER)

@@ -81,6 +81,8 @@ bool stage_step_change(struct stage *stage);
 bool stage_is_quiet(const struct stage *stage);
 int64_t stage_now(const struct stage *stage);
 void stage_observe(const struct stage *stage, struct lab_frame *frame);
+/* A note by its number from 0, also one that is too old for a frame. LAB_NOTE_NONE: it is not kept. */
+struct lab_note stage_recall(const struct stage *stage, uint64_t number);
 /* The event where the run stood `count` stops earlier; 0: the beginning. */
 uint64_t stage_stop_before(const struct stage *stage, size_t count);
 /* The same for the stops of stage_step_sight. */

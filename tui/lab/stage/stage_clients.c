@@ -112,13 +112,11 @@ void stage_on_reply(void *context, size_t member, struct node_request *request)
         safety_answer(stage->safety, call->checked, value);
     if (call->number + LAB_CALLS_MAX >= stage->call_count)
         stage->shown_calls[call->number % LAB_CALLS_MAX] = shown;
-    if (stage->answer_count < STAGE_ANSWERS_MAX) {
-        struct lab_note *note = &stage->answers[stage->answer_count++];
-        char *text = mem_printf("%s: %s", call->asked, buf_string(&answer));
-        *note = (struct lab_note){.member = (int)member, .call = shown};
-        snprintf(note->text, sizeof(note->text), "%s", text);
-        free(text);
-    }
+    struct lab_note *note =
+        lab_notes_add(&stage->answers, (struct lab_note){.member = (int)member, .call = shown});
+    char *text = mem_printf("%s: %s", call->asked, buf_string(&answer));
+    snprintf(note->text, sizeof(note->text), "%s", text);
+    free(text);
     buf_deinit(&answer);
     blob_unref(request->response);
     while (request->response_rest.count > 0) blob_unref(blob_list_take_first(&request->response_rest));
@@ -135,8 +133,7 @@ void stage_on_reply(void *context, size_t member, struct node_request *request)
 static struct error *ask(struct stage *stage, size_t member, enum node_operation operation,
                          const ProtobufCMessage *message, const char *asked)
 {
-    if (member >= sim_cluster_members(stage->cluster) || !sim_cluster_is_up(stage->cluster, member))
-        return lab_error(ERROR_UNAVAILABLE, SAY_NOBODY_ANSWERS, lab_name((int)member));
+    TRY(stage_check_up(stage, member, SAY_NOBODY_ANSWERS));
     struct stage_call *call = mem_zalloc(1, sizeof(*call));
     call->arena = arena_new();
     message_pack(&call->raw, message);

@@ -10,11 +10,12 @@
 #include "tui/lab/stage/joint.h"
 #include "tui/lab/stage/safety.h"
 #include "tui/lab/stage/stage.h"
+#include "tui/lab/words/words.h"
 
 /* Slow enough to see messages in flight, fast enough for elections to succeed. */
 #define STAGE_USUAL_DELAY (20 * MILLISECOND)
 
-enum { STAGE_FLIGHTS_MAX = 512, STAGE_ROWS_MAX = 32, STAGE_ANSWERS_MAX = 16 };
+enum { STAGE_FLIGHTS_MAX = 512, STAGE_ROWS_MAX = 32 };
 
 /* Events at which stepping stops, in their order. */
 struct stage_stops {
@@ -59,8 +60,7 @@ struct stage {
     uint64_t newest_flight;
     struct lab_notes notes;
     /* Answers to clients during the current event. They are noted after what has caused them. */
-    struct lab_note answers[STAGE_ANSWERS_MAX];
-    size_t answer_count;
+    struct lab_notes answers;
     struct lab_note last_event;
     bool has_delivered;
     struct lab_outcome outcome; /* of the message that leaves the network in the current event or action */
@@ -75,6 +75,8 @@ int stage_place_of(const struct stage *stage, uint64_t id);
 struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t member);
 /* NULL if it is down. */
 struct raft *stage_raft(const struct stage *stage, size_t member);
+/* Fails unless the member runs. `if_down` is said of one that a restart would bring back. */
+STAGE_ACTION struct error *stage_check_up(const struct stage *stage, size_t member, enum lab_text if_down);
 /* NULL if it is not in flight. */
 const struct stage_flight *stage_flight(const struct stage *stage, uint64_t number);
 /* Called after each event: records changes in the notes. Returns whether something visible has changed. */
