@@ -678,6 +678,68 @@ static void grading_agrees_with_the_screen(void **state)
     session_free(session);
 }
 
+/* The pupil solves it, plays on, and then tries other things in the past and on other branches. */
+static void whatever_a_pupil_does_is_graded_as_the_screen_says(void **state)
+{
+    static const char *const tasks[] = {"check: candidate\nlimit: actions <= 1",
+                                        "check: candidate\nlost: down",
+                                        "check: leading\nlimit: seconds <= 0 and actions <= 2"};
+    static const char *const start[] = {"run 150ms", "timeout S1", "run 300ms", "run 300ms"};
+    static const char *const lines[] = {"timeout S2", "crash S3", "run 150ms", "next",
+                                        "back 3",     "previous", "branch",    "to 3"};
+    (void)state;
+    for (uint64_t seed = 1; seed <= runs; seed++) {
+        char exam[] = "/tmp/test-lab-XXXXXX";
+        struct buf text = {0};
+        struct rng rng;
+        rng_init(&rng, seed);
+        buf_printf(&text,
+                   "title: T\nhomework: yes\ndo: log plain\ndo: timers off\ndo: extensions off\npage:\ntask: "
+                   "x\n%s\n",
+                   tasks[seed % COUNT(tasks)]);
+        write_file(exam, buf_string(&text));
+        struct session *session = BEGIN("seed 1");
+        struct controller *controller = controller_new(session, glyphs_get(false));
+        must(controller_open_lesson(controller, exam));
+        for (size_t i = 0; i < COUNT(start); i++) must(controller_do(controller, start[i]));
+        for (int i = 0; i < 8; i++) {
+            error_free(controller_do(controller, lines[rng_below(&rng, COUNT(lines))]));
+            if (i % 4 != 3) continue;
+            save(controller, &text);
+            bool is_done = controller_lesson(controller) == CONTROLLER_WAITS_FOR_ENTER;
+            assert_graded(buf_string(&text), exam, is_done ? "1 of 1 passed" : "0 of 1 passed");
+        }
+        unlink(exam);
+        buf_deinit(&text);
+        controller_free(controller);
+        session_free(session);
+    }
+}
+
+static void homework_stays_solved_on_every_branch_that_has_its_solution(void **state)
+{
+    static const char *const steps[] = {"run 150ms", "timeout S1", "until candidate",
+                                        "run 300ms", "back 3",     "crash S3"};
+    (void)state;
+    char exam[] = "/tmp/test-lab-XXXXXX";
+    write_file(
+        exam,
+        "title: T\nhomework: yes\ndo: timers off\npage:\ntask: x\ncheck: candidate\nlimit: actions <= 1\n");
+    struct session *session = BEGIN("seed 1");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    must(controller_open_lesson(controller, exam));
+    unlink(exam);
+    for (size_t i = 0; i < COUNT(steps); i++) must(controller_do(controller, steps[i]));
+    assert_int_equal(controller_lesson(controller), CONTROLLER_WAITS_FOR_ENTER);
+    must(controller_do(controller, "to 3"));
+    must(controller_do(controller, "crash S2"));
+    assert_int_not_equal(controller_lesson(controller), CONTROLLER_WAITS_FOR_ENTER);
+    must(controller_do(controller, "branch 1"));
+    assert_int_equal(controller_lesson(controller), CONTROLLER_WAITS_FOR_ENTER);
+    controller_free(controller);
+    session_free(session);
+}
+
 static void homework_is_solved_where_a_jump_in_time_has_passed_its_goal(void **state)
 {
     static const struct {
@@ -766,12 +828,13 @@ static void an_option_without_effect_is_refused(void **state)
     }
 }
 
-/* An argument is the number of random runs. */
+/* The arguments are the number of random runs, and a pattern for the names of tests. */
 int main(int count, char **arguments)
 {
     if (setlocale(LC_CTYPE, "C.UTF-8") == NULL) return 77;
     setenv("LC_ALL", "C.UTF-8", 1);
     if (count > 1) runs = strtoull(arguments[1], NULL, 10);
+    if (count > 2) cmocka_set_test_filter(arguments[2]);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_that_would_not_do_what_it_says_is_refused),
         cmocka_unit_test(a_key_may_be_named_like_a_member),
@@ -794,6 +857,8 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_run_that_is_saved_in_its_past_is_not_saved_whole),
         cmocka_unit_test(a_lecture_goes_on_wherever_it_was_saved),
         cmocka_unit_test(grading_agrees_with_the_screen),
+        cmocka_unit_test(whatever_a_pupil_does_is_graded_as_the_screen_says),
+        cmocka_unit_test(homework_stays_solved_on_every_branch_that_has_its_solution),
         cmocka_unit_test(homework_is_solved_where_a_jump_in_time_has_passed_its_goal),
         cmocka_unit_test(a_solution_that_runs_past_a_brief_goal_ends_there),
         cmocka_unit_test(the_pager_cuts_no_line_of_the_help),

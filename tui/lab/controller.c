@@ -507,6 +507,8 @@ static struct error *do_line(struct controller *controller, char *line)
     uint64_t before = session_frame(controller->session)->event;
     struct error *error = run_on_cluster(controller, line, session_do_keeping_rules);
     controller->is_own_way = false;
+    /* A branch that an action begins has the same past, and so the same solution. */
+    if (command->kind == LAB_CHANGE) controller->solved.branch = session_history(controller->session)->branch;
     if (error == NULL && command->kind == LAB_SETUP)
         controller->has_unsaved_solution = controller->has_unsaved_run = false;
     if (error == NULL && command->kind == LAB_CHANGE && strcmp(command->name, "rule") != 0 &&
@@ -529,6 +531,7 @@ static struct error *do_line(struct controller *controller, char *line)
     if (command->kind == LAB_TIME && !runs &&
         (is_homework || !is_one_of(command, LAB_LIST("step", "next", "message"))))
         controller_return_to_goal(controller, before);
+    if (is_homework && strcmp(command->name, "branch") == 0) controller_return_to_goal(controller, 0);
     return error;
 }
 
