@@ -1,5 +1,6 @@
 /* The laboratory names what it would otherwise ignore: on the `:` line, in sessions, in lessons and in options. */
 #include "base/rng.h"
+#include "base/text.h"
 #include "tests/unit/lab_fixture.h"
 #include "tui/app/plain_text.h"
 #include "tui/lab/export.h"
@@ -312,6 +313,33 @@ static void the_story_has_every_action_and_every_answer(void **state)
                                               "    0.000  pre-vote off, for all members"));
     session_free(session);
     buf_deinit(&text);
+}
+
+static void a_long_value_is_whole_or_visibly_shortened(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("members 1", "until settled");
+    const struct lab_frame *frame = session_frame(session);
+    struct buf pair = {0}, line = {0};
+    buf_append_string(&pair, "x=");
+    for (int i = 0; i < 12; i++) {
+        buf_append_string(&pair, i % 3 == 0 ? "a一" : "二三四五");
+        const char *put = buf_string(&pair);
+        buf_clear(&line);
+        buf_printf(&line, "put %s\nuntil not waits\nuntil told %s and committed %s and applied S1 %s", put,
+                   put, put, put);
+        must(session_read(session, buf_string(&line)));
+        const struct lab_member *member = &frame->member[0];
+        const char *shown[] = {member->entries[member->last - frame->first_entry].text, member->keys[0].value,
+                               frame->calls[0].asked};
+        for (size_t k = 0; k < COUNT(shown); k++)
+            assert_true(text_is_utf8(bytes_from_string(shown[k])) &&
+                        (strstr(shown[k], put + 2) != NULL || strstr(shown[k], "...") != NULL));
+        assert_non_null(strstr(frame->notes[0].text, put));
+    }
+    buf_deinit(&pair);
+    buf_deinit(&line);
+    session_free(session);
 }
 
 static void whatever_is_typed_is_saved_and_replayed_to_the_same_state(void **state)
@@ -846,6 +874,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(the_story_has_every_action_and_every_answer),
         cmocka_unit_test(the_screen_says_why_time_stands_still),
         cmocka_unit_test(the_story_has_only_the_words_that_were_obeyed),
+        cmocka_unit_test(a_long_value_is_whole_or_visibly_shortened),
         cmocka_unit_test(whatever_is_typed_is_saved_and_replayed_to_the_same_state),
         cmocka_unit_test(a_lesson_may_be_laid_out_in_other_ways),
         cmocka_unit_test(paragraphs_and_lists_keep_their_lines),

@@ -115,8 +115,8 @@ static bool concerns(const struct question *question, size_t member)
 /* "x=" matches every value of x. Of a long text, a frame has only the beginning. */
 static bool is_text(const char *text, const char *wanted)
 {
-    size_t size = strlen(wanted), own = strlen(text);
-    if (own >= LAB_TEXT - 1 && strncmp(text, wanted, own) == 0) return true;
+    size_t size = strlen(wanted);
+    if (lab_is_shortened(text, wanted)) return true;
     return size > 0 && wanted[size - 1] == '=' ? strncmp(text, wanted, size) == 0 : strcmp(text, wanted) == 0;
 }
 

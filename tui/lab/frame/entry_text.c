@@ -7,6 +7,27 @@
 
 #include <fnmatch.h>
 #include <stdio.h>
+#include <string.h>
+
+#define DOTS "..."
+
+enum { CHARACTER_MAX = 4 };
+
+void lab_shorten(char *text, size_t size, struct bytes whole)
+{
+    bool fits = whole.size < size;
+    size_t kept = fits ? whole.size : size - sizeof(DOTS);
+    for (int i = 1; !fits && i < CHARACTER_MAX && (whole.data[kept] & 0xC0) == 0x80; i++) kept--;
+    snprintf(text, size, "%.*s%s", (int)kept, kept > 0 ? (const char *)whole.data : "", fits ? "" : DOTS);
+}
+
+bool lab_is_shortened(const char *text, const char *whole)
+{
+    size_t size = strlen(text);
+    if (size < LAB_TEXT - CHARACTER_MAX) return false;
+    size_t kept = size - strlen(DOTS);
+    return strcmp(text + kept, DOTS) == 0 && strncmp(text, whole, kept) == 0;
+}
 
 /* To raft, a promotion is the addition of a voter. Only the context tells them apart. */
 static bool is_promotion(const struct raft_conf_change_single *single, struct bytes context)
@@ -46,11 +67,18 @@ static void text_of_conf_change(const struct raft_entry *entry, const uint64_t *
     raft_conf_change_v2_deinit(&change);
 }
 
+static void text_of_put(const Etcdserverpb__PutRequest *put, char text[LAB_TEXT])
+{
+    char pair[2 * LAB_TEXT];
+    snprintf(pair, sizeof(pair), "%.*s=%.*s", (int)put->key.len, (char *)put->key.data, (int)put->value.len,
+             (char *)put->value.data);
+    lab_shorten(text, LAB_TEXT, bytes_from_string(pair));
+}
+
 static void text_of_request(const Etcdserverpb__InternalRaftRequest *request, char text[LAB_TEXT])
 {
     if (request->put != NULL)
-        snprintf(text, LAB_TEXT, "%.*s=%.*s", (int)request->put->key.len, (char *)request->put->key.data,
-                 (int)request->put->value.len, (char *)request->put->value.data);
+        text_of_put(request->put, text);
     else if (request->compaction != NULL)
         snprintf(text, LAB_TEXT, "compact %lld", (long long)request->compaction->revision);
     else if (request->cluster_member_attr_set != NULL)

@@ -6,6 +6,10 @@
 
 /* `ids` are the raft ids of S1, S2, ... */
 void lab_entry_text(const struct raft_entry *entry, const uint64_t *ids, size_t count, char text[LAB_TEXT]);
+/* Copies a key, a value or a request. One that is too long ends with whole characters and "...". */
+void lab_shorten(char *text, size_t size, struct bytes whole);
+/* Whether the text is what lab_shorten leaves of `whole`, in LAB_TEXT bytes or more. */
+bool lab_is_shortened(const char *text, const char *whole);
 /* Whether an entry that is no put may have this text. */
 bool lab_is_other_entry_text(const char *text);
 

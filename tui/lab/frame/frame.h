@@ -18,8 +18,8 @@ enum {
     LAB_NOTES_MAX = 24,
     LAB_CALLS_MAX = 50,    /* the help of the conditions names this number */
     LAB_COMMANDS_MAX = 32, /* kinds of actions */
-    LAB_TEXT = 24,         /* length of a key, a value or an entry */
-    LAB_ANSWER = 96,
+    LAB_TEXT = 32,         /* length of a key, a value or an entry */
+    LAB_ANSWER = 256,      /* length of a note, with room for any action and its answer */
 };
 
 /* What the logs contain. */

@@ -148,7 +148,7 @@ static void on_status(void *context, struct client_reply *reply)
 
 static void copy_text(char text[LAB_TEXT], ProtobufCBinaryData data)
 {
-    snprintf(text, LAB_TEXT, "%.*s", (int)data.len, (const char *)data.data);
+    lab_shorten(text, LAB_TEXT, bytes_of(data.data, data.len));
 }
 
 static void on_keys(void *context, struct client_reply *reply)

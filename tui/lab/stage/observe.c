@@ -186,7 +186,7 @@ static void observe_remains(const struct stage *stage, size_t member, uint64_t f
 
 static void text_of(char text[LAB_TEXT], ProtobufCBinaryData data)
 {
-    snprintf(text, LAB_TEXT, "%.*s", (int)data.len, (const char *)data.data);
+    lab_shorten(text, LAB_TEXT, bytes_of(data.data, data.len));
 }
 
 static void observe_keys(struct sim_member *member, struct lab_member *shown)

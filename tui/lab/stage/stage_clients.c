@@ -3,6 +3,7 @@
 #include "base/container.h"
 #include "base/memory.h"
 #include "raft/core.h"
+#include "tui/lab/frame/entry_text.h"
 #include "tui/lab/stage/stage_internal.h"
 
 #include "rpc.pb-c.h"
@@ -94,8 +95,9 @@ static struct lab_call shown_call(const struct stage_call *call, size_t member)
     static const char flag[] = "get --serializable";
     struct lab_call shown = {.member = (int)member};
     bool has_flag = strncmp(call->asked, flag, strlen(flag)) == 0;
-    snprintf(shown.asked, sizeof(shown.asked), "%s%.40s", has_flag ? "get -s" : "",
-             call->asked + (has_flag ? strlen(flag) : 0));
+    char *asked = mem_printf("%s%s", has_flag ? "get -s" : "", call->asked + (has_flag ? strlen(flag) : 0));
+    lab_shorten(shown.asked, sizeof(shown.asked), bytes_from_string(asked));
+    free(asked);
     return shown;
 }
 
@@ -107,7 +109,7 @@ void stage_on_reply(void *context, size_t member, struct node_request *request)
     struct lab_call shown = shown_call(call, member);
     shown.state = describe_answer(stage, call, &answer);
     const char *value = shown.state == LAB_CALL_VALUE ? buf_string(&answer) : NULL;
-    if (value != NULL) snprintf(shown.value, sizeof(shown.value), "%s", value);
+    if (value != NULL) lab_shorten(shown.value, sizeof(shown.value), bytes_from_string(value));
     if (call->is_checked && request->error == API_OK && request->error_text == NULL)
         safety_answer(stage->safety, call->checked, value);
     if (call->number + LAB_CALLS_MAX >= stage->call_count)
