@@ -610,6 +610,17 @@ static void the_story_tells_that_a_snapshot_has_arrived(void **state)
     session_free(session);
 }
 
+static void the_story_tells_a_second_commit_at_the_same_index(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("log plain", "timeout S1", "until settled", "wipe S1", "wipe S2",
+                                    "wipe S3", "timeout S2", "until commit-of S2 = 1");
+    const struct lab_note *note = session_frame(session)->notes;
+    while (note->kind != LAB_NOTE_COMMIT && note->kind != LAB_NOTE_ACTION) note++;
+    assert_true(note->kind == LAB_NOTE_COMMIT && note->index == 1);
+    session_free(session);
+}
+
 static void the_story_tells_an_action_before_its_effects(void **state)
 {
     (void)state;
@@ -701,6 +712,7 @@ int main(void)
         cmocka_unit_test(conditions_know_entries_and_keys_beyond_the_picture),
         cmocka_unit_test(a_removed_member_keeps_its_log),
         cmocka_unit_test(the_story_tells_that_a_snapshot_has_arrived),
+        cmocka_unit_test(the_story_tells_a_second_commit_at_the_same_index),
         cmocka_unit_test(the_story_tells_an_action_before_its_effects),
         cmocka_unit_test(the_story_says_whom_and_what_an_action_has_meant),
         cmocka_unit_test(a_promotion_does_not_read_like_an_addition),

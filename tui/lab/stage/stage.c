@@ -373,6 +373,7 @@ struct error *stage_wipe(struct stage *stage, size_t member)
     fs_sim_free(sim_member_set_disk(sim_cluster_member(stage->cluster, member), fs_sim_new(&empty)));
     memset(&stage->remains[member], 0, sizeof(stage->remains[member]));
     stage->is_fenced[member] = false;
+    stage->has_lost_disk = true;
     raft_ids_insert(&stage->hooks.wiped, sim_member_id(sim_cluster_member(stage->cluster, member)));
     stage_look(stage);
     error_free(stage_restart(stage, member));
