@@ -52,6 +52,9 @@ def test_panels_fill_every_size_and_charts_mark_an_election(etcdtop, cluster):
         top.resize(width, height)
         top.until("each row between title and keys is framed to the last column",
                   lambda width=width: all(len(row) == width for row in top.text().split("\n")[2:-1]))
+    top.resize(200, 60)
+    cluster[2].kill()
+    top.wait(like("✖ down +✖ down"), like("READ {2,}WRITE"), like("USE {2,}ID"), "  q quit")
 
 
 @pytest.mark.quick

@@ -76,7 +76,14 @@ static void layout_buttons(struct app *app)
     x = add_buttons(app, x, end, common + APP_COMMON_FIRST, count - APP_COMMON_FIRST);
     const struct binding *quit = app_find_binding(view->bindings, view->binding_count, 'q');
     if (quit == NULL) quit = app_find_binding(common, count, 'q');
-    add_buttons(app, x, app->width, quit, 1);
+    x = add_buttons(app, x, app->width, quit, 1);
+    /* Where there is room, a second blank shows which label belongs to which key. */
+    if (x + (int)app->button_count > app->width) return;
+    for (int i = 0; i < (int)app->button_count; i++) {
+        app->buttons[i].x += i;
+        app->buttons[i].label_x += i;
+        app->buttons[i].end += i;
+    }
 }
 
 static void draw_bottom_line(const struct app *app, struct canvas *canvas)

@@ -348,7 +348,7 @@ static int widest(const struct model *model, const struct canvas *canvas, size_t
 }
 
 /* Names and addresses take only the width that they need. On a wide terminal they get it before other columns
- * are added. */
+ * are added, and so does a second blank after each column. */
 void member_table_layout(struct table_layout *layout, const struct model *model, const struct canvas *canvas,
                          uint32_t hidden, int x, int width)
 {
@@ -363,7 +363,10 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
         if (needed < column->width || width >= WIDE) column->width = column->width_max;
     }
     columns[COLUMN_ROLE].width = widest(model, canvas, COLUMN_ROLE, columns[COLUMN_ROLE].width);
+    int air = width >= WIDE;
+    for (size_t i = 0; i < MEMBER_TABLE_COLUMNS; i++) columns[i].width += air;
     table_layout_without(layout, columns, MEMBER_TABLE_COLUMNS, hidden, x, width);
+    for (size_t i = 0; i < layout->count; i++) layout->shown[i].width -= air;
     /* What is left over goes between the columns. */
     int gaps = (int)layout->count - 1,
         spare = x + width - 1 - layout->shown[gaps].x - layout->shown[gaps].width;

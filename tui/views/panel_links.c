@@ -38,7 +38,8 @@ struct panel panel_links_size(const struct model *model)
     return (struct panel){.width = NAME_WIDTH + count * CELL_WIDTH + 4, .height = count + 1 + PANEL_FRAME};
 }
 
-static struct label label_of(const struct link *link, const struct glyphs *glyphs)
+static struct label label_of(const struct link *link, const struct model_member *to,
+                             const struct glyphs *glyphs)
 {
     struct label label = {.style = STYLE_WARNING, .is_whole = link->state == LINK_WHOLE};
     const char *sign = link->state == LINK_CUT ? glyphs->bad : glyphs->warning;
@@ -48,6 +49,8 @@ static struct label label_of(const struct link *link, const struct glyphs *glyph
     if (link->state == LINK_WHOLE)
         snprintf(label.text, sizeof(label.text), "%s",
                  isnan(link->round_trip) ? "ok" : units_seconds(link->round_trip).text);
+    else if (link->state == LINK_CUT && !to->is_up && to->status.trouble == MODEL_REFUSED)
+        snprintf(label.text, sizeof(label.text), "%s down", sign); /* the network is not to blame */
     else if (link->state == LINK_SLOW)
         snprintf(label.text, sizeof(label.text), "%s %s", sign, units_seconds(link->round_trip).text);
     else if (link->state == LINK_LOSSY && link->loss >= 0.005)
@@ -62,7 +65,8 @@ static struct label label_between(const struct cluster *cluster, int a, int b, c
 {
     struct link there = link_of(cluster->model, cluster->members[a], cluster->members[b]);
     struct link back = link_of(cluster->model, cluster->members[b], cluster->members[a]);
-    return label_of(back.state > there.state ? &back : &there, glyphs);
+    return back.state > there.state ? label_of(&back, cluster->members[a], glyphs)
+                                    : label_of(&there, cluster->members[b], glyphs);
 }
 
 static int width_of(const struct canvas *canvas, const char *text)
@@ -149,7 +153,7 @@ static void draw_table(struct canvas *canvas, struct panel area, const struct cl
             struct label label = {"", STYLE_DIM, true};
             if (to != from) {
                 struct link link = link_of(cluster->model, member, cluster->members[to]);
-                label = label_of(&link, canvas->glyphs);
+                label = label_of(&link, cluster->members[to], canvas->glyphs);
             }
             canvas_right(canvas, area.x + NAME_WIDTH + to * CELL_WIDTH, y, CELL_WIDTH, label.style,
                          to == from ? canvas->glyphs->note : label.text);

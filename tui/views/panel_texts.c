@@ -11,7 +11,7 @@
 #include <math.h>
 #include <stdio.h>
 
-enum { LABEL = 8, CLOCK = 8, FINDINGS_BEFORE_ADVICE = 3 };
+enum { LABEL = 9, CLOCK = 8, FINDINGS_BEFORE_ADVICE = 3 };
 
 /* ---- Findings ---- */
 
