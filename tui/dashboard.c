@@ -418,7 +418,9 @@ static void edge_pause(void *context, bool paused)
 static void begin_with_cluster(struct dashboard *dashboard, const struct shell_found *found)
 {
     struct app *app = dashboard->frontend.app;
-    dashboard->local = local_new(dashboard->core.loop, getenv(HOST_ROOT_VARIABLE), found->obstacle,
+    bool is_local =
+        found->obstacle != NULL || (found->option != NULL && strcmp(found->option, "--local") == 0);
+    dashboard->local = local_new(dashboard->core.loop, getenv(HOST_ROOT_VARIABLE), found->obstacle, is_local,
                                  &(struct local_handler){dashboard, on_account, on_log});
     view_log_await(app_view(app, &view_log));
     view_overview_set_origin(app_view(app, &view_overview), found->note);

@@ -314,7 +314,7 @@ static enum data describe_data(struct arena *arena, const struct host_member *me
         return DATA_NONE;
     }
     add_line(out, label,
-             arena_printf(arena, "data directory %s: database %s, %zu WAL %s%s%s", directory,
+             arena_printf(arena, "data directory %s: database file %s, %zu WAL %s%s%s", directory,
                           has_database ? units_bytes((double)database.st_size).text : "MISSING", segments,
                           segments == 1 ? "file" : "files", written != 0 ? ", written" : "",
                           ago(arena, written)));
@@ -660,6 +660,28 @@ static void explain_obstacle(const struct host *host, const char *obstacle, stru
                  : "give --endpoints, and for TLS also --cacert, --cert and --key");
 }
 
+/* Returns whether this host's member is now reached in another way than the one that was found. */
+static bool explain_change(const struct host *host, const char *endpoint, bool was_complete, struct buf *out)
+{
+    struct arena *arena = arena_new();
+    struct host_access now;
+    bool has_changed =
+        host_choose(host, endpoint, true, arena, &now) && now.is_complete &&
+        (!model_same_endpoint(now.endpoint, endpoint) || (!was_complete && now.cert[0] != 0) ||
+         host_url_parse(arena, now.endpoint).is_secure != host_url_parse(arena, endpoint).is_secure);
+    if (has_changed) {
+        add_line(out, "text", "this host's member is now reached in another way");
+        add_line(out, "brief", "settings changed");
+        add_line(out, "state", "changed");
+        add_line(out, "cause", arena_printf(arena, "the host now has the %s", now.note));
+        add_line(out, "advice",
+                 "quit, and start etcdtop again: it takes the address and certificates at its start");
+        add_line(out, "check", "the report lists the members");
+    }
+    arena_free(arena);
+    return has_changed;
+}
+
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member)
 {
     bool is_silent = member->status.asked && !member->status.good;
@@ -699,6 +721,9 @@ void postmortem_write(const struct host *host, const struct postmortem_subject *
     if (!subject->is_silent) return;
     const struct host_member *member =
         host_member_at(host, subject->endpoint, subject->name, subject->peer_url);
+    if (subject->is_guess && subject->is_found && (member == NULL || member->pid != 0) &&
+        explain_change(host, subject->endpoint, obstacle == NULL, out))
+        return;
     /* The member that is meant may be down just because it has no address to connect to. */
     if (obstacle != NULL && host->count > 0 && host->members[0].pid == 0) member = &host->members[0];
     /* A package may have left a unit that nobody uses, while the member that is meant runs or is hidden. */

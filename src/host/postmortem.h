@@ -23,6 +23,7 @@ struct postmortem_subject {
     bool may_wait;         /* no member answers, and this one may be waiting for the others after its start */
     bool is_unstarted;     /* it is in the member list, and has never served */
     bool is_guess;         /* it is an endpoint from the command line, and no member answers */
+    bool is_found;         /* for the caller to set: that endpoint was taken from this host, some time ago */
 };
 
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member);

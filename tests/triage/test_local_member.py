@@ -452,7 +452,7 @@ def test_the_end_of_the_last_run_is_told(sandbox, host, pod):
             host.journal(text)
         finding = first_finding(host, address)
         assert finding["text"] == f"node-1 is down on this host: {reason}"
-        assert any("database 4.0K, 1 WAL file" in line for line in finding["evidence"])
+        assert any("database file 4.0K, 1 WAL file" in line for line in finding["evidence"])
     assert ("kubelet" if pod else "systemctl restart etcd.service") in finding["advice"]
 
 
@@ -629,6 +629,15 @@ def test_the_dashboard_shows_the_log_and_records_the_explanation(sandbox, host, 
     replay = terminal(OURS.etcdtop, "--replay", recording)
     replay.send(">").wait("its disk was full")
     replay.send("J").wait("a recording has no logs")
+
+
+def test_an_open_dashboard_says_that_the_member_has_moved(sandbox, host, terminal):
+    set_up(host, f"127.0.0.1:{sandbox.port()}")
+    top = terminal(OURS.etcdtop, "--local", width=200, **host.env)
+    top.wait("node-1 is down on this host")
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address)
+    top.wait("now reached in another way", address)
 
 
 def test_80_columns_show_the_certificate_that_was_taken(host, terminal, secure):

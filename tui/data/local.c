@@ -17,7 +17,7 @@
 struct local {
     struct local_handler handler;
     uv_async_t *wake;
-    bool is_busy;
+    bool is_found, is_busy;
     int64_t ended; /* the last reading; 0: none has */
     uint64_t down; /* the sum of the serials that it found down */
 
@@ -102,11 +102,12 @@ static void on_wake(uv_async_t *wake)
     local->is_busy = false;
 }
 
-struct local *local_new(struct loop *loop, const char *root, const char *obstacle,
+struct local *local_new(struct loop *loop, const char *root, const char *obstacle, bool is_found,
                         const struct local_handler *handler)
 {
     struct local *local = mem_zalloc(1, sizeof(*local));
     local->handler = *handler;
+    local->is_found = is_found;
     local->obstacle = obstacle == NULL ? NULL : mem_strdup(obstacle);
     local->wake = mem_zalloc(1, sizeof(*local->wake));
     uv_async_init(loop_uv(loop), local->wake, on_wake);
@@ -140,6 +141,7 @@ void local_look(struct local *local, const struct model *model, size_t log)
     local->count = model->member_count;
     for (size_t i = 0; i < local->count; i++) {
         local->subjects[i] = postmortem_subject_of(model, model->members[i]);
+        local->subjects[i].is_found = local->is_found;
         if (local->subjects[i].is_silent) down += local->subjects[i].serial;
     }
     int64_t period = log != SIZE_MAX ? LOG_PERIOD : down != 0 ? DOWN_PERIOD : SCAN_PERIOD;

@@ -26,8 +26,9 @@ struct local_handler {
     void (*on_log)(void *context, struct local_log *log); /* may take the log, and leave it empty */
 };
 
-/* `root` and `obstacle` are as for host_init and postmortem_write. They are copied. */
-struct local *local_new(struct loop *loop, const char *root, const char *obstacle,
+/* `root` and `obstacle` are as for host_init and postmortem_write. They are copied. `is_found`: the endpoint
+ * was taken from this host. */
+struct local *local_new(struct loop *loop, const char *root, const char *obstacle, bool is_found,
                         const struct local_handler *handler)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Calls no handler, and does not wait. Accepts NULL. */
