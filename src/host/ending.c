@@ -326,7 +326,7 @@ struct ending ending_of(const struct member_log *log, size_t start, size_t end, 
     seen.prelude = last;
     if (seen.line != NULL) return seen;
     return (struct ending){.text = "it ended without a word",
-                           .cause = "it was killed (SIGKILL), it crashed, or it logs elsewhere by now",
+                           .cause = "its log does not tell; SIGKILL and some crashes leave no line",
                            .advice = "look at dmesg",
                            .wants_start = true};
 }

@@ -197,7 +197,11 @@ static void take_process(const struct process *process, const struct words *comm
     find_mounts(process, &launch);
     find_output_file(process, "fd/1", &member);
     find_output_file(process, "fd/2", &member);
-    host_add(process->host, &launch, &member);
+    /* Of a process that has ended meanwhile, only a part was read. The last scan knows it better. */
+    if (read_items(arena, file_of(process, "cmdline")).count > 0)
+        host_add(process->host, &launch, &member);
+    else
+        arena_free(member.arena);
 }
 
 /* The processes whose name has the text in it. Only that name is read of the others, because reading a

@@ -300,6 +300,10 @@ static enum data describe_data(struct arena *arena, const struct host_member *me
     struct stat database;
     int64_t written = 0;
     if (directory[0] == 0) return DATA_UNKNOWN;
+    /* The way into a container has ended with its process. */
+    if (member->pid == 0 &&
+        strstr(directory, arena_printf(arena, "/proc/%d/root/", member->last_pid)) != NULL)
+        return DATA_UNKNOWN;
     bool has_database = stat(arena_printf(arena, "%s/member/snap/db", directory), &database) == 0;
     if (!has_database && errno == EACCES) {
         add_line(out, label, arena_printf(arena, "data directory %s needs sudo", directory));
@@ -460,11 +464,11 @@ static struct verdict judge(struct inquest *inquest)
         return (struct verdict){"the kernel killed it when it was out of memory", kill.text,
                                 ENDING_MORE_MEMORY, true};
     if (ending->kind >= ENDING_ERROR) return judge_error(inquest, &scene);
-    struct verdict verdict = judge_scene(inquest, &scene);
-    if (verdict.text != NULL) return verdict;
     if (log->count == 0 && strstr(log->problem, "sudo") != NULL)
         return (struct verdict){"no process runs", "not known without its log", "run this again with sudo",
                                 false};
+    struct verdict verdict = judge_scene(inquest, &scene);
+    if (verdict.text != NULL) return verdict;
     if (log->count == 0)
         return (struct verdict){"no process runs", "not known, because no log of it is found",
                                 "make sure that nobody is working on it", true};

@@ -631,6 +631,16 @@ def test_the_dashboard_shows_the_log_and_records_the_explanation(sandbox, host, 
     replay.send("J").wait("a recording has no logs")
 
 
+def test_data_inside_a_container_that_has_ended_are_not_called_lost(sandbox, host, terminal):
+    host.process(812, ["etcd", f"--listen-client-urls=http://127.0.0.1:{sandbox.port()}", "--data-dir=/data", "--log-outputs=/logs/etcd"],
+                 mounts={"/logs": "/logs"})
+    host.write("/logs/etcd", record("info", "received signal; shutting down") + "\n")
+    top = terminal(OURS.etcdtop, "--local", **host.env)
+    top.wait("its process 812 runs")
+    host.path("/proc/812").rename(host.path("/ended"))
+    top.wait("it was told to stop")
+
+
 def test_an_open_dashboard_says_that_the_member_has_moved(sandbox, host, terminal):
     set_up(host, f"127.0.0.1:{sandbox.port()}")
     top = terminal(OURS.etcdtop, "--local", width=200, **host.env)
