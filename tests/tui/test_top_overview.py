@@ -34,7 +34,7 @@ def test_the_overview_shows_the_member(top, server):
 
 
 def test_it_fits_every_size(top):
-    for width, height, columns in (120, 40, ("ID", "WRITE")), (80, 24, ("READ", "FSYNC")), (60, 15, ("ROLE", "DB")):
+    for width, height, columns in (120, 40, ("CPU", "WRITE")), (80, 24, ("READ", "FSYNC")), (60, 15, ("ROLE", "DB")):
         top.resize(width, height)
         top.wait("HEALTHY", "events", *columns, like(r"\A.*write ok  read ok  0 may fail\n"), like(r"q quit.*\Z"))
     for size in (20, 4), (3, 1), (80, 24):

@@ -312,7 +312,7 @@ const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS] = {
     {"FSYNC", 6, 0, TABLE_RIGHT, 6},
     {"DB", 5, 0, TABLE_RIGHT, 3},
     {"USE", BAR_WIDTH + 5, 0, TABLE_RIGHT, 4},
-    {"ID", 16, 0, TABLE_LEFT, 11},
+    {"ID", 16, 0, TABLE_LEFT, 13},
     {"PEER", 18, 32, TABLE_LEFT, 14},
     {"RTT", 5, 0, TABLE_RIGHT, 16},
     {"APPLIED", 11, 0, TABLE_RIGHT, 15},
@@ -325,8 +325,8 @@ const struct table_column member_table_columns[MEMBER_TABLE_COLUMNS] = {
     {"RANGE/s", 7, 0, TABLE_RIGHT, 18},
     {"COMMIT", 6, 0, TABLE_RIGHT, 21},
     {"WATCH", 5, 0, TABLE_RIGHT, 19},
-    {"RSS", 5, 0, TABLE_RIGHT, 13},
-    {"CPU", 4, 0, TABLE_RIGHT, 12},
+    {"RSS", 5, 0, TABLE_RIGHT, 12},
+    {"CPU", 4, 0, TABLE_RIGHT, 11},
 };
 
 static cell_fn *const cells[MEMBER_TABLE_COLUMNS] = {
