@@ -1,11 +1,15 @@
 /* ports: the addresses that the member listens on, and the protocols of each. */
 #include "server/server_internal.h"
 
+#include "base/container.h"
+#include "base/duration.h"
 #include "server/process/descriptors.h"
 #include "server/startup.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+#define START_USUAL (2 * SECOND)
 
 /* Returns the limit for one address; 0: too few descriptors to serve clients. */
 static size_t connection_limit(void)
@@ -152,10 +156,41 @@ void ports_log(const struct server *server, enum traffic traffic, const char *me
                      LOG_STRING("address", listener_address(server->bound[i].listener)));
 }
 
+static void accept_clients(struct server *server)
+{
+    for (size_t i = 0; i < server->bound_count && !server->accepts_clients; i++)
+        if (server->bound[i].traffic >= TRAFFIC_GRPC_HTTP) listener_start(server->bound[i].listener);
+    server->accepts_clients = true;
+}
+
+static void on_early(struct loop *loop, struct loop_timer *timer)
+{
+    struct server *server = CONTAINER(timer, struct server, early);
+    (void)loop;
+    if (!server->is_stopping) accept_clients(server);
+}
+
+void ports_answer_early(struct server *server)
+{
+    server->early.run = on_early;
+    loop_timer_set(server->control, &server->early, clock_monotonic() + START_USUAL);
+}
+
+static void open_ports(struct loop *loop, struct loop_task *task)
+{
+    struct io *io = CONTAINER(task, struct io, open);
+    (void)loop;
+    for (size_t i = TRAFFIC_GRPC_HTTP; i < TRAFFIC_KINDS; i++)
+        for (size_t j = 0; j < PROTECTIONS; j++) port_open(&io->ports[i][j]);
+}
+
 void ports_serve_clients(struct server *server)
 {
-    for (size_t i = 0; i < server->bound_count; i++)
-        if (server->bound[i].traffic >= TRAFFIC_GRPC_HTTP) listener_start(server->bound[i].listener);
+    for (size_t i = 0; i < server->io_count; i++) {
+        server->io[i].open.run = open_ports;
+        loop_post(server->io[i].loop, &server->io[i].open);
+    }
+    accept_clients(server);
     log_info(server->logger, "ready to serve client requests");
     for (size_t i = 0; i < server->bound_count; i++)
         if (server->bound[i].traffic >= TRAFFIC_GRPC_HTTP) log_serving_clients(server, &server->bound[i]);

@@ -7,6 +7,7 @@
 #include "password/password.h"
 #include "rescue/repair.h"
 #include "server/conditions/conditions.h"
+#include "server/http/waiting.h"
 #include "server/peer/discovery.h"
 #include "server/startup.h"
 
@@ -177,12 +178,15 @@ static void make_io(struct server *server)
         io->endpoints.grpc = io->grpc;
         http_endpoints_client_router(&io->client_router, &io->endpoints);
         const struct security *security = &server->security;
-        ports_make(io->ports[TRAFFIC_GRPC_HTTP],
-                   (struct port){.grpc = io->grpc, .http = io->http, .router = &io->client_router},
-                   security->client);
-        ports_make(io->ports[TRAFFIC_GRPC], (struct port){.grpc = io->grpc}, security->client);
-        ports_make(io->ports[TRAFFIC_HTTP], (struct port){.http = io->http, .router = &io->client_router},
-                   security->client_http);
+        waiting_router(&io->early_router, &io->endpoints);
+        struct port port = {.http = io->http,
+                            .router = &io->client_router,
+                            .early_router = &io->early_router};
+        ports_make(io->ports[TRAFFIC_HTTP], port, security->client_http);
+        port.grpc = io->grpc;
+        ports_make(io->ports[TRAFFIC_GRPC_HTTP], port, security->client);
+        ports_make(io->ports[TRAFFIC_GRPC],
+                   (struct port){.grpc = io->grpc, .early_router = &io->early_router}, security->client);
         ports_make(io->ports[TRAFFIC_METRICS],
                    (struct port){.http = io->http, .router = &server->metrics_router}, security->metrics);
         server->grpc_metrics[i] = grpc_server_metrics(io->grpc);
@@ -586,6 +590,7 @@ static struct error *start(struct server *server)
     TRY(crew_start(server->crew, server->io_count + 1, "etcd-io"));
     for (size_t i = 0; i < server->bound_count; i++)
         if (server->bound[i].traffic < TRAFFIC_GRPC_HTTP) listener_start(server->bound[i].listener);
+    ports_answer_early(server);
     log_serving(server);
     return check_initially(server);
 }

@@ -58,9 +58,9 @@ struct io {
     struct grpc_server *grpc;
     struct http1_server *http;
     struct port ports[TRAFFIC_KINDS][PROTECTIONS]; /* unused for peers */
-    struct http_router client_router;
+    struct http_router client_router, early_router;
     struct http_endpoints endpoints; /* a copy of the server's, with this loop's gRPC server */
-    struct loop_task close;
+    struct loop_task open, close;
 };
 
 /* The loop for all communication with other members. */
@@ -124,6 +124,8 @@ struct server {
     bool is_purge_wanted; /* after the round that is under way */
     struct loop_task published, removed, told_removed;
     struct loop_timer removal;
+    struct loop_timer early; /* see ports_answer_early */
+    bool accepts_clients;
     struct initial_check {
         bool under_way, is_published; /* control loop: clients have to wait for the check */
         struct loop_task checked;     /* posts the result to the control loop */
@@ -144,6 +146,9 @@ struct error *server_stop(struct server *server) __attribute__((warn_unused_resu
 struct error *ports_bind(struct server *server) __attribute__((warn_unused_result));
 /* Fills in the ports for plain text, for TLS and for both. */
 void ports_make(struct port ports[PROTECTIONS], struct port port, const struct tls *tls);
+/* Connections of clients stay in the kernel's queue during an ordinary start. If it takes longer, they are accepted
+ * and held, so that a diagnosis can ask why (net/early.h). */
+void ports_answer_early(struct server *server);
 void ports_serve_clients(struct server *server);
 /* Logs one line for each address of this kind. */
 void ports_log(const struct server *server, enum traffic traffic, const char *message);

@@ -95,6 +95,7 @@ static void free_peers(struct server *server)
 static void close_control(struct server *server)
 {
     loop_timer_clear(server->control, &server->removal);
+    loop_timer_clear(server->control, &server->early);
     for (size_t i = 0; i < 2; i++) uv_close((uv_handle_t *)&server->signals[i], NULL);
     loop_free(server->control);
 }

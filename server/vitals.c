@@ -107,9 +107,9 @@ static void look_at_disks(uv_work_t *work)
     const char *fullest = NULL, *most_crowded = NULL;
     int64_t now = clock_monotonic();
     bool may_warn = server->vitals.warned_at == 0 || now - server->vitals.warned_at >= WARN_INTERVAL;
-    server->vitals.inodes_seen = (struct vitals_inodes){0};
+    server->vitals.disks_seen = (struct vitals_disks){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-        if (count_inodes(paths[i], &server->vitals.inodes_seen)) most_crowded = paths[i];
+        if (count_inodes(paths[i], &server->vitals.disks_seen.inodes)) most_crowded = paths[i];
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
         if (error == NULL && paths[i] == directory->snap)
@@ -121,6 +121,8 @@ static void look_at_disks(uv_work_t *work)
             log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text));
             server->vitals.warned_at = now;
         }
+        if (error == NULL && paths[i] == directory->database)
+            server->vitals.disks_seen.database_space = space;
         bool is_fullest = error == NULL && space < least;
         error_free(error);
         if (!is_fullest) continue;
@@ -128,7 +130,7 @@ static void look_at_disks(uv_work_t *work)
         fullest = paths[i];
     }
     metric_set(&server->metrics.disk_space, (int64_t)least);
-    const struct vitals_inodes inodes = server->vitals.inodes_seen;
+    const struct vitals_inodes inodes = server->vitals.disks_seen.inodes;
     if (may_warn && most_crowded != NULL &&
         (inodes.available < INODES_LAST ||
          (inodes.available < INODES_LOW && inodes.available < inodes.total / 20))) {
@@ -147,7 +149,7 @@ static void looked_at_disks(uv_work_t *work, int status)
 {
     struct vitals *vitals = &((struct server *)work->data)->vitals;
     (void)status;
-    vitals->inodes = vitals->inodes_seen;
+    vitals->disks = vitals->disks_seen;
     vitals->is_at_disks = false;
 }
 
@@ -178,11 +180,13 @@ static void report_settings(const struct options *options, Cetcdpb__Report *repo
     };
     const size_t count = sizeof(rows) / sizeof(rows[0]);
     const char *token = options->auth_token; /* only its kind is told, without the names of files */
-    report->settings = arena_alloc(arena, (count + 3) * sizeof(Cetcdpb__Setting *));
+    report->settings = arena_alloc(arena, (count + 4) * sizeof(Cetcdpb__Setting *));
     for (size_t i = 0; i < count; i++)
         add_setting(report, rows[i].name, arena_printf(arena, "%" PRIu64, rows[i].value), arena);
     add_setting(report, "pre-vote", arena_printf(arena, "%s", options->pre_vote ? "true" : "false"), arena);
     add_setting(report, "auth-token", arena_printf(arena, "%.*s", (int)strcspn(token, ","), token), arena);
+    add_setting(report, "unsafe-no-fsync",
+                arena_printf(arena, "%s", options->unsafe_no_fsync ? "true" : "false"), arena);
     /* The others lack this one, so it does not count as a difference. */
     if (options->force_new_cluster)
         add_setting(report, "force-new-cluster", arena_printf(arena, "true"), arena);
@@ -235,11 +239,15 @@ void vitals_measure(struct server *server)
     report.member_id = server->member.id;
     report.name = arena_printf(arena, "%s", server->options->name);
     report.started = server->metrics.started_at / SECOND;
+    report.listen_peer_urls = arena_printf(arena, "%.4000s", server->options->listen_peer_urls);
+    report.listen_client_urls = arena_printf(arena, "%.4000s", server->options->listen_client_urls);
+    report.advertise_client_urls = arena_printf(arena, "%.4000s", server->options->advertise_client_urls);
     report.is_serving = vitals->is_serving;
     report.is_stopping = server->is_stopping;
     report.disk_available = space < 0 ? UINT64_MAX : (uint64_t)space;
-    report.inodes_available = vitals->inodes.available;
-    report.inodes_total = vitals->inodes.total;
+    report.database_available = vitals->disks.database_space;
+    report.inodes_available = vitals->disks.inodes.available;
+    report.inodes_total = vitals->disks.inodes.total;
     report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
     runs_report(&vitals->runs, &report, arena);
     report_settings(server->options, &report, arena);

@@ -22,9 +22,12 @@ struct vitals {
     ino_t unopened;      /* the one there at the last look, if this process had not */
     uv_work_t disk_work; /* a disk may hang, so the pool looks at it */
     bool is_at_disks;
-    struct vitals_inodes {
-        uint64_t available, total;
-    } inodes, inodes_seen; /* inodes_seen belongs to the pool while it looks */
+    struct vitals_disks {
+        struct vitals_inodes {
+            uint64_t available, total;
+        } inodes;
+        uint64_t database_space;
+    } disks, disks_seen; /* disks_seen belongs to the pool while it looks */
     bool is_serving;
 };
 

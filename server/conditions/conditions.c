@@ -5,14 +5,16 @@
 #include "base/memory.h"
 #include "net/loop.h"
 
+#include <math.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define KEPT (10 * MINUTE)
+#define KEPT            (10 * MINUTE)
+#define REFUSALS_MEMORY (10.0 * SECOND)
 
-enum { HEARD_MAX = 16 };
+enum { HEARD_MAX = 16, REFUSALS_MAX = 8 };
 
 struct occurrences {
     struct {
@@ -31,6 +33,13 @@ struct condition {
     struct occurrences occurrences;
 };
 
+struct refusal {
+    const char *method, *error; /* NULL: the row is free */
+    unsigned code;
+    double weight; /* at that time */
+    int64_t at;
+};
+
 /* A report with the memory that holds it. */
 struct kept {
     struct arena *arena; /* NULL: there is none */
@@ -45,6 +54,7 @@ static struct {
     int64_t opened;
     struct condition conditions[CONDITIONS_MAX];
     struct occurrences stalls;
+    struct refusal refusals[REFUSALS_MAX];
     struct kept vitals, links, heard[HEARD_MAX];
     char *listeners;
     char last_words[400];
@@ -232,6 +242,7 @@ void conditions_close(void)
     state.listeners = NULL;
     state.stalls.count = 0;
     state.last_words[0] = 0;
+    memset(state.refusals, 0, sizeof(state.refusals));
     memset(state.conditions, 0, sizeof(state.conditions));
     pthread_mutex_unlock(&state.mutex);
 }
@@ -240,6 +251,28 @@ void conditions_add_stall(int64_t took)
 {
     pthread_mutex_lock(&state.mutex);
     occur(&state.stalls, took);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+static double weight_of(const struct refusal *refusal, int64_t now)
+{
+    return refusal->weight * exp((double)(refusal->at - now) / REFUSALS_MEMORY);
+}
+
+/* A new kind replaces the lightest. A loop does not wait for the mutex: in a storm of errors, a sample will do. */
+void conditions_add_refusal(const char *method, unsigned code, const char *error)
+{
+    if (pthread_mutex_trylock(&state.mutex) != 0) return;
+    int64_t now = clock_monotonic();
+    struct refusal *row = state.refusals, *const end = row + REFUSALS_MAX;
+    while (row < end && (row->method != method || row->error != error)) row++;
+    if (row == end) {
+        row = state.refusals;
+        for (struct refusal *other = row + 1; other < end; other++)
+            if (weight_of(other, now) < weight_of(row, now)) row = other;
+        row->weight = 0;
+    }
+    *row = (struct refusal){method, error, code, weight_of(row, now) + 1, now};
     pthread_mutex_unlock(&state.mutex);
 }
 
@@ -323,6 +356,20 @@ static void list_conditions(Cetcdpb__Report *report, int64_t now, struct arena *
     }
 }
 
+static void list_refusals(Cetcdpb__Report *report, int64_t now, struct arena *arena)
+{
+    report->refusals = arena_alloc(arena, REFUSALS_MAX * sizeof(Cetcdpb__Refusal *));
+    for (const struct refusal *row = state.refusals; row < state.refusals + REFUSALS_MAX; row++) {
+        if (weight_of(row, now) < 0.5) continue;
+        Cetcdpb__Refusal *told = (Cetcdpb__Refusal *)message_new(&cetcdpb__refusal__descriptor, arena);
+        told->method = arena_printf(arena, "%s", row->method);
+        told->error = arena_printf(arena, "%s", row->error);
+        told->code = row->code;
+        told->weight = (uint32_t)(weight_of(row, now) + 0.5);
+        report->refusals[report->n_refusals++] = told;
+    }
+}
+
 static Cetcdpb__Report *copy_of(const struct kept *kept, struct arena *arena)
 {
     return (Cetcdpb__Report *)(kept->arena != NULL ? message_copy(&kept->report->base, arena)
@@ -340,6 +387,7 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
     report->last_words = arena_string(arena, bytes_from_string(state.last_words));
     report->stalls = list_occurrences(&state.stalls, now, arena, &report->n_stalls);
     list_conditions(report, now, arena);
+    list_refusals(report, now, arena);
     pthread_mutex_unlock(&state.mutex);
     return report;
 }

@@ -26,6 +26,8 @@ void conditions_close(void);
 
 /* The process should have run during the last `took` nanoseconds, and did not. */
 void conditions_add_stall(int64_t took);
+/* A call of a client has ended with this error. `method` and `error` must be static strings. */
+void conditions_add_refusal(const char *method, unsigned code, const char *error);
 /* Sets the fields of the report that no other function here sets. Copied. */
 void conditions_set_vitals(const Cetcdpb__Report *vitals);
 /* `listeners` are the peer URLs of the members that take reports, separated by commas. Both are copied. */

@@ -65,12 +65,12 @@ static struct bytes without_port(struct bytes host)
 
 /* Prevents DNS rebinding, where a web page makes its own host name resolve to this server's address. TLS is
  * not affected, because the certificate has another name. */
-static bool refuse_host(struct http_exchange *exchange)
+bool http_endpoints_allows_host(struct http_exchange *exchange)
 {
     struct http_endpoints *endpoints = endpoints_of(exchange);
     struct bytes host = without_port(http_request(exchange)->host);
-    if (transport_is_secure(http_exchange_transport(exchange))) return false;
-    if (is_listed(endpoints->host_whitelist, host)) return false;
+    if (transport_is_secure(http_exchange_transport(exchange))) return true;
+    if (is_listed(endpoints->host_whitelist, host)) return true;
     struct buf text = {0};
     buf_append_string(&text,
                       "the Host header of this request is not in the whitelist; to allow it, start the "
@@ -81,7 +81,7 @@ static bool refuse_host(struct http_exchange *exchange)
              LOG_BYTES("host", host));
     http_error(exchange, 421, buf_string(&text));
     buf_deinit(&text);
-    return true;
+    return false;
 }
 
 bool http_endpoints_allows_origin(const struct http_endpoints *endpoints, struct bytes origin)
@@ -106,7 +106,7 @@ static void allow_origin(struct http_exchange *exchange)
 
 static bool before_client(struct http_exchange *exchange)
 {
-    if (refuse_host(exchange)) return false;
+    if (!http_endpoints_allows_host(exchange)) return false;
     allow_origin(exchange);
     if (!http_method_is(exchange, "OPTIONS")) return true;
     http_respond(exchange, 200, NULL, BYTES_EMPTY);

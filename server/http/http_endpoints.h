@@ -35,6 +35,8 @@ void http_endpoints_client_router(struct http_router *router, struct http_endpoi
 void http_endpoints_metrics_router(struct http_router *router, struct http_endpoints *endpoints);
 /* Returns true for GET. Responds to other methods with 405 and returns false. */
 bool http_endpoints_only_get(struct http_exchange *exchange);
+/* Returns true if --host-whitelist allows the request. Otherwise responds with 421 and returns false. */
+bool http_endpoints_allows_host(struct http_exchange *exchange);
 /* Whether --cors allows web pages of this origin. */
 bool http_endpoints_allows_origin(const struct http_endpoints *endpoints, struct bytes origin);
 

@@ -6,6 +6,7 @@
 #include "base/container.h"
 #include "server/conditions/conditions.h"
 #include "server/conditions/tcp_counters.h"
+#include "server/peer/proxy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,6 +40,22 @@ static void read_socket(struct peer_link *link, const struct peer_writer *writer
     if (writer->stream == PEER_STREAM_MESSAGE) told->round_trip_us = info.round_trip_us;
 }
 
+/* "": the member is called directly. */
+static char *proxy_to(const struct peer *peer, struct arena *arena)
+{
+    struct cluster_url url;
+    const char *text = peer->urls.count == 0 ? "" : peer->urls.items[peer->url % peer->urls.count];
+    struct error *error = cluster_url_parse(bytes_from_string(text), &url);
+    char *address = error == NULL ? cluster_url_address(&url) : NULL;
+    struct tunnel_proxy proxy = {.kind = TUNNEL_NONE};
+    if (address != NULL) proxy = proxy_for(address, strncmp(text, "https:", 6) == 0);
+    char *told = arena_printf(arena, "%s", proxy.kind == TUNNEL_NONE ? "" : proxy.address);
+    tunnel_proxy_deinit(&proxy);
+    error_free(error);
+    free(address);
+    return told;
+}
+
 static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *arena)
 {
     struct peer_link *link = &peer->link_state;
@@ -60,6 +77,7 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
     told->packets = (uint32_t)(link->packets + 0.5);
     told->packets_lost = (uint32_t)(link->packets_lost + 0.5);
     told->dial_error = link->dial_error[0] != 0 ? link->dial_error : link->move_error;
+    if (told->dial_error[0] != 0) told->proxy = proxy_to(peer, arena);
     if (peer->writers[PEER_STREAM_MESSAGE].exchange == NULL)
         told->send_error =
             arena_printf(arena, "%s", link->send_error[0] ? link->send_error : "it has not connected");
@@ -197,19 +215,25 @@ void peers_tell_last_words(const char *urls, const struct transport_security *se
 /* ---- Hearing ---- */
 
 /* A member that cannot open its data knows no ids, and one that runs on another's data has the wrong one. So last
- * words go by the name, unless the id agrees with it. */
+ * words go by the name, unless the id agrees with it. A member that was added has no name until it serves. */
 static uint64_t sender_of(const struct peers *peers, const Cetcdpb__Report *report, struct bytes cluster_id)
 {
     uint64_t sender = report->member_id;
     if (sender != 0 && !bytes_equal(cluster_id, bytes_from_string(peers->cluster_id_text))) return 0;
     if (report->last_words[0] == 0 || peers->cluster == NULL) return sender;
+    size_t unnamed = 0;
+    uint64_t added = 0;
     for (size_t i = 0; i < cluster_member_count(peers->cluster); i++) {
         const struct cluster_member *member = cluster_member_at(peers->cluster, i);
-        if (!cluster_member_has_started(member) || strcmp(member->name, report->name) != 0) continue;
-        sender = member->id;
-        if (sender == report->member_id) break;
+        if (!cluster_member_has_started(member)) {
+            unnamed++;
+            added = member->id;
+        } else if (strcmp(member->name, report->name) == 0) {
+            sender = member->id;
+            if (sender == report->member_id) break;
+        }
     }
-    return sender;
+    return sender == 0 && unnamed == 1 ? added : sender;
 }
 
 static void serve_report(struct http_exchange *exchange)
@@ -226,7 +250,7 @@ static void serve_report(struct http_exchange *exchange)
     } else if (peers_find(peers, report->member_id) == NULL) {
         http_error(exchange, 404, "error sender not found");
     } else {
-        /* A member that waits for a quorum serves no reports, so only its log can pass this on. */
+        /* With authentication, a member that waits for a quorum tells no reports, so only its log has this. */
         if (report->last_words[0] != 0)
             log_warn(peers->logger, "another member has stopped on an error",
                      LOG_HEX("remote-peer-id", report->member_id),

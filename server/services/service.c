@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/text.h"
+#include "server/conditions/conditions.h"
 #include "server/engine/rpc.h"
 #include "server/login/identity.h"
 #include "server/services/call_observer.h"
@@ -120,10 +121,22 @@ void service_intercept(struct grpc_call *call)
     finish(call, error);
 }
 
+/* Any user may read a report, and other errors than the fixed ones can hold a key or a name. */
+static void note_refusal(const struct grpc_call *call, enum grpc_code code, struct bytes text)
+{
+    static const char too_large[] = "grpc: received message larger than max";
+    enum api_error known = api_error_by_text(text);
+    if (known != API_OK)
+        conditions_add_refusal(grpc_call_method(call)->name, code, api_error_text(known));
+    else if (bytes_starts_with(text, bytes_from_string(too_large)))
+        conditions_add_refusal(grpc_call_method(call)->name, code, too_large);
+}
+
 void service_observe(struct grpc_call *call, enum grpc_code code, struct bytes text)
 {
     const struct service_context *context = grpc_call_server_context(call);
     call_observer_end(context->observer, call);
+    if (code != GRPC_OK) note_refusal(call, code, text);
     if (!grpc_call_is_marked(call) || accounting_ends_on_loop(service_method_of(call)->id))
         account_for_end(call, code, text);
     if (context->tracer != NULL) tracer_record(context->tracer, call, code, text);

@@ -131,6 +131,8 @@ void client_call_cancel(struct client_call *call);
 /* Logs in if there is a user, within the dial timeout; otherwise `done` reports success. Calls log in
  * automatically, so this is only needed to detect a wrong password early. `response` is NULL. */
 void client_login(struct client *client, client_reply_fn *done, void *context);
+/* How often a member has called its token invalid, so that it has logged in again and repeated the call. */
+uint64_t client_tokens_refused(const struct client *client);
 
 /* ---- streams: common to watches, keep-alives and server streams ---- */
 

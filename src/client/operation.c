@@ -12,7 +12,6 @@
 #include "config.h"
 
 #include "client/internal.h"
-#include "client/refusals.h"
 
 #include "api/message.h"
 #include "base/container.h"

@@ -1,15 +1,17 @@
 #include "grpc/port.h"
 
+#include "base/buf.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "net/early.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 #define DEFAULT_TIMEOUT (300 * SECOND)
 
-enum { SNIFF_MAX = 24, TLS_HANDSHAKE_RECORD = 22 };
+enum { SNIFF_MAX = 24, TLS_HANDSHAKE_RECORD = 22, HELD_MAX = 16384 };
 
 static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
@@ -23,6 +25,8 @@ struct sniffer {
     struct loop_timer timer;
     uint8_t seen[SNIFF_MAX];
     size_t size;
+    bool is_held;
+    struct buf held; /* what has arrived meanwhile */
 };
 
 enum guess {
@@ -53,6 +57,7 @@ static void sniffer_free(struct sniffer *sniffer)
         TAILQ_REMOVE(&sniffer->port->handshakes, sniffer, handshake);
         sniffer->port->handshake_count--;
     }
+    buf_deinit(&sniffer->held);
     free(sniffer);
 }
 
@@ -63,10 +68,11 @@ static void choose(struct sniffer *sniffer, enum guess guess, struct bytes first
     struct transport *transport = sniffer->transport;
     bool secure = transport_is_secure(transport);
     sniffer_free(sniffer);
-    if (guess == GUESS_HTTP2 && port->grpc != NULL) {
+    if (guess == GUESS_HTTP2 && port->grpc != NULL && port->early_router == NULL) {
         grpc_server_accept(port->grpc, transport, first, secure ? port->router : NULL);
     } else if (guess == GUESS_HTTP1 && port->http != NULL) {
-        http1_server_accept(port->http, transport, first, port->router);
+        http1_server_accept(port->http, transport, first,
+                            port->early_router != NULL ? port->early_router : port->router);
     } else {
         transport_set_handler(transport, NULL, NULL);
         transport_close(transport, NULL);
@@ -152,33 +158,80 @@ static void encrypt(struct sniffer *sniffer)
     transport_set_handler(sniffer->transport, &sniffer_handler, sniffer);
 }
 
-/* Switches to TLS on a port that also accepts plain text. Some bytes have already been read from the plain
- * transport. */
+/* Switches to TLS after these bytes have been read from the plain transport. */
 static void secure(struct sniffer *sniffer, struct bytes first)
 {
     struct transport *inner = sniffer->transport;
     encrypt(sniffer);
     loop_timer_clear(transport_loop(inner), &sniffer->timer);
     transport_start(sniffer->transport);
-    if (inner->state == TRANSPORT_OPEN && inner->handler != NULL)
+    if (first.size > 0 && inner->state == TRANSPORT_OPEN && inner->handler != NULL)
         inner->handler->on_read(inner->context, first);
+}
+
+/* Goes on as if the bytes that were held had just arrived. */
+static void release(struct sniffer *sniffer)
+{
+    struct buf held = sniffer->held;
+    sniffer->held = (struct buf){0};
+    sniffer->is_held = false;
+    transport_set_handler(sniffer->transport, &sniffer_handler, sniffer);
+    if (held.size >= HELD_MAX) transport_read_start(sniffer->transport);
+    if (sniffer->port->security != NULL && !sniffer->port->plain_too)
+        secure(sniffer, buf_bytes(&held));
+    else if (held.size > 0)
+        on_read(sniffer, buf_bytes(&held));
+    buf_deinit(&held);
+}
+
+/* It keeps reading in order to notice a client that gives up, whose descriptor the other members may need. */
+static void on_read_held(void *context, struct bytes bytes)
+{
+    struct sniffer *sniffer = context;
+    bool is_first = sniffer->held.size == 0;
+    buf_append_bytes(&sniffer->held, bytes);
+    if (sniffer->held.size >= HELD_MAX) transport_read_stop(sniffer->transport);
+    if (is_first && sniffer->port->http != NULL && guess_plain(bytes.data, bytes.size) != GUESS_HTTP2 &&
+        memmem(bytes.data, bytes.size, EARLY_WORD, strlen(EARLY_WORD)) != NULL)
+        release(sniffer);
 }
 
 void port_accept(struct port *port, struct transport *transport)
 {
+    static const struct transport_handler held_handler = {.on_read = on_read_held, .on_close = on_close};
     struct sniffer *sniffer = mem_zalloc(1, sizeof(*sniffer));
     sniffer->port = port;
     sniffer->transport = transport;
     sniffer->timer.run = on_timeout;
     LIST_INSERT_HEAD(&port->sniffers, sniffer, link);
-    if (port->security != NULL && !port->plain_too) {
+    sniffer->is_held = port->early_router != NULL;
+    if (port->security != NULL && !port->plain_too && !sniffer->is_held) {
         encrypt(sniffer);
     } else {
         int64_t timeout = port->first_bytes_timeout != 0 ? port->first_bytes_timeout : DEFAULT_TIMEOUT;
         loop_timer_set(transport_loop(transport), &sniffer->timer, clock_monotonic() + timeout);
-        transport_set_handler(transport, &sniffer_handler, sniffer);
+        transport_set_handler(transport, sniffer->is_held ? &held_handler : &sniffer_handler, sniffer);
     }
     transport_start(sniffer->transport);
+}
+
+/* A release may end other connections, those with the oldest handshakes. So the held ones get a list of their own. */
+void port_open(struct port *port)
+{
+    LIST_HEAD(, sniffer) held = LIST_HEAD_INITIALIZER(held);
+    struct sniffer *next = LIST_FIRST(&port->sniffers);
+    port->early_router = NULL;
+    for (struct sniffer *sniffer; (sniffer = next) != NULL;) {
+        next = LIST_NEXT(sniffer, link);
+        if (!sniffer->is_held || sniffer->transport->state != TRANSPORT_OPEN) continue;
+        LIST_REMOVE(sniffer, link);
+        LIST_INSERT_HEAD(&held, sniffer, link);
+    }
+    for (struct sniffer *sniffer; (sniffer = LIST_FIRST(&held)) != NULL;) {
+        LIST_REMOVE(sniffer, link);
+        LIST_INSERT_HEAD(&port->sniffers, sniffer, link);
+        release(sniffer);
+    }
 }
 
 void port_close(struct port *port)

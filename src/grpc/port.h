@@ -7,6 +7,9 @@
  *
  * At most PORT_HANDSHAKES_MAX connections can be in their TLS handshake at a time. One more closes the
  * oldest, so that silent clients cannot lock out others.
+ *
+ * A port with an early_router is not open yet. It holds connections without a word until port_open, except for those of
+ * net/early.h, which go to that router.
  */
 #ifndef GRPC_PORT_H
 #define GRPC_PORT_H
@@ -24,6 +27,7 @@ struct port {
     struct grpc_server *grpc;  /* NULL: no gRPC on this port */
     struct http1_server *http; /* NULL: no HTTP/1 */
     const struct http_router *router;
+    const struct http_router *early_router;    /* NULL: the port is open */
     const struct transport_security *security; /* NULL: plain text only */
     bool plain_too;              /* with security: also accept plain text, recognized by the first byte */
     int64_t first_bytes_timeout; /* ns to recognize the protocol; 0: 5 minutes. TLS has its own limit */
@@ -35,6 +39,8 @@ struct port {
 
 /* Takes ownership of a new transport that has not been started. */
 void port_accept(struct port *port, struct transport *transport);
+/* Serves the connections that are held, and all that follow. */
+void port_open(struct port *port);
 /* Closes the connections whose protocol is not known yet. Call it before closing the servers. */
 void port_close(struct port *port);
 

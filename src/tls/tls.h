@@ -30,7 +30,8 @@ enum tls_role { TLS_SERVER, TLS_CLIENT };
 enum tls_version { TLS_VERSION_DEFAULT, TLS_VERSION_1_2, TLS_VERSION_1_3 };
 enum tls_alpn {
     TLS_ALPN_NONE,
-    TLS_ALPN_H2, /* server: selects h2 if offered; client: requires h2 */
+    TLS_ALPN_H2,    /* server: selects h2 if offered; client: requires h2 */
+    TLS_ALPN_HTTP1, /* client: offers http/1.1 and the word of net/early.h, and requires neither */
 };
 
 /* Strings are copied. NULL and "" both mean none. Lists are separated by commas. */
@@ -62,7 +63,7 @@ struct error *tls_new(const struct tls_config *config, struct tls **tls) __attri
 void tls_free(struct tls *tls) __asm__("net_tls_free");
 /* Borrowed from `tls`. Any thread. */
 const struct transport_security *tls_security(const struct tls *tls) __attribute__((returns_nonnull));
-/* Like tls_security but ignores `alpn`, for client connections that use HTTP/1. */
+/* Like tls_security but with TLS_ALPN_HTTP1, for client connections that use HTTP/1. */
 const struct transport_security *tls_http1_security(const struct tls *tls) __attribute__((returns_nonnull));
 
 /* Converts "", "TLS1.2" or "TLS1.3"; returns false for any other text. "" means TLS_VERSION_DEFAULT. */

@@ -611,5 +611,5 @@ struct transport *tls_transport_new(void *tls, struct transport *inner, const ch
 
 struct transport *tls_transport_new_http1(void *tls, struct transport *inner, const char *server_name)
 {
-    return transport_new(tls, TLS_ALPN_NONE, inner, server_name);
+    return transport_new(tls, TLS_ALPN_HTTP1, inner, server_name);
 }

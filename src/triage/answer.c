@@ -16,6 +16,7 @@ const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind)
         [ANSWER_USAGE] = &cetcdpb__usage_response__descriptor,
         [ANSWER_CLIENTS] = &cetcdpb__client_list_response__descriptor,
         [ANSWER_ALIAS] = &etcdserverpb__member_list_response__descriptor,
+        [ANSWER_WAITING] = &cetcdpb__waiting__descriptor,
     };
     assert(kind < ANSWER_KINDS);
     return descriptors[kind];
@@ -104,6 +105,9 @@ void answer_apply(const struct answer *answer, struct model *model)
         break;
     case ANSWER_ALIAS:
         model_apply_alias(model, answer->serial, message);
+        break;
+    case ANSWER_WAITING:
+        model_apply_waiting(model, answer->serial, message, answer->now, answer->wall);
         break;
     case ANSWER_USAGE:
         model_apply_usage(model, message);

@@ -18,8 +18,9 @@ enum answer_kind {
     ANSWER_CONDITIONS,
     ANSWER_USAGE, /* UsageResponse for all keys */
     ANSWER_CLIENTS,
-    ANSWER_LOCAL, /* always a failure: why the member does not answer, as its host tells */
-    ANSWER_ALIAS, /* MemberListResponse at a model_alias, which `serial` names */
+    ANSWER_LOCAL,   /* always a failure: why the member does not answer, as its host tells */
+    ANSWER_ALIAS,   /* MemberListResponse at a model_alias, which `serial` names */
+    ANSWER_WAITING, /* Waiting, in place of a page of metrics */
     ANSWER_KINDS
 };
 

@@ -4,8 +4,8 @@
 #include "base/duration.h"
 #include "base/list.h"
 #include "client/endpoint.h"
-#include "client/refusals.h"
 #include "http/http1.h"
+#include "net/early.h"
 #include "tls/tls.h"
 #include "triage/failure.h"
 
@@ -47,6 +47,7 @@ struct question {
     struct buf cancel_reason;   /* ANSWER_STATUS: why we canceled it; empty: we did not */
     enum model_trouble trouble; /* the kind of that reason */
     bool was_plain;             /* ANSWER_METRICS: it was asked without TLS, before a probe took over */
+    bool is_waiting;            /* ANSWER_METRICS: the answer is that of net/early.h */
     bool is_over;               /* it is answered */
     struct buf connection;      /* ANSWER_METRICS: what the connection showed, as metrics lines */
     LIST_ENTRY(question) all;
@@ -57,7 +58,7 @@ struct scraper {
     uint64_t serial;
     char *endpoint;
     struct http1_client *http;
-    bool is_plain;
+    bool is_plain, is_spent;
     struct http1_client
         *probe;    /* to the same port, with TLS if `http` has none and the reverse; NULL: none was needed */
     int64_t begun; /* monotonic */
@@ -211,7 +212,8 @@ static void deliver(struct collector *collector, const struct question *question
     if (collector->handler.on_answer != NULL)
         collector->handler.on_answer(collector->handler.context, &answer);
     answer_apply(&answer, collector->model);
-    if (answer.kind == ANSWER_MEMBERS && answer.failure.why == NULL) ask_new_members(collector);
+    if ((answer.kind == ANSWER_MEMBERS || answer.kind == ANSWER_WAITING) && answer.failure.why == NULL)
+        ask_new_members(collector);
 }
 
 static void take_reply(struct collector *collector, const struct question *question,
@@ -704,6 +706,25 @@ static void refuse_page(struct collector *collector, const struct question *ques
     fail_metrics(collector, question, (struct model_failure){MODEL_OTHER_TROUBLE, why});
 }
 
+/* That connection would tell the same for ever, so the next round opens a new one. */
+static void take_waiting(struct collector *collector, const struct question *question, struct bytes body)
+{
+    const struct model_failure failure = {MODEL_HANGS, FAILURE_WAITS};
+    struct arena *arena = arena_new();
+    const Cetcdpb__Waiting *waiting =
+        (const void *)message_unpack(&cetcdpb__waiting__descriptor, body, arena, NULL);
+    struct question told = {.kind = ANSWER_STATUS, .serial = question->serial, .started = question->started};
+    find_scraper(collector, question->serial)->is_spent = true;
+    if (waiting != NULL && (waiting->report == NULL || !waiting->report->is_serving)) {
+        take_failure(collector, question, failure);
+        take_failure(collector, &told, failure);
+        told.kind = ANSWER_WAITING;
+        deliver(collector, &told, (struct answer){.message = &waiting->base});
+        cancel_status(collector, question->serial, failure);
+    }
+    arena_free(arena);
+}
+
 static void on_metrics_done(struct http1_client_request *request, const struct error *error)
 {
     struct question *question = http1_client_request_context(request);
@@ -712,6 +733,8 @@ static void on_metrics_done(struct http1_client_request *request, const struct e
     if (!collector->closed && error != NULL) {
         if (probe_tls(collector, question, error)) return;
         fail_metrics(collector, question, (struct model_failure){failure_of_request(error), error->text});
+    } else if (!collector->closed && question->is_waiting) {
+        take_waiting(collector, question, http1_client_request_body(request));
     } else if (!collector->closed && status != 200) {
         refuse_page(collector, question, status, http1_client_request_body(request));
     } else if (!collector->closed) {
@@ -740,6 +763,7 @@ static void on_metrics_response(struct http1_client_request *request, int status
         char text[64];
         struct tm time = {.tm_year = 0};
         struct bytes value = headers[i].value;
+        question->is_waiting |= bytes_equal(value, BYTES_LITERAL(EARLY_TYPE));
         if (!bytes_equal(headers[i].name, BYTES_LITERAL("date")) || value.size >= sizeof(text)) continue;
         memcpy(text, value.data, value.size);
         text[value.size] = 0;
@@ -774,8 +798,12 @@ bool collector_get(struct collector *collector, const struct model_member *membe
 {
     struct endpoint endpoint;
     if (!endpoint_parse(member->endpoint, &endpoint)) return false;
+    const struct http_header accept = {BYTES_LITERAL("Accept"),
+                                       BYTES_LITERAL("text/plain, */*, " EARLY_TYPE)};
     struct http1_client_options options = {.method = "GET",
                                            .target = target,
+                                           .headers = &accept,
+                                           .header_count = 1,
                                            .deadline = clock_monotonic() + COLLECT_TIMEOUT_SECONDS * SECOND,
                                            .gather_limit = METRICS_PAGE_MAX,
                                            .handler = handler,
@@ -822,7 +850,7 @@ static bool waits_for_renewal(const struct collector *collector, const struct sc
     const struct model_member *member = model_member_by_serial(collector->model, scraper->serial);
     bool is_astray =
         member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
-    return (is_astray || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
+    return (is_astray || scraper->is_spent || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
            !is_asked(collector, ANSWER_METRICS, scraper->serial);
 }
 

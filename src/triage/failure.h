@@ -19,9 +19,12 @@ const char *failure_words(const struct client_error *error);
 
 /* A member's words when a peer URL answers HTTP, but takes no stream. */
 #define FAILURE_PEER_STATUS "answered with status"
+/* And when another member has not called it since its start. */
+#define FAILURE_PEER_NEVER "it has not connected"
 
 /* The collector's words for what it has found at a port. */
 #define FAILURE_HTTP_STATUS       "HTTP status"
+#define FAILURE_WAITS             "it runs, and waits for a quorum"
 #define FAILURE_LACKS_TLS         "the port does not speak TLS"
 #define FAILURE_WANTS_TLS         "the port wants TLS"
 #define FAILURE_WANTS_CERTIFICATE FAILURE_WANTS_TLS " and a client certificate"

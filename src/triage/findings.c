@@ -70,6 +70,7 @@ static const struct {
     {"left-out", rule_left_out, RESOURCE(SETTINGS), false},
     {"endpoint-dead", rule_endpoint_dead, RESOURCE(SETTINGS), false},
     {"settings-differ", rule_settings_differ, RESOURCE(SETTINGS), true},
+    {"syncs-off", rule_syncs_off, RESOURCE(SETTINGS), false},
     {"disk-full", rule_disk_full, RESOURCE(DISK), false},
     {"quota-high", rule_quota_high, RESOURCE(CLIENTS), false},
     {"disks-slow", rule_disks_slow, RESOURCE(DISK), true},
@@ -282,6 +283,7 @@ void triage_command(struct triage *triage, struct model_finding *finding, const 
     vsnprintf(command, sizeof(command), format, arguments);
     va_end(arguments);
     bool is_about_login = command[0] == '-';
+    if (model->members_up == 0 && model_has_witness(model)) return;
     if (!is_about_login && model->verdict.reads == MODEL_NO)
         triage_command_to_all(model, finding, "endpoint status -w table");
     else if (!has_trap && (has_way || is_about_login || model->members_up == 0))
@@ -451,7 +453,7 @@ static unsigned patience_with(const struct model *model, const struct model_memb
         return PATIENCE_MOST;
     if (is_original && model->voters > 2) return LINKS_WATCH_SECONDS;
     return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ||
-                   (member->trouble == MODEL_REFUSED && member->is_connected)
+                   model_member_waits(member) || (member->trouble == MODEL_REFUSED && member->is_connected)
                ? PATIENCE_SOME
                : 1;
 }

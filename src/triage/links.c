@@ -56,6 +56,7 @@ static struct link reported_link(const struct model *model, const Cetcdpb__Repor
         .loss = told->packets > 0 ? fmin(1, (double)told->packets_lost / told->packets) : NAN,
         .breaks = count_breaks(report, to->id, model_uptime(model, to)),
         .error = told->dial_error,
+        .proxy = told->proxy,
     };
     bool is_open = told->send_error[0] == 0, can_dial = told->dial_error[0] == 0;
     /* Keepalives come only over the connection that this member opens. */
@@ -148,7 +149,7 @@ static enum link_state scraped_state(const struct model *model, const struct mod
 
 struct link link_of(const struct model *model, const struct model_member *from, const struct model_member *to)
 {
-    struct link link = {.state = LINK_UNKNOWN, .round_trip = NAN, .loss = NAN, .error = ""};
+    struct link link = {.state = LINK_UNKNOWN, .round_trip = NAN, .loss = NAN, .error = "", .proxy = ""};
     if (from == to || !to->has_id || from->is_foreign) return link;
     for (size_t i = 0; from->report != NULL && i < from->report->n_links; i++)
         if (from->report->links[i]->peer == to->id)

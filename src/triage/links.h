@@ -25,6 +25,7 @@ struct link {
      * the reason, and not the network. */
     enum model_answer host_is_silent;
     const char *error; /* why it cannot connect; "": none is known. Valid until the model changes */
+    const char *proxy; /* through which it tries; "": none. Likewise */
 };
 
 /* The link as `from` sees it. */

@@ -774,10 +774,8 @@ void model_drop_report(struct model_member *member)
     member->report = member->last_report = NULL;
 }
 
-static void take_report(struct model *model, const Cetcdpb__Report *report, int64_t now)
+static void keep_report(struct model_member *member, const Cetcdpb__Report *report, int64_t now)
 {
-    struct model_member *member = report == NULL ? NULL : model_find(model, report->member_id);
-    if (member == NULL) return;
     int64_t made = now - (int64_t)report->age * MILLISECOND;
     if (member->last_report != NULL && made < member->reported) return;
     arena_free(member->report_arena);
@@ -785,6 +783,73 @@ static void take_report(struct model *model, const Cetcdpb__Report *report, int6
     member->last_report = (const void *)message_copy(&report->base, member->report_arena);
     member->reported = made;
     if (member->report != NULL) member->report = member->last_report;
+}
+
+static void take_report(struct model *model, const Cetcdpb__Report *report, int64_t now)
+{
+    struct model_member *member = report == NULL ? NULL : model_find(model, report->member_id);
+    if (member != NULL) keep_report(member, report, now);
+}
+
+/* A founder with other --initial-cluster flags has computed other ids, so it is known only by its name. */
+static struct model_member *listed_as(const struct model *model, const Cetcdpb__Waiting *waiting)
+{
+    if (waiting->list->header->cluster_id == model->cluster_id)
+        return model_find(model, waiting->report->member_id);
+    for (size_t i = 0; i < model->member_count; i++) {
+        struct model_member *member = model->members[i];
+        if (member->listed && member->client_url[0] == 0 && member->name[0] != 0 &&
+            strcmp(member->name, waiting->report->name) == 0)
+            return member;
+    }
+    return NULL;
+}
+
+static bool is_anyone_serving(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->status.good) return true;
+    return false;
+}
+
+void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Waiting *waiting, int64_t now,
+                         int64_t wall)
+{
+    if (waiting->report == NULL || waiting->list == NULL || waiting->list->header == NULL) return;
+    if (model->member_list.answered == 0 && !is_anyone_serving(model) && !model_waits_for_endpoints(model)) {
+        model->cluster_id = waiting->list->header->cluster_id;
+        model->has_cluster_id = true;
+        model_apply_members(model, waiting->list, now, wall);
+    }
+    struct model_member *row = model_member_by_serial(model, serial), *listed = listed_as(model, waiting);
+    if (row == NULL || listed == NULL || (row != listed && (row->has_id || listed->from_user))) return;
+    keep_report(identify(model, row, listed->id), waiting->report, now);
+    sort_members(model);
+    for (size_t i = 0; i < waiting->n_others; i++) take_report(model, waiting->others[i], now);
+}
+
+static bool has_said_it_waits(const struct model_member *member)
+{
+    return !member->is_up && !member->status.good && strcmp(member->status.why, FAILURE_WAITS) == 0;
+}
+
+bool model_member_waits(const struct model_member *member)
+{
+    const Cetcdpb__Report *report = member->report;
+    return has_said_it_waits(member) || (report != NULL && !report->is_serving && !report->is_stopping &&
+                                         member->trouble != MODEL_REFUSED);
+}
+
+bool model_member_is_witness(const struct model_member *member)
+{
+    return member->is_up || (has_said_it_waits(member) && member->report != NULL);
+}
+
+bool model_has_witness(const struct model *model)
+{
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model_member_is_witness(model->members[i])) return true;
+    return false;
 }
 
 void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb__ConditionsResponse *response,

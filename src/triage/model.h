@@ -240,7 +240,7 @@ struct model_finding {
     char text[MODEL_TEXT];      /* what is wrong, in one line */
     char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT];
     size_t evidence_count;
-    char cause[MODEL_TEXT * 2];   /* the likely cause */
+    char cause[MODEL_TEXT * 3];   /* the likely cause */
     char advice[MODEL_TEXT * 2];  /* what to do */
     char command[MODEL_TEXT * 2]; /* the next command, as arguments of etcdctl; "": none */
     char check[MODEL_TEXT * 2];   /* how to see that it worked */
@@ -357,6 +357,9 @@ void model_apply_read(struct model *model, uint64_t serial, struct model_failure
                       int64_t now);
 void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb__ConditionsResponse *response,
                             int64_t now);
+/* If no member serves, one that waits tells who the members are. */
+void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Waiting *waiting, int64_t now,
+                         int64_t wall);
 void model_apply_local(struct model *model, uint64_t serial, const char *account);
 /* Reading a key succeeded. */
 void model_apply_access(struct model *model, int64_t now);
@@ -377,6 +380,11 @@ const char *model_member_state(const struct model *model, const struct model_mem
 const char *model_health_name(enum model_health health);
 /* Whether the member is known to be etcd itself, which tells less than this program does. */
 bool model_member_is_original(const struct model_member *member);
+/* Whether it has told, us or the others, that it runs but does not serve clients yet. */
+bool model_member_waits(const struct model_member *member);
+/* Whether it tells us itself what it sees of the others: it answers, or it waits and gives its report. */
+bool model_member_is_witness(const struct model_member *member);
+bool model_has_witness(const struct model *model);
 /* Seconds for which its log has been waiting for the disk; NAN: unknown. */
 double model_log_wait(const struct model_member *member);
 /* Seconds since its process has started; NAN: unknown. */

@@ -11,6 +11,11 @@
 
 #define TRIAGE_LAST_SPARE ": no other member may fail now" /* ends the text of a finding */
 
+#define TRIAGE_JOIN                                                                                          \
+    "start it on an empty data directory, with --initial-cluster-state=existing, and with the "              \
+    "--initial-cluster and the peer URL that member add printed"
+#define TRIAGE_WRITES_AGAIN "the top line says that clients can write"
+
 /* The state of one evaluation of all rules. */
 struct triage {
     const struct model *model;
@@ -111,6 +116,10 @@ bool triage_has_backlog(const struct model *model);
 /* Whether clients have done so much since the last refresh that their rates may become a finding. */
 bool triage_has_load(const struct model *model);
 
+/* rules_calls.c. Takes cause and advice from the error with which most calls of this method end, if one is told. */
+void triage_say_refusal(const struct model *model, struct model_finding *finding, const char *method);
+rule_fn rule_calls_refused;
+
 /* rules_access.c: whether we are let in. */
 rule_fn rule_two_clusters, rule_token_refused, rule_login_needed, rule_login_blocked, rule_login_slow,
     rule_certificate_expired, rule_certificate_refused;
@@ -123,9 +132,12 @@ rule_fn rule_other_cluster, rule_peer_certificate, rule_peer_name, rule_peer_url
     rule_link_lossy, rule_link_slow;
 /* rules_process.c: what a member's process lacks, and how its runs have ended. */
 rule_fn rule_member_failed, rule_restarts, rule_descriptors_short, rule_memory_short, rule_processor_short,
-    rule_timers_short, rule_settings_differ;
+    rule_timers_short, rule_settings_differ, rule_syncs_off;
+bool triage_keeps_restarting(const struct model *model, const struct model_member *member);
 /* rules_told.c: the members' own words. */
 rule_fn rule_errors_reported, rule_probe_refused;
+/* Takes cause, advice and resource from an error that the member at fault keeps logging. Returns whether there is one. */
+bool triage_say_own_error(const struct model *model, struct model_finding *finding);
 /* Adds what the member at fault has logged lately to the evidence. */
 void triage_quote_log(const struct model *model, struct model_finding *finding);
 /* rules_data.c: space, history, and whether all members have the same data. */
@@ -140,6 +152,6 @@ rule_fn rule_twins, rule_same_name, rule_two_leaders, rule_member_removed, rule_
     rule_even_voters, rule_versions_mixed, rule_version_held_back, rule_certificate_expires,
     rule_metrics_unread, rule_members_dropped;
 /* symptoms.c: gives each symptom to the finding that explains it, and makes a finding of each that is left. */
-rule_fn rule_calls_refused, rule_unexplained;
+rule_fn rule_unexplained;
 
 #endif

@@ -193,7 +193,7 @@ void rule_login_blocked(struct triage *triage)
     else
         SAY(finding, advice,
             "give the endpoints of all members; if all run, check the network between their peer URLs");
-    SAY(finding, check, "the top line says \"write ok\"");
+    SAY(finding, check, TRIAGE_WRITES_AGAIN);
     triage->explained |= slow | others;
 }
 

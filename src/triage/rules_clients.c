@@ -225,6 +225,7 @@ static void report_failing(struct triage *triage, const Cetcdpb__Client *client,
         is_watch ? "its own log says which. After a compaction it must read the keys again, and watch from "
                    "that revision"
                  : "its own log should have the error");
+    triage_say_refusal(triage->model, finding, kind->method);
     SAY(finding, check, "this finding disappears");
     blame(triage, finding, client, MEASURE_ERRORS);
 }

@@ -66,16 +66,6 @@ static void add_difference_details(struct triage *triage, struct model_finding *
     SAY(finding, check, "all members report the same hash");
 }
 
-void rule_corrupt(struct triage *triage)
-{
-    const struct model_member *member = NULL;
-    if (!has_alarm(triage->model, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &member)) return;
-    struct model_finding *finding =
-        triage_add(triage, MODEL_ALERT, 0, "alarm CORRUPT: the data of %s differs; writes are refused",
-                   member == NULL ? "a member" : LABEL(member));
-    add_difference_details(triage, finding, member);
-}
-
 static bool are_comparable(const struct model_hash *a, const struct model_hash *b)
 {
     return a->revision > 0 && a->revision == b->revision && a->compact_revision == b->compact_revision;
@@ -91,6 +81,36 @@ static void count_same_data(const struct model *model, const struct model_member
         if (!are_comparable(&member->hash, hash)) continue;
         *(hash->hash == member->hash.hash ? same : other) += 1;
     }
+}
+
+static bool have_same_data(const struct model *model)
+{
+    size_t listed = 0, same = 0, other = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        if (model->members[i]->listed && listed++ == 0)
+            count_same_data(model, model->members[i], &same, &other);
+    }
+    return listed > 1 && same == listed;
+}
+
+void rule_corrupt(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    const struct model_member *member = NULL;
+    if (!has_alarm(model, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &member)) return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_ALERT, 0, "alarm CORRUPT: the data of %s differs; writes are refused",
+                   member == NULL ? "a member" : LABEL(member));
+    add_difference_details(triage, finding, member);
+    if (!have_same_data(model)) return;
+    SAY(finding, text, "all members have the same keys now, but the alarm CORRUPT still refuses writes");
+    SAY(finding, cause, "an alarm stays active until it is disarmed: %s",
+        member == NULL
+            ? "it was raised for a member that has been removed"
+            : "the member's data was replaced, the difference is compacted, or the alarm was set by hand");
+    SAY(finding, advice, "save a snapshot, then disarm it");
+    triage_command(triage, finding, "alarm disarm");
+    SAY(finding, check, TRIAGE_WRITES_AGAIN ", and the alarm does not come back");
 }
 
 void rule_hashes_differ(struct triage *triage)
@@ -190,14 +210,20 @@ static void command_defrag(struct triage *triage, struct model_finding *finding)
     buf_deinit(&answering);
 }
 
-/* A member whose disk may have no room for the copy that a defragmentation writes; NULL: there is none.
- * Of two disks, a member tells only the fuller one. */
+/* NAN: unknown. The first releases tell only the fuller of a member's two disks. */
+static double space_for_database(const struct model_member *member)
+{
+    if (member->report != NULL && member->report->database_available > 0)
+        return (double)member->report->database_available;
+    return member->has_metrics ? model_scrape(member, 0)->disk_space : NAN;
+}
+
+/* A member whose disk has no room for the copy that a defragmentation writes; NULL: there is none. */
 static const struct model_member *cramped_member(const struct model *model)
 {
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (member->is_up && member->has_metrics &&
-            model_scrape(member, 0)->disk_space < COPY_SHARE * (double)member->db_in_use)
+        if (member->is_up && space_for_database(member) < COPY_SHARE * (double)member->db_in_use)
             return member;
     }
     return NULL;
@@ -213,10 +239,9 @@ static void advise_defrag(struct triage *triage, struct model_finding *finding, 
     }
     SAY(finding, advice,
         "make room on the disk of %s, then run defrag --cluster: it writes a copy of about %s beside the "
-        "database, "
-        "and %s are left. If that disk holds only the WAL (--wal-dir), run it at once",
+        "database, and %s are left",
         LABEL(cramped), units_bytes((double)cramped->db_in_use).text,
-        units_bytes(model_scrape(cramped, 0)->disk_space).text);
+        units_bytes(space_for_database(cramped)).text);
     triage_command_to(finding, cramped, "endpoint status -w table");
 }
 
@@ -362,7 +387,7 @@ void rule_alarm_left(struct triage *triage)
     SAY(finding, cause, "an alarm stays active until it is disarmed");
     SAY(finding, advice, "disarm it");
     triage_command(triage, finding, "alarm disarm");
-    SAY(finding, check, "the top line says \"write ok\"");
+    SAY(finding, check, TRIAGE_WRITES_AGAIN);
     triage->space_is_said = true;
 }
 

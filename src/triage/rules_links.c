@@ -3,7 +3,9 @@
 #include "triage/error_signs.h"
 #include "triage/failure.h"
 #include "triage/links.h"
+#include "triage/listening.h"
 #include "triage/rules.h"
+#include "triage/silent.h"
 #include "triage/units.h"
 
 #include <inttypes.h>
@@ -18,30 +20,35 @@
 enum fault { OTHER_CLUSTER, CERTIFICATE, NAME, CUT, NOT_DIALED, LOSSY, SLOW, NO_FAULT };
 
 static const struct {
-    const char *cause, *advice;
+    const char *everywhere, *cause, *advice;
 } words[] = {
     [OTHER_CLUSTER] =
-        {"it runs on the data directory of another cluster or member, or another etcd has its address",
+        {"cluster ids differ",
+         "it runs on the data directory of another cluster or member, or another etcd has its address",
          "compare its --data-dir, --initial-cluster and --initial-cluster-token with the others', and "
          "start it on its own directory. Keep the other directory: it may be another cluster's only copy"},
-    [CERTIFICATE] = {"a peer certificate that is not accepted for its dates, names, authority or purpose; "
+    [CERTIFICATE] = {"TLS fails",
+                     "a peer certificate that is not accepted for its dates, names, authority or purpose; "
                      "TLS on only one side",
                      "compare the scheme of --listen-peer-urls and the --peer-* flags on both sides. A "
                      "--peer-cert-file needs serverAuth "
                      "and clientAuth: openssl x509 -noout -dates -serial -subject -issuer -ext "
                      "subjectAltName,extendedKeyUsage -in FILE"},
-    [NAME] = {"the name in a peer URL is not in DNS or /etc/hosts there, or the name server does not answer",
+    [NAME] = {"names do not resolve",
+              "the name in a peer URL is not in DNS or /etc/hosts there, or the name server does not answer",
               "run getent hosts NAME on the host that reports the error"},
-    [CUT] = {"a firewall or a routing problem between the peer URLs",
+    [CUT] = {"the links are cut", "a firewall or a routing problem between the peer URLs",
              "on its host, connect to the others' peer URLs, and the reverse: curl PEER-URL/version"},
     [NOT_DIALED] =
-        {"a firewall blocks new connections in one direction, or the peer URL in the member list is wrong",
+        {"new connections fail",
+         "a firewall blocks new connections in one direction, or the peer URL in the member list is wrong",
          "compare the peer URL in the member list with --listen-peer-urls, and correct it with member "
          "update; if they agree, look for a firewall: curl PEER-URL/version"},
-    [LOSSY] = {"a congested or faulty link, or a firewall that drops some packets or resets connections",
+    [LOSSY] = {"packets or connections are lost",
+               "a congested or faulty link, or a firewall that drops some packets or resets connections",
                "run ping -c 100 and mtr between the hosts, and look for errors in ip -s link. If only "
                "ping -s 1472 fails, their MTUs differ"},
-    [SLOW] = {"a congested link, or members that are far apart",
+    [SLOW] = {"the network is slow", "a congested link, or members that are far apart",
               "run ping between the hosts, and look for other traffic there. If the distance is intended, "
               "--heartbeat-interval should be about one round trip"},
 };
@@ -76,7 +83,7 @@ static enum fault fault_of_error(const char *error)
 /* A member without a leader cannot check a new login, so it may serve us only its metrics. */
 static bool answers(const struct model_member *member)
 {
-    return member->is_up || triage_knows_no_leader(member);
+    return model_member_is_witness(member) || triage_knows_no_leader(member);
 }
 
 static bool runs(const struct model_member *member)
@@ -89,6 +96,19 @@ static bool hangs_up_for_tls(struct link link, const struct model_member *to)
 {
     return link.error[0] != 0 && triage_resource_of(link.error) == RESOURCE(UNSPECIFIED) &&
            triage_logged(to, PEER_REJECTED, CONNECTING) != NULL;
+}
+
+/* A member may listen elsewhere than at its peer URL if that is forwarded, as into a container. So this counts only
+ * if its address answers, or if nobody has come in since its start. */
+static bool listens_elsewhere(const struct model_member *member, const char *error)
+{
+    const Cetcdpb__Report *report = member->report;
+    if (report == NULL || listening_at(report->listen_peer_urls, member->peer_url) != MODEL_NO) return false;
+    bool was_reached = false;
+    for (size_t i = 0; i < report->n_links; i++)
+        was_reached |= strcmp(report->links[i]->send_error, FAILURE_PEER_NEVER) != 0;
+    return !was_reached ||
+           error_sign_matches(error, "connection refused|EOF|TLS handshake|" FAILURE_PEER_STATUS);
 }
 
 /* That a member which does not run is not reached says nothing about the link. A refusal shows that it runs. */
@@ -111,6 +131,9 @@ static enum fault fault_of(const struct model *model, const struct model_member 
         (answers(a) ? there : back).host_is_silent != MODEL_YES)
         return NO_FAULT;
     if (worst == LINK_CUT && is_lossy) return LOSSY;
+    if (worst == LINK_CUT && !is_mutual &&
+        (listens_elsewhere(a, back.error) || listens_elsewhere(b, there.error)))
+        return NOT_DIALED;
     if (worst == LINK_CUT)
         return is_mutual || a->report != NULL || a->is_isolated || b->is_isolated ? CUT : NOT_DIALED;
     return worst == LINK_ONE_WAY ? NOT_DIALED
@@ -189,17 +212,32 @@ static void say_what(struct model_finding *finding, enum fault fault, const stru
     if (fault == SLOW) SAY(finding, text, "the network is slow between %s and %s", name.text, others);
 }
 
+/* An error on a link, and who has it with whom. */
+struct complaint {
+    const char *error;
+    const struct model_member *by, *about;
+};
+
+/* The log puts the caller's address first. */
+static const char *without_address(const char *detail)
+{
+    const char *end = strstr(detail, ": ");
+    return end != NULL && end > detail && end[-1] >= '0' && end[-1] <= '9' && strchr(detail, ' ') == end + 1
+               ? end + 2
+               : detail;
+}
+
 /* Of a refused handshake the caller learns only an alert. The reason is in the log of the member that refuses. */
-static const char *error_of(const struct model *model, const struct model_member *from,
-                            const struct model_member *to)
+static struct complaint complaint_of(const struct model *model, const struct model_member *from,
+                                     const struct model_member *to)
 {
     struct link link = link_of(model, from, to);
     const char *reason = triage_logged(to, PEER_REJECTED, CONNECTING);
     bool is_refused = strstr(link.error, "remote error") != NULL || hangs_up_for_tls(link, to);
-    return is_refused && reason != NULL && strstr(reason, "certificate") != NULL &&
-                   strstr(reason, "remote error") == NULL
-               ? reason
-               : link.error;
+    if (is_refused && reason != NULL && strstr(reason, "certificate") != NULL &&
+        strstr(reason, "remote error") == NULL)
+        return (struct complaint){without_address(reason), to, from};
+    return (struct complaint){link.error, from, to};
 }
 
 /* Whether a member has checked a certificate, and says what is wrong with it. */
@@ -208,29 +246,111 @@ static bool judges_certificate(const char *error)
     return error_sign_matches(error, "x509: |certificate") && strstr(error, "remote error") == NULL;
 }
 
-/* The error that tells most, on the links between the member and those of the mask; "": there is none. */
-static const char *best_error(const struct model *model, const struct model_member *member, uint64_t links)
+/* The one that tells most, on the links between the member and those of the mask. Its error may be empty. */
+static struct complaint best_complaint(const struct model *model, const struct model_member *member,
+                                       uint64_t links)
 {
-    const char *best = "";
+    struct complaint best = {"", member, member};
     for (size_t i = 0; i < model->member_count; i++) {
         if ((links >> i & 1) == 0) continue;
-        const char *errors[] = {error_of(model, model->members[i], member),
-                                error_of(model, member, model->members[i])};
+        const struct complaint both[] = {complaint_of(model, model->members[i], member),
+                                         complaint_of(model, member, model->members[i])};
         for (size_t k = 0; k < 2; k++)
-            if (best[0] == 0 || (judges_certificate(errors[k]) && !judges_certificate(best)))
-                best = errors[k];
+            if ((best.error[0] == 0 && both[k].error[0] != 0) ||
+                (judges_certificate(both[k].error) && !judges_certificate(best.error)))
+                best = both[k];
     }
     return best;
 }
 
-/* A kind of fault has many causes, so it gives only the candidates, unless the error decides. */
-static void say_why(struct model_finding *finding, enum fault fault, const char *error)
+static void say_certificate(struct model_finding *finding, struct complaint complaint)
 {
+    const struct model_label by = model_member_label(complaint.by),
+                             about = model_member_label(complaint.about);
+    const char *error = complaint.error;
+    SAY(finding, cause, "%s refuses the peer certificate of %s: %s", by.text, about.text, error);
+    if (error_sign_matches(error, "unknown authority"))
+        SAY(finding, advice,
+            "the --peer-trusted-ca-file of %s must hold the issuer of the --peer-cert-file of %s; openssl "
+            "verify "
+            "-CAfile CA FILE checks it. While authorities change, every member needs both",
+            by.text, about.text);
+    else if (error_sign_matches(error, "expired|not yet valid"))
+        SAY(finding, advice,
+            "compare openssl x509 -noout -dates -in FILE for the --peer-cert-file of %s with the clock of "
+            "%s; renew "
+            "the certificate, or set the clock",
+            about.text, by.text);
+    else if (error_sign_matches(error, "revoked"))
+        SAY(finding, advice, "give %s a new --peer-cert-file and key, or correct the --peer-crl-file of %s",
+            about.text, by.text);
+    else if (error_sign_matches(error, "certificate is valid for|wanted to match|SANs|does not match any"))
+        SAY(finding, advice,
+            "issue the --peer-cert-file of %s anew, with the host of its peer URL and the address that it "
+            "calls from "
+            "in subjectAltName",
+            about.text);
+    else if (error_sign_matches(error, "certificate authentication failed|allowed"))
+        SAY(finding, advice,
+            "compare --peer-cert-allowed-cn and --peer-cert-allowed-hostname of %s with the names in the "
+            "--peer-cert-file of %s",
+            by.text, about.text);
+}
+
+/* Decides between the flags and the network, if the members tell enough. Returns whether they do. */
+static bool say_why_not_dialed(const struct model *model, struct model_finding *finding,
+                               struct complaint complaint)
+{
+    const struct model_member *called = complaint.about;
+    const char *proxy = link_of(model, complaint.by, called).proxy;
+    const char *listeners = called->report == NULL ? "" : called->report->listen_peer_urls;
+    enum model_answer listens = listening_at(listeners, called->peer_url);
+    if (proxy[0] != 0) {
+        finding->resource = RESOURCE(SETTINGS);
+        SAY(finding, cause,
+            "%s calls the other members through the proxy %s, which its environment names: %s",
+            LABEL(complaint.by), proxy, complaint.error);
+        SAY(finding, advice,
+            "restart it without HTTP_PROXY and HTTPS_PROXY, or with the members' hosts in NO_PROXY");
+    } else if (listens_elsewhere(called, complaint.error)) {
+        finding->resource = RESOURCE(SETTINGS);
+        SAY(finding, cause, "%s does not listen at its peer URL %s, but at %s", LABEL(called),
+            called->peer_url, listeners);
+        SAY(finding, advice,
+            "restart it with --listen-peer-urls that fit its peer URL, or correct that URL with member "
+            "update; or "
+            "mend whatever should forward that address to it");
+    } else if (listens == MODEL_YES && strstr(complaint.error, "connection refused") != NULL) {
+        SAY(finding, cause,
+            "%s listens on the port of its peer URL, so a firewall rejects the connections, or the address "
+            "%s leads "
+            "to another host",
+            LABEL(called), called->peer_url);
+        SAY(finding, advice,
+            "look at the firewalls on the hosts of %s and %s (nft list ruleset) and between them. If it has "
+            "moved, "
+            "correct its peer URL with member update",
+            LABEL(complaint.by), LABEL(called));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* A kind of fault has many causes, so it gives only the candidates, unless the error decides. */
+static void say_why(const struct model *model, struct model_finding *finding, enum fault fault,
+                    struct complaint complaint)
+{
+    const char *error = complaint.error;
+    bool is_blocked = fault == CUT || fault == NOT_DIALED;
     SAY(finding, advice, "%s", words[fault].advice);
+    if ((is_blocked || (fault == CERTIFICATE && !judges_certificate(error))) &&
+        say_why_not_dialed(model, finding, complaint))
+        return;
     if (fault == OTHER_CLUSTER) {
         SAY(finding, cause, "%s", words[fault].cause);
     } else if (fault == CERTIFICATE && judges_certificate(error)) {
-        SAY(finding, cause, "a peer certificate is refused: %s", error);
+        say_certificate(finding, complaint);
     } else if (strstr(error, FAILURE_PEER_STATUS) != NULL) {
         triage_say_error(finding, error,
                          "a proxy that does not reach the member, a peer URL that leads to a client port or "
@@ -238,7 +358,7 @@ static void say_why(struct model_finding *finding, enum fault fault, const char 
         SAY(finding, advice,
             "compare the peer URL in the member list with --listen-peer-urls, and correct it with member "
             "update; if a proxy is between them, read its log");
-    } else if ((fault == CUT || fault == NOT_DIALED) && strstr(error, "connection refused") != NULL) {
+    } else if (is_blocked && strstr(error, "connection refused") != NULL) {
         if (fault == NOT_DIALED) finding->resource = RESOURCE(SETTINGS);
         SAY(finding, cause,
             "connections are refused: nothing listens at a peer URL, or a firewall rejects them");
@@ -273,7 +393,19 @@ static void suspect_name(struct model_finding *finding, const struct model_membe
         words[OTHER_CLUSTER].advice);
 }
 
-static void report(struct triage *triage, size_t at, enum fault fault)
+/* It has no data of this cluster yet. The first start has fixed its ids, so other flags alone change nothing. */
+static void say_never_joined(struct model_finding *finding, const struct model_member *member)
+{
+    bool is_founder = member->name[0] != 0;
+    SAY(finding, cause, "%s, or runs on an old data directory",
+        is_founder
+            ? "it was first started with another --initial-cluster or --initial-cluster-token than the others"
+            : "it was added, but has founded a cluster of its own");
+    SAY(finding, advice, "stop it, move its data directory away, and %s",
+        is_founder ? "start it with the others' --initial-cluster and --initial-cluster-token" : TRIAGE_JOIN);
+}
+
+static struct model_finding *report(struct triage *triage, size_t at, enum fault fault)
 {
     const struct model *model = triage->model;
     const struct model_member *member = model->members[at];
@@ -297,7 +429,7 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         show_link(model, finding, member, model->members[i]);
     }
     say_what(finding, fault, member, others.text, is_dialed);
-    say_why(finding, fault, best_error(model, member, links));
+    say_why(model, finding, fault, best_complaint(model, member, links));
     if (fault == OTHER_CLUSTER && has_host_name(member->peer_url)) suspect_name(finding, member);
     for (size_t i = 0; i < model->member_count; i++) {
         if ((links >> i & 1) == 0) continue;
@@ -305,28 +437,50 @@ static void report(struct triage *triage, size_t at, enum fault fault)
         /* Both sides get an error of TLS, but a member that waits for the others does not report its own. */
         if (fault == CERTIFICATE) say_known_error(finding, link_of(model, model->members[i], member).error);
     }
-    if (fault == OTHER_CLUSTER && member->name[0] == 0) {
-        SAY(finding, cause,
-            "it was added, but has founded a cluster of its own, or runs on an old data directory");
-        SAY(finding, advice,
-            "stop it, move its data directory away, and start it with --initial-cluster-state=existing and "
-            "the --initial-cluster that member add printed");
-    }
+    if (fault == OTHER_CLUSTER && member->client_url[0] == 0) say_never_joined(finding, member);
     if (!is_told && member->is_up && fault >= CUT) {
         finding->resource = RESOURCE(UNSPECIFIED);
         SAY(finding, cause, "%s; or names or peer certificates. Which one, etcd says only in its log",
             words[fault].cause);
-        SAY(finding, advice, "read the errors about \"remote peer\" in the log of %s; %s", LABEL(member),
-            words[fault].advice);
+        SAY(finding, advice, "read the errors about \"remote peer\" in the logs of %s and %s; %s",
+            LABEL(member), others.text, words[fault].advice);
     }
     triage_command(triage, finding, "member list -w table");
     SAY(finding, check, "this finding disappears");
     triage_explain(triage, at);
+    return finding;
+}
+
+/* The members that are not explained yet, if they are more than two and every link between them has the fault. */
+static uint64_t all_alike(const struct triage *triage, enum fault fault)
+{
+    uint64_t left = 0;
+    for (size_t i = 0; i < triage->model->member_count; i++)
+        if (triage->model->members[i]->listed && !triage_is_explained(triage, i)) left |= UINT64_C(1) << i;
+    for (size_t i = 0; i < triage->model->member_count; i++)
+        if ((left >> i & 1) != 0 && (faulty_links(triage, i, fault) | UINT64_C(1) << i) != left) return 0;
+    return __builtin_popcountll(left) > 2 ? left : 0;
+}
+
+/* No member is more at fault than another, so the first one's links serve as the example. */
+static void report_everywhere(struct triage *triage, uint64_t members, enum fault fault)
+{
+    struct triage_names names = {.count = 0};
+    silent_name_all(triage, members, &names);
+    struct model_finding *finding = report(triage, (size_t)__builtin_ctzll(members), fault);
+    char advice[sizeof(finding->advice)];
+    memcpy(advice, finding->advice, sizeof(advice));
+    finding->member = finding->subject = 0;
+    SAY(finding, text, "%s between all of %s", words[fault].everywhere, names.text);
+    SAY(finding, advice, "%s. Do the same for the other members", advice);
+    triage->explained |= members;
 }
 
 static void report_all(struct triage *triage, enum fault fault)
 {
     const struct model *model = triage->model;
+    uint64_t everywhere = all_alike(triage, fault);
+    if (everywhere != 0) report_everywhere(triage, everywhere, fault);
     for (;;) {
         size_t worst = 0;
         int most = 0;

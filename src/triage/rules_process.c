@@ -41,12 +41,13 @@ static void advise_by_resource(const struct model *model, struct model_finding *
     if (finding->resource == RESOURCE(SETTINGS) || finding->resource == RESOURCE(CERTIFICATES))
         advice = "correct the flag or the file that the error names, then start it; its data need no change";
     if (finding->resource == RESOURCE(DATA))
-        advice =
-            "check that its volume is mounted and --data-dir is right, and keep a copy of the directory. If "
-            "the data is lost, replace the member (operator.md)";
+        advice = "check that its volumes are mounted and that --data-dir and --wal-dir are right, and keep a "
+                 "copy of the directory. If "
+                 "the data is lost, replace the member (operator.md)";
     if (finding->resource == RESOURCE(DATA) && model->verdict.reads != MODEL_YES)
         advice =
-            "check that its volume is mounted and --data-dir is right, and keep a copy of the directory; "
+            "check that its volumes are mounted and that --data-dir and --wal-dir are right, and keep a copy "
+            "of the directory; "
             "etcdutl doctor on it names the way out. It can be replaced only once the others have a quorum";
     SAY(finding, advice, "%s", advice);
     triage_command_to(finding, member, "endpoint health");
@@ -106,7 +107,9 @@ void rule_member_failed(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const Cetcdpb__Report *report = member->last_report;
-        if (member->is_up || member->is_foreign || report == NULL || report->last_words[0] == 0) continue;
+        if (member->is_up || member->is_foreign || report == NULL || report->last_words[0] == 0 ||
+            model_member_waits(member))
+            continue;
         /* It listens again, and nobody is there to pass on what it says now. */
         if (model->members_up == 0 && member->trouble == MODEL_HANGS) continue;
         if (!member->listed && model->member_list.answered != 0) continue; /* it is not to be started */
@@ -124,14 +127,21 @@ void rule_member_failed(struct triage *triage)
         SAY(finding, cause, "%s", report->last_words);
         advise_by_resource(model, finding, member);
         if (known != NULL && known->advice != NULL) SAY(finding, advice, "%s", known->advice);
+        if (known == NULL && member->name[0] == 0 && finding->resource != RESOURCE(CERTIFICATES)) {
+            finding->resource = RESOURCE(SETTINGS);
+            SAY(finding, text, "member %s was added, but does not start", LABEL(member));
+            SAY(finding, advice, TRIAGE_JOIN);
+        }
         SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
         triage_explain(triage, i);
     }
 }
 
 struct restarts {
-    size_t crashes, rapid;
-    double span; /* since the first of them */
+    size_t crashes, rapid, count; /* count: the larger of the two */
+    double span;                  /* since the first of them */
+    double uptime;                /* since the last */
+    bool are_many;
 };
 
 static struct restarts count_told_restarts(const Cetcdpb__Report *report, double now)
@@ -182,6 +192,29 @@ static void say_last_end(struct model_finding *finding, const Cetcdpb__Run *run)
     }
 }
 
+static struct restarts restarts_of(const struct model *model, const struct model_member *member)
+{
+    const Cetcdpb__Report *report = member->last_report;
+    double uptime = report == NULL
+                        ? model_uptime(model, member)
+                        : (double)report->uptime / 1e3 + (double)(model->now - member->reported) / 1e9;
+    struct restarts restarts = report != NULL ? count_told_restarts(report, (double)report->started + uptime)
+                                              : count_seen_restarts(model, member);
+    restarts.uptime = uptime;
+    restarts.count = restarts.crashes > restarts.rapid ? restarts.crashes : restarts.rapid;
+    restarts.are_many = report == NULL ? restarts.rapid >= 2 && member->start_count >= 2
+                                       : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
+    return restarts;
+}
+
+/* It is over once a run has lasted much longer than those before. */
+bool triage_keeps_restarting(const struct model *model, const struct model_member *member)
+{
+    const struct restarts restarts = restarts_of(model, member);
+    return restarts.are_many &&
+           !(restarts.uptime > 30 + 3 * (restarts.span - restarts.uptime) / (double)restarts.count);
+}
+
 void rule_restarts(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -190,24 +223,17 @@ void rule_restarts(struct triage *triage)
         const Cetcdpb__Report *report = member->last_report;
         const Cetcdpb__Run *last = report != NULL && report->n_runs > 0 ? report->runs[0] : NULL;
         if (member->is_foreign || triage_is_explained(triage, i)) continue;
-        double uptime = report == NULL
-                            ? model_uptime(model, member)
-                            : (double)report->uptime / 1e3 + (double)(model->now - member->reported) / 1e9;
-        struct restarts restarts = report != NULL
-                                       ? count_told_restarts(report, (double)report->started + uptime)
-                                       : count_seen_restarts(model, member);
-        size_t count = restarts.crashes > restarts.rapid ? restarts.crashes : restarts.rapid;
-        bool is_loop = report == NULL ? restarts.rapid >= 2 && member->start_count >= 2
-                                      : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
+        const struct restarts restarts = restarts_of(model, member);
         bool has_reason = last != NULL && restarts.crashes > 0 && last->end >= CETCDPB__RUN__END__FAILED;
-        if (!is_loop && !(member->is_up && (restarts.crashes >= 2 || has_reason))) continue;
-        /* It is over once a run has lasted much longer than those before. */
-        is_loop &= !(uptime > 30 + 3 * (restarts.span - uptime) / (double)count);
-        struct model_finding *finding = triage_add(triage, is_loop ? MODEL_WARNING : MODEL_NOTE,
-                                                   member->serial, "%s %s: %zu time%s in %s", LABEL(member),
-                                                   is_loop ? "keeps restarting" : "has restarted", count,
-                                                   count == 1 ? "" : "s", triage_age(restarts.span).text);
-        if (!isnan(uptime)) triage_show(finding, "it last started %s ago", triage_age(uptime).text);
+        if (!restarts.are_many && !(member->is_up && (restarts.crashes >= 2 || has_reason))) continue;
+        bool is_loop = triage_keeps_restarting(model, member);
+        struct model_finding *finding =
+            triage_add(triage, is_loop ? MODEL_WARNING : MODEL_NOTE, member->serial,
+                       "%s %s: %zu time%s in %s", LABEL(member),
+                       is_loop ? "keeps restarting" : "has restarted", restarts.count,
+                       restarts.count == 1 ? "" : "s", triage_age(restarts.span).text);
+        if (!isnan(restarts.uptime))
+            triage_show(finding, "it last started %s ago", triage_age(restarts.uptime).text);
         if (!member->is_up) triage_show(finding, "at the moment it does not answer");
         say_last_end(finding, last);
         advise_by_resource(model, finding, member);
@@ -422,7 +448,7 @@ void rule_settings_differ(struct triage *triage)
         for (size_t k = 0; member->report != NULL && k < member->report->n_settings; k++) {
             const Cetcdpb__Setting *setting = member->report->settings[k];
             const char *usual = commoner_value(model, setting);
-            if (usual == NULL) continue;
+            if (usual == NULL || strcmp(setting->name, "unsafe-no-fsync") == 0) continue;
             if (finding == NULL)
                 finding =
                     triage_add(triage, MODEL_WARNING, member->serial,
@@ -439,4 +465,25 @@ void rule_settings_differ(struct triage *triage)
         triage_command_to(finding, member, "endpoint status -w table");
         SAY(finding, check, "this finding disappears");
     }
+}
+
+/* Tests and throwaway clusters use it on all members. On only some, it is a leftover. */
+void rule_syncs_off(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    struct triage_names names = {.count = 0};
+    uint64_t serial = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const char *value = triage_setting(model->members[i], "unsafe-no-fsync");
+        if (value == NULL || strcmp(value, "true") != 0) continue;
+        triage_name(&names, model->members[i]);
+        serial = names.count == 1 ? model->members[i]->serial : 0;
+    }
+    if (names.count == 0) return;
+    struct model_finding *finding =
+        triage_add(triage, names.count < model->voters_up ? MODEL_WARNING : MODEL_NOTE, serial,
+                   "a power loss can lose acknowledged writes: --unsafe-no-fsync at %s", names.text);
+    SAY(finding, cause, "a setting for tests or benchmarks");
+    SAY(finding, advice, "unless the data may be lost, restart without that flag, one member at a time");
+    SAY(finding, check, "this finding disappears");
 }

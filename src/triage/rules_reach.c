@@ -2,6 +2,7 @@
 #include "base/duration.h"
 #include "triage/error_signs.h"
 #include "triage/links.h"
+#include "triage/listening.h"
 #include "triage/rules.h"
 #include "triage/silent.h"
 #include "triage/units.h"
@@ -96,10 +97,10 @@ static void tell_local(struct triage *triage, size_t index)
     triage_explain(triage, index);
 }
 
-/* If others answer, they may know better: then rule_quorum_lost or rule_member_unreachable tells this. */
+/* If a member tells what it sees, it may know better: then rule_quorum_lost or rule_member_unreachable tells this. */
 void rule_local_member(struct triage *triage)
 {
-    for (size_t i = 0; i < triage->model->member_count && triage->model->members_up == 0; i++)
+    for (size_t i = 0; i < triage->model->member_count && !model_has_witness(triage->model); i++)
         if (!triage_is_explained(triage, i)) tell_local(triage, i);
 }
 
@@ -111,18 +112,12 @@ static bool runs(const struct model *model, const struct model_member *member)
 {
     bool is_reached = false;
     for (size_t i = 0; i < model->member_count; i++)
-        is_reached |=
-            model->members[i]->is_up && link_carries(link_of(model, model->members[i], member).state);
+        is_reached |= model_member_is_witness(model->members[i]) &&
+                      link_carries(link_of(model, model->members[i], member).state);
     if (member->last_report == NULL)
         return is_reached && member->is_connected && member->trouble != MODEL_HANGS;
     return is_reached && member->report != NULL && member->report->age < REPORT_LATE &&
            !member->report->is_stopping;
-}
-
-/* It has told the others that it runs, and that it has not opened its ports for clients. */
-static bool is_waiting(const struct model_member *member)
-{
-    return member->report != NULL && !member->report->is_serving && !member->report->is_stopping;
 }
 
 /* Members behind a load balancer all advertise its address, where any of them may answer. */
@@ -231,13 +226,14 @@ static enum model_answer host_is_silent(const struct model *model, const struct 
     enum model_answer answer = MODEL_NOT_KNOWN;
     for (size_t i = 0; i < model->member_count && answer != MODEL_YES; i++) {
         enum model_answer told = link_of(model, model->members[i], member).host_is_silent;
-        if (model->members[i]->is_up && told != MODEL_NOT_KNOWN) answer = told;
+        if (model_member_is_witness(model->members[i]) && told != MODEL_NOT_KNOWN) answer = told;
     }
     return answer;
 }
 
 /* The voters beyond a cut look the same from here whether they are off or go on by themselves. */
-static void warn_of_other_side(const struct triage *triage, uint64_t unclear, struct model_finding *finding)
+static void warn_of_other_side(const struct triage *triage, uint64_t unclear, size_t alive,
+                               struct model_finding *finding)
 {
     const struct model *model = triage->model;
     struct triage_names beyond = {.count = 0};
@@ -248,11 +244,11 @@ static void warn_of_other_side(const struct triage *triage, uint64_t unclear, st
             triage_name(&beyond, member);
     }
     if (beyond.count <= model->voters / 2) return;
-    SAY(finding, text, "quorum lost on this side: %zu of %zu voters answer, %zu are needed", model->voters_up,
+    SAY(finding, text, "quorum lost on this side: %zu of %zu voters answer, %zu are needed", alive,
         model->voters, model->voters / 2 + 1);
     SAY(finding, cause,
         "%s cannot be asked from here, and are down or cut off. They are a majority, so behind a cut they "
-        "still take writes",
+        "may still take writes",
         beyond.text);
     SAY(finding, advice,
         "run etcdctl diagnose on the hosts of %s. If they work, send the clients there and mend the way to "
@@ -271,70 +267,139 @@ static void doubt_refusals(const struct model *model, struct model_finding *find
         "the way refuses the connections");
 }
 
+/* A member publishes its client URL when it first serves. So a silent endpoint that is nobody's may be this one's. */
+static void claim_endpoints(struct triage *triage, struct model_finding *finding)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *row = model->members[i];
+        if (row->listed || row->is_up || !silent_is_asked(row) || triage_is_explained(triage, i)) continue;
+        triage_show(finding, "%s may be its address: %s", row->endpoint, error_sign_words(row));
+        if (strcmp(finding->id, "local-member") != 0) tell_local(triage, i);
+        triage_explain(triage, i);
+        return;
+    }
+}
+
+/* Why the first witness that knows a reason cannot connect to the member; "": none does. */
+static const char *peer_error(const struct model *model, const struct model_member *member)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const char *error = link_of(model, model->members[i], member).error;
+        if (model_member_is_witness(model->members[i]) && error[0] != 0) return error;
+    }
+    return "";
+}
+
+/* Whether something at its peer URL answers, but it and the others do not accept each other. */
+static bool is_refusing(const struct model *model, const struct model_member *member)
+{
+    Cetcdpb__Resource resource = triage_resource_of(peer_error(model, member));
+    return resource == RESOURCE(DATA) || resource == RESOURCE(CERTIFICATES);
+}
+
+/* A start helps only where nothing listens and no error is known. */
+static bool needs_only_start(const struct model *model, const struct model_member *member)
+{
+    const char *error = peer_error(model, member);
+    if (member->last_report != NULL && member->last_report->last_words[0] != 0) return false;
+    if (member->endpoint[0] != 0) return member->trouble == MODEL_REFUSED;
+    return error[0] == 0 || strstr(error, "connection refused") != NULL;
+}
+
+static void advise_for_quorum(struct triage *triage, struct model_finding *finding, uint64_t to_start,
+                              uint64_t unclear)
+{
+    const struct model *model = triage->model;
+    struct triage_names down = {.count = 0}, others = {.count = 0};
+    uint64_t listening = 0;
+    bool has_served = false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        if (model->members[i]->trouble == MODEL_HANGS) listening |= UINT64_C(1) << i;
+        has_served |= model->members[i]->client_url[0] != 0 || model->members[i]->is_up;
+    }
+    silent_name_all(triage, (to_start & ~listening) != 0 ? to_start & ~listening : to_start, &down);
+    silent_name_all(triage, unclear, &others);
+    SAY(finding, advice, "%s%s%s%s%s%s. %s%s%s", down.count == 0 ? "" : "start etcd on ", down.text,
+        down.count == 0 || unclear == 0 ? "" : "; ", unclear == 0 ? "" : "bring back ", others.text,
+        unclear == 0 ? "" : ", as the other findings say",
+        has_served ? "Only if their data is lost for good: restore the newest snapshot"
+                   : "All founders need the same --initial-cluster and --initial-cluster-token",
+        model->voters == 1 || !has_served ? "" : ", or restart a survivor with --force-new-cluster",
+        has_served ? " (operator.md)" : "");
+}
+
 void rule_quorum_lost(struct triage *triage)
 {
     const struct model *model = triage->model;
-    uint64_t missing = missing_voters(triage);
-    struct triage_names down = {.count = 0}, others = {.count = 0};
-    size_t connected = 0;
-    for (size_t i = 0; i < model->member_count; i++)
-        connected +=
-            (missing >> i & 1) != 0 && model->members[i]->report != NULL && runs(model, model->members[i]);
-    /* Then the voters are not known, or do not answer for want of a login: rule_login_blocked has said it. */
-    for (size_t i = 0; i < model->member_count && model->members_up == 0; i++)
-        if (triage_knows_no_leader(model->members[i])) return;
+    uint64_t missing = missing_voters(triage), unclear = 0, running = 0;
+    bool is_told = model_has_witness(model);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        /* Then the voters are not known, or do not answer for want of a login: rule_login_blocked has said it. */
+        if (model->members_up == 0 && triage_knows_no_leader(member)) return;
+        if (model_member_waits(member) || (member->report != NULL && runs(model, member)) ||
+            is_refusing(model, member))
+            running |= missing & UINT64_C(1) << i;
+        else if (is_told && !needs_only_start(model, member))
+            unclear |= missing & UINT64_C(1) << i; /* it gets a finding of its own */
+    }
+    size_t alive = model->voters_up + (size_t)__builtin_popcountll(running);
     if (model->members_up == 0 && model->member_list.answered == 0) return;
     if (missing == 0 || triage_lacks_members(model) || model->verdict.reads != MODEL_NO ||
-        model->voters_up + connected > model->voters / 2)
+        alive > model->voters / 2)
         return;
     struct model_finding *finding =
-        triage_add(triage, MODEL_ALERT, 0, "quorum lost: %zu of %zu voters answer, %zu are needed",
-                   model->voters_up, model->voters, model->voters / 2 + 1);
+        triage_add(triage, MODEL_ALERT, 0, "quorum lost: %zu of %zu voters %s, %zu are needed", alive,
+                   model->voters, running == 0 ? "answer" : "run", model->voters / 2 + 1);
     silent_show_all(triage, missing, finding);
-    /* A start helps only where nothing listens and no error is known. Each of the others gets a finding of its own. */
-    uint64_t unclear = 0;
-    for (size_t i = 0; i < model->member_count && model->members_up > 0; i++) {
-        const struct model_member *member = model->members[i];
-        bool has_failed = member->last_report != NULL && member->last_report->last_words[0] != 0;
-        if (has_failed || (member->trouble != MODEL_REFUSED && member->endpoint[0] != 0))
-            unclear |= missing & UINT64_C(1) << i;
-    }
-    uint64_t waiting = 0; /* these run, and need only the others */
+    missing &= ~running;
     for (size_t i = 0; i < model->member_count; i++)
-        if (is_waiting(model->members[i])) waiting |= unclear & UINT64_C(1) << i;
-    if (waiting != missing) {
-        missing &= ~waiting;
-        unclear &= ~waiting;
-    }
+        if (((missing & ~unclear) >> i & 1) != 0 && model->members[i]->endpoint[0] == 0)
+            claim_endpoints(triage, finding);
     SAY(finding, cause, "too many members %s, so writes and linearizable reads wait",
         unclear == 0 ? "are down" : "are down or do not answer");
     if (unclear != 0) finding->resource = RESOURCE(UNSPECIFIED);
-    uint64_t to_start = missing & ~unclear, listening = 0;
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->trouble == MODEL_HANGS) listening |= UINT64_C(1) << i;
-    silent_name_all(triage, (to_start & ~listening) != 0 ? to_start & ~listening : to_start, &down);
-    silent_name_all(triage, unclear, &others);
-    SAY(finding, advice,
-        "%s%s%s%s%s%s. Only if their data is lost for good: restore the newest snapshot%s (operator.md)",
-        down.count == 0 ? "" : "start etcd on ", down.text, down.count == 0 || unclear == 0 ? "" : "; ",
-        unclear == 0 ? "" : "bring back ", others.text, unclear == 0 ? "" : ", as the other findings say",
-        model->voters == 1 ? "" : ", or restart a survivor with --force-new-cluster");
-    if (model->members_up == 0) doubt_refusals(model, finding);
-    warn_of_other_side(triage, unclear, finding);
+    advise_for_quorum(triage, finding, missing & ~unclear, unclear);
+    if (!is_told) doubt_refusals(model, finding);
+    warn_of_other_side(triage, unclear, alive, finding);
     blame_unstarted(model, missing, finding);
-    triage_command_to_all(model, finding, "endpoint status -w table");
-    SAY(finding, check, "the top line says \"write ok\"");
+    if (model->members_up > 0 || !is_told) triage_command_to_all(model, finding, "endpoint status -w table");
+    SAY(finding, check, TRIAGE_WRITES_AGAIN);
     triage->explained |= missing & ~unclear;
-    for (size_t i = 0; i < model->member_count && model->members_up > 0; i++) tell_local(triage, i);
+    for (size_t i = 0; i < model->member_count && is_told; i++)
+        if (!model_member_is_witness(model->members[i])) tell_local(triage, i);
+}
+
+/* With authentication, members that wait tell nothing else. */
+static void report_waiting(struct triage *triage, uint64_t which)
+{
+    struct triage_names names = {.count = 0};
+    for (size_t i = 0; i < triage->model->member_count; i++)
+        if (!model_member_waits(triage->model->members[i])) which &= ~(UINT64_C(1) << i);
+    if (which == 0) return;
+    silent_name_all(triage, which, &names);
+    struct model_finding *finding =
+        triage_add(triage, MODEL_ALERT, 0, "no quorum since the start at %s", names.text);
+    silent_show_all(triage, which, finding);
+    SAY(finding, brief, "no quorum there");
+    triage_say_error(finding, "", "most of the members are down, or they do not reach each other");
+    SAY(finding, advice,
+        "leave it running, and start the members that are down. If most run, run etcdctl diagnose without "
+        "--endpoints on its host, where it reads the member's log");
+    SAY(finding, check, TRIAGE_WRITES_AGAIN);
+    triage->explained |= which;
 }
 
 void rule_nothing_reachable(struct triage *triage)
 {
     const struct model *model = triage->model;
     uint64_t which = 0;
-    if (model->members_up > 0) return;
+    if (model_has_witness(model)) return;
     for (size_t i = 0; i < model->member_count; i++)
         if (silent_is_asked(model->members[i]) && !triage_is_explained(triage, i)) which |= UINT64_C(1) << i;
+    report_waiting(triage, which);
+    which &= ~triage->explained;
     for (uint64_t left = which; left != 0;) {
         uint64_t alike = silent_take_alike(model, &left);
         if (error_sign_of(model->members[__builtin_ctzll(alike)])->text != NULL)
@@ -371,7 +436,10 @@ void rule_nothing_reachable(struct triage *triage)
         "systemctl status etcd");
     if ((which & silent_members(triage, MODEL_HANGS)) != 0)
         SAY(finding, advice,
-            "run etcdctl diagnose without --endpoints on a member's host, where it reads the member's log");
+            "%srun etcdctl diagnose without --endpoints on a member's host, where it reads the member's log",
+            (which & silent_members(triage, MODEL_REFUSED)) != 0
+                ? "start the members whose hosts refuse connections. If that does not help, "
+                : "");
     triage_command_to_all(model, finding, "endpoint health");
     SAY(finding, check, "an endpoint answers; only then is it known whether the cluster works");
     triage->explained |= which;
@@ -415,21 +483,11 @@ void rule_member_joining(struct triage *triage)
         SAY(finding, advice, "wait; stopping it would make it begin again");
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "it answers, and its lag goes to 0");
+        if (triage_say_own_error(model, finding)) {
+            SAY(finding, text, "%s does not catch up: it keeps reporting an error", LABEL(member));
+            finding->severity = MODEL_WARNING;
+        }
         triage_explain(triage, i);
-    }
-}
-
-/* A member publishes its client URL when it first serves. So a silent endpoint that is nobody's may be this one's. */
-static void claim_endpoints(struct triage *triage, struct model_finding *finding)
-{
-    const struct model *model = triage->model;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *row = model->members[i];
-        if (row->listed || row->is_up || !silent_is_asked(row) || triage_is_explained(triage, i)) continue;
-        triage_show(finding, "%s may be its address: %s", row->endpoint, error_sign_words(row));
-        if (strcmp(finding->id, "local-member") != 0) tell_local(triage, i);
-        triage_explain(triage, i);
-        return;
     }
 }
 
@@ -438,7 +496,8 @@ void rule_member_unstarted(struct triage *triage)
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!member->listed || member->client_url[0] != 0 || member->is_up || triage_is_explained(triage, i))
+        if (!member->listed || member->client_url[0] != 0 || member->is_up ||
+            triage_is_explained(triage, i) || model_member_waits(member))
             continue;
         tell_local(triage, i);
         if (triage_is_explained(triage, i)) {
@@ -451,6 +510,8 @@ void rule_member_unstarted(struct triage *triage)
                                                    is_founder ? "has never joined the others"
                                                               : "was added and has never started to serve");
         triage_show(finding, "peer URL %.100s; no client URL", member->peer_url);
+        if (peer_error(model, member)[0] != 0)
+            triage_show(finding, "the others get: %s", peer_error(model, member));
         if (counts)
             triage_show(finding, "it counts as a voter: %zu of %zu are needed, %zu answer",
                         model->voters / 2 + 1, model->voters, model->voters_up);
@@ -470,10 +531,7 @@ void rule_member_unstarted(struct triage *triage)
         SAY(finding, cause,
             "etcd was not started after member add, its flags do not match the added member, or it has the "
             "data directory of a member that was removed");
-        SAY(finding, advice,
-            "start it on an empty data directory, with --initial-cluster-state=existing and the "
-            "--initial-cluster that member add "
-            "printed, or remove it");
+        SAY(finding, advice, TRIAGE_JOIN "; or remove it");
         triage_command(triage, finding, "member remove %" PRIx64, member->id);
     }
 }
@@ -502,13 +560,16 @@ static struct model_finding *report_silent(struct triage *triage, const struct m
         triage_add(triage, at_risk ? MODEL_ALERT : MODEL_WARNING, member->serial, "%s %s%s", LABEL(member),
                    what, at_risk && !is_lost ? TRIAGE_LAST_SPARE : "");
     silent_show(finding, member);
+    if (leader == member && !member->is_up && model->verdict.reads == MODEL_NO)
+        triage_show(finding,
+                    "the others still take it for the leader, until their --election-timeout has passed");
     if (leader != NULL && leader != member && link_of(model, leader, member).state != LINK_UNKNOWN) {
         const char *error = link_of(model, leader, member).error;
         triage_show(finding, "the leader %s %s%s%s", LABEL(leader),
                     member->is_connected ? "is still connected to it" : "does not reach it either",
                     *error ? ": " : "", error);
     }
-    triage_command_to(finding, member, "endpoint health");
+    if (!model_member_waits(member)) triage_command_to(finding, member, "endpoint health");
     SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
     return finding;
 }
@@ -535,6 +596,31 @@ static void report_closed(struct triage *triage, size_t index)
     triage_explain(triage, index);
 }
 
+/* Decides between the member's flags and the network, if the member tells where it listens. */
+static void compare_client_listeners(struct model_finding *finding, const struct model_member *member,
+                                     const char *url, enum model_trouble trouble)
+{
+    const char *listeners = member->report == NULL ? "" : member->report->listen_client_urls;
+    enum model_answer listens = listening_at(listeners, url);
+    if (listeners[0] != 0) triage_show(finding, "its --listen-client-urls are %s", listeners);
+    if (listens == MODEL_YES) {
+        finding->resource = RESOURCE(LINK);
+        SAY(finding, cause,
+            "it listens on that port, so a firewall or the network stops the connections from here, or the "
+            "address leads to another host");
+        SAY(finding, advice,
+            "run endpoint health on its own host; if it answers there, look at the firewalls and routes "
+            "between here and it");
+    } else if (listens == MODEL_NO && trouble == MODEL_REFUSED) {
+        finding->resource = RESOURCE(SETTINGS);
+        SAY(finding, cause, "it does not listen at %s, but at %s", url, listeners);
+        SAY(finding, advice,
+            "restart it with --listen-client-urls and --advertise-client-urls that fit each other and the "
+            "clients' "
+            "endpoints; or mend whatever should forward that address to it");
+    }
+}
+
 /* The member works with the others, so the fault lies on the way to its clients. */
 void rule_client_path(struct triage *triage)
 {
@@ -546,7 +632,8 @@ void rule_client_path(struct triage *triage)
         report_closed(triage, i);
         bool is_told = member->report != NULL || member->trouble != MODEL_HANGS;
         bool is_stuck = member->trouble == MODEL_HANGS && member->metrics.good;
-        if (!is_told || is_stuck || is_waiting(member) || !runs(model, member)) which &= ~(UINT64_C(1) << i);
+        if (!is_told || is_stuck || model_member_waits(member) || !runs(model, member))
+            which &= ~(UINT64_C(1) << i);
     }
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         struct model_finding *finding =
@@ -559,6 +646,7 @@ void rule_client_path(struct triage *triage)
             "run endpoint health on its own host: if it answers there, it is the network; otherwise look at "
             "its "
             "--listen-client-urls");
+        compare_client_listeners(finding, member, member->endpoint, member->trouble);
     }
 }
 
@@ -587,23 +675,33 @@ void rule_member_down(struct triage *triage)
             : last->is_stopping
                 ? "it was stopped in an orderly way, by a signal; since then it was not started, or a start "
                   "has ended without a word"
-                : "it has told the others no error: it was killed, as by the OOM killer, or has crashed");
+                : "it has told the others no error: a signal has ended it, or it has crashed");
         if (strncmp(member->peer_url, "https:", 6) == 0)
             triage_show(finding,
                         "a later start that failed on its peer certificate would show only in its log");
     }
 }
 
+static bool has_alert(const struct triage *triage)
+{
+    for (size_t i = 0; i < triage->count; i++)
+        if (triage->found[i].severity == MODEL_ALERT && triage->found[i].can_explain) return true;
+    return false;
+}
+
 void rule_member_hangs(struct triage *triage)
 {
     uint64_t which = silent_members(triage, MODEL_HANGS);
+    bool is_wait_explained = triage->model->verdict.reads == MODEL_NO && has_alert(triage);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
+        if (is_wait_explained && model_member_waits(member)) continue;
         struct model_finding *finding =
             report_silent(triage, member, "hangs: it accepts connections but does not answer");
         SAY(finding, state, "hangs");
-        if (is_waiting(member)) {
+        if (model_member_waits(member)) {
             SAY(finding, text, "%s runs, but does not serve clients yet", LABEL(member));
             SAY(finding, state, "waits");
+
             SAY(finding, cause,
                 "after its start it serves no client until it has a leader and has caught up");
             SAY(finding, advice, "leave it running, and see that it reaches a majority of the members");
@@ -655,7 +753,8 @@ void rule_member_unreachable(struct triage *triage)
 {
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++)
-        if (!triage_is_explained(triage, i)) tell_local(triage, i);
+        if (!triage_is_explained(triage, i) && !model_member_is_witness(model->members[i]))
+            tell_local(triage, i);
     uint64_t which = silent_members(triage, MODEL_UNREACHABLE), hanging = silent_members(triage, MODEL_HANGS);
     for (size_t i = 0; i < model->member_count; i++)
         if (host_is_silent(model, model->members[i]) == MODEL_YES) which |= hanging & UINT64_C(1) << i;
@@ -817,6 +916,23 @@ static enum model_severity wrong_client_url_severity(const struct model_member *
     return member->advertised.good || trouble == MODEL_REFUSED ? MODEL_WARNING : MODEL_NOTE;
 }
 
+/* A member publishes its flag before it serves, so another URL in the list comes from another process with its id. */
+static void suspect_copy(struct model_finding *finding, const struct model_member *member)
+{
+    const Cetcdpb__Report *report = member->report;
+    if (report == NULL || !report->is_serving || report->advertise_client_urls[0] == 0 ||
+        strcasestr(report->advertise_client_urls, member->client_url) != NULL)
+        return;
+    finding->resource = RESOURCE(DATA);
+    triage_show(finding, "its --advertise-client-urls are %s", report->advertise_client_urls);
+    SAY(finding, cause,
+        "a second process was started on a copy of its data directory, as on a cloned machine, and has "
+        "published that URL");
+    SAY(finding, advice,
+        "stop etcd at %.80s for good; then restart %s, so that it publishes its own URL again",
+        member->client_url, LABEL(member));
+}
+
 void rule_client_url_wrong(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -848,6 +964,10 @@ void rule_client_url_wrong(struct triage *triage)
             "if the clients do not reach it there either, restart %s with an --advertise-client-urls that "
             "they can reach",
             LABEL(member));
+        if (!member->advertised.good)
+            compare_client_listeners(finding, member, member->client_url,
+                                     member->is_up ? member->advertised.trouble : member->trouble);
+        suspect_copy(finding, member);
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "endpoint health --cluster lists it as healthy");
         if (!member->is_up) triage_explain(triage, i);
@@ -858,8 +978,7 @@ void rule_no_leader(struct triage *triage)
 {
     const struct model *model = triage->model;
     if (model->members_up == 0 || model->leader != 0 || model->voters_up <= model->voters / 2) return;
-    for (size_t i = 0; i < triage->count; i++)
-        if (triage->found[i].severity == MODEL_ALERT && triage->found[i].can_explain) return;
+    if (has_alert(triage)) return;
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "no leader: writes and linearizable reads wait");
     for (size_t i = 0; i < model->member_count; i++)
@@ -877,5 +996,5 @@ void rule_no_leader(struct triage *triage)
         SAY(finding, advice, "give the client URLs of all voters as endpoints");
     }
     triage_command_to_all(model, finding, "endpoint status -w table");
-    SAY(finding, check, "the top line says \"write ok\"");
+    SAY(finding, check, TRIAGE_WRITES_AGAIN);
 }

@@ -69,26 +69,16 @@ static void explain_refusal(struct model_finding *finding, const Cetcdpb__Condit
         "settings");
 }
 
-static void report_error(struct triage *triage, const struct model_member *member,
-                         enum model_severity severity, const char *text, const Cetcdpb__Condition *condition)
+static void explain(const struct model *model, struct model_finding *finding,
+                    const Cetcdpb__Condition *condition)
 {
-    struct model_finding *finding =
-        triage_add(triage, severity, member->serial, "%s reports: %s", LABEL(member), text);
-    SAY(finding, cause, "%s",
-        condition != NULL && condition->detail[0] != 0 ? condition->detail : "the member does not say more");
+    SAY(finding, cause, "%s%s%s", condition->message, condition->detail[0] != 0 ? ": " : "",
+        condition->detail);
     SAY(finding, advice, "search its log for these words");
-    triage_command_to(finding, member, "endpoint status -w json");
-    SAY(finding, check, "this finding disappears within a minute");
-    if (condition == NULL) return;
-    if (is_grave(condition))
-        SAY(finding, check,
-            "the member does not say it again; this finding disappears ten minutes after the last time");
-    if (is_of_own_certificate(condition)) {
-        SAY(finding, check, "the log says \"renewed\", and this finding disappears");
+    if (is_of_own_certificate(condition))
         SAY(finding, advice,
             "put valid files in place now, a certificate together with its key: the member cannot start with "
             "these");
-    }
     finding->resource = resource_of(condition);
     if (resource_of(condition) == RESOURCE(DISK))
         SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
@@ -98,7 +88,25 @@ static void report_error(struct triage *triage, const struct model_member *membe
         SAY(finding, advice,
             "save a snapshot now, from another member if there is one. Then check that its volume is mounted "
             "and that nothing has removed or replaced its files; if they are lost, %s (operator.md)",
-            triage->model->voters < 3 ? "restore that snapshot" : "replace the member");
+            model->voters < 3 ? "restore that snapshot" : "replace the member");
+}
+
+static void report_error(struct triage *triage, const struct model_member *member,
+                         enum model_severity severity, const char *text, const Cetcdpb__Condition *condition)
+{
+    struct model_finding *finding =
+        triage_add(triage, severity, member->serial, "%s reports: %s", LABEL(member), text);
+    SAY(finding, cause, "the member does not say more");
+    SAY(finding, advice, "search its log for these words");
+    triage_command_to(finding, member, "endpoint status -w json");
+    SAY(finding, check, "this finding disappears within a minute");
+    if (condition == NULL) return;
+    if (is_grave(condition))
+        SAY(finding, check,
+            "the member does not say it again; this finding disappears ten minutes after the last time");
+    if (is_of_own_certificate(condition))
+        SAY(finding, check, "the log says \"renewed\", and this finding disappears");
+    explain(triage->model, finding, condition);
     triage_show(finding, "%" PRIu64 " time%s, last %s ago%s%s", condition->count,
                 condition->count == 1 ? "" : "s", triage_age(condition->recent[0]->age / 1e3).text,
                 condition->detail[0] != 0 ? ": " : "", condition->detail);
@@ -132,6 +140,21 @@ static bool is_worse(const Cetcdpb__Condition *a, const Cetcdpb__Condition *b)
 {
     if (severity_of(a) != severity_of(b)) return severity_of(a) > severity_of(b);
     return times_within(a, REPORTED_WINDOW) > times_within(b, REPORTED_WINDOW);
+}
+
+bool triage_say_own_error(const struct model *model, struct model_finding *finding)
+{
+    const Cetcdpb__Report *report = model_member_by_serial(model, finding->member)->report;
+    const Cetcdpb__Condition *worst = NULL;
+    for (size_t i = 0; report != NULL && i < report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = report->conditions[i];
+        if (is_worth_telling(condition) && severity_of(condition) == MODEL_WARNING &&
+            times_within(condition, REPEATED_WINDOW) >= REPEATED &&
+            (worst == NULL || is_worse(condition, worst)))
+            worst = condition;
+    }
+    if (worst != NULL) explain(model, finding, worst);
+    return worst != NULL;
 }
 
 /* Members also log the refusals of one that is explained already. But each has its own disk and files. What is

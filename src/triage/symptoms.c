@@ -38,14 +38,23 @@ static uint64_t sufferers(const struct model *model)
 
 /* ---- Symptoms with a cause ---- */
 
+static bool is_blamed(const struct triage *triage, const struct model_member *member)
+{
+    for (const struct model_finding *found = triage->found; found < triage->found + triage->count; found++)
+        if (found->member == member->serial && found->can_explain && found->resource != RESOURCE(CLIENTS))
+            return true;
+    return false;
+}
+
 /* A follower's fault stays with its own clients, as long as the others make a quorum. */
 static bool reaches_all_clients(const struct triage *triage, const struct model_member *culprit)
 {
     const struct model *model = triage->model;
     bool is_elected = model->leader_since_is_known && model->wall - model->leader_since < AFTER_ELECTION;
-    size_t faulty = (size_t)__builtin_popcountll(triage->explained);
+    size_t faulty = 0;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
+        faulty += !member->is_learner && (triage_is_explained(triage, i) || is_blamed(triage, member));
         is_elected |= member->has_metrics && member->scrape_count > 1 &&
                       model_scrape(member, 0)->leader_changes >
                           model_scrape(member, member->scrape_count - 1)->leader_changes;
@@ -94,55 +103,6 @@ static uint64_t give_symptoms(struct triage *triage, uint64_t left)
                 left &= ~(UINT64_C(1) << i);
             }
     return left;
-}
-
-/* ---- Calls that are refused ---- */
-
-static const char *refusal_cause(enum grpc_code code)
-{
-    switch (code) {
-    case GRPC_UNAUTHENTICATED:
-        return "tokens that have expired, or that this member cannot verify because its --auth-token or its "
-               "keys differ from the others'";
-    case GRPC_PERMISSION_DENIED:
-        return "a user lacks a role, or a role a permission";
-    case GRPC_INVALID_ARGUMENT:
-        return "a wrong or missing password, or requests above --max-request-bytes or --max-txn-ops";
-    case GRPC_OUT_OF_RANGE:
-        return "clients ask for revisions that are compacted";
-    case GRPC_NOT_FOUND:
-        return "clients use leases that have expired";
-    case GRPC_FAILED_PRECONDITION:
-        return "clients grant leases that exist, or send their calls to a learner";
-    case GRPC_RESOURCE_EXHAUSTED:
-        return "clients exceed a limit on their requests or answers, or send more than can be applied";
-    default:
-        return NULL;
-    }
-}
-
-/* The code itself tells that the requests are the reason, unless space is. */
-void rule_calls_refused(struct triage *triage)
-{
-    const struct model *model = triage->model;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        const struct experience *experience = &member->experience;
-        const char *cause = refusal_cause(experience->failed_code);
-        if (!experience->calls_fail || cause == NULL || experience->reads_are_bad || model->alarm_count > 0)
-            continue;
-        struct model_finding *finding =
-            triage_add(triage, MODEL_WARNING, member->serial, "%s refuses %s of its clients' calls",
-                       LABEL(member), units_percent(experience->failed_share).text);
-        SAY(finding, cause, "%s", cause);
-        SAY(finding, advice, "find the client by the error %s in its own log",
-            grpc_code_name(experience->failed_code));
-        triage_command_to(finding, member, "endpoint status -w table");
-        if (triage_blame(triage, finding, MEASURE_ERRORS))
-            SAY(finding, advice, "the client's own log should have the error %s",
-                grpc_code_name(experience->failed_code));
-        SAY(finding, check, "this finding disappears");
-    }
 }
 
 /* ---- Symptoms without a cause ---- */

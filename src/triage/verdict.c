@@ -29,6 +29,7 @@ const char *model_member_state(const struct model *model, const struct model_mem
     };
     if (member->is_foreign) return "foreign";
     if (member->is_up && member->leader == 0) return "no leader";
+    if (member->is_up && member->id == member->leader && member->term < model->term) return "ex-leader";
     if (member->is_up)
         return member->is_learner ? "learner" : member->id == member->leader ? "leader" : "follower";
     for (size_t i = 0; i < model->finding_count; i++) {
@@ -36,6 +37,7 @@ const char *model_member_state(const struct model *model, const struct model_mem
         if (finding->member == member->serial && finding->state[0] != 0) return finding->state;
     }
     if (member->endpoint[0] == 0) return "unstarted";
+    if (model_member_waits(member)) return "waits";
     /* Another member answers at its address, which is that of a load balancer. */
     if (member->is_connected && member->advertised.good) return "away";
     return troubles[member->trouble];
@@ -122,19 +124,20 @@ static bool lacks_leader_by_metrics(const struct model *model)
     return leaderless > 0 && 2 * (leaderless + refused) >= (members > 3 ? members : 3);
 }
 
-/* Every endpoint is down, or its host tells that it waits for a majority. Then no client is served there. */
+/* Every endpoint is down, or it or its host tells that it waits for a majority. Then no client is served there. */
 static bool all_wait(const struct model *model)
 {
     bool any_waits = false;
     for (size_t i = 0; i < model->member_count; i++) {
-        bool waits = strstr(model->members[i]->local, MODEL_LOCAL_WAITS) != NULL;
-        if (!waits && model->members[i]->trouble != MODEL_REFUSED) return false;
+        const struct model_member *member = model->members[i];
+        bool waits = model_member_waits(member) || strstr(member->local, MODEL_LOCAL_WAITS) != NULL;
+        if (!waits && member->trouble != MODEL_REFUSED && member->endpoint[0] != 0) return false;
         any_waits |= waits;
     }
     return any_waits;
 }
 
-/* No member answers. Only if most of them refuse connections is it certain that they are down; otherwise the
+/* No member answers. Only if most of them refuse connections or wait is it certain that they do not serve; otherwise the
  * network may be the reason. */
 static void judge_without_answers(struct model *model, size_t refused)
 {
@@ -184,7 +187,7 @@ static bool is_dependable(const struct model_member *member)
 {
     const struct experience *experience = &member->experience;
     if (member->disk_hangs || member->fsync > SYNC_TOO_SLOW_SECONDS || member->is_isolated) return false;
-    if (member->report != NULL && (member->report->is_stopping || !member->report->is_serving)) return false;
+    if (model_member_waits(member) || (member->report != NULL && member->report->is_stopping)) return false;
     /* Such a member stops by itself within half a minute. */
     if (triage_logged(member, "cannot find the member's files", FILES_MISSED_SECONDS) != NULL) return false;
     if (!member->is_up) return member->is_connected && member->trouble != MODEL_HANGS;
@@ -220,8 +223,8 @@ void verdict_derive(struct model *model)
         unread += member->is_up && member->experience.cannot_read;
         hung += member->disk_hangs;
         dead += is_dead(model, member);
-        refused += member->trouble == MODEL_REFUSED;
-        if (is_dependable(member)) dependable |= UINT64_C(1) << i;
+        refused += member->trouble == MODEL_REFUSED || model_member_waits(member);
+        if (is_dependable(member) && !triage_keeps_restarting(model, member)) dependable |= UINT64_C(1) << i;
     }
     size_t quorum = model->voters / 2 + 1;
     if (model->members_up == 0) {

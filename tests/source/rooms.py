@@ -49,7 +49,7 @@ server/peer      base api raft fs wal bolt mvcc cluster member net tls http clie
                  server/conditions
 server/upkeep    base api fs bolt backend cluster node member net server/options server/engine server/peer archive
 server/http      base api wal backend node net tls http grpc server/process server/options server/engine server/services
-                 server/peer server/upkeep server/accounting
+                 server/peer server/upkeep server/accounting server/conditions
 server/forwarder base net server/log
 server/proxy     base api net tls http grpc client server/process server/log server/http
 server           base api fs wal backend cluster member rescue password net tls http grpc

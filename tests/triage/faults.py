@@ -257,6 +257,19 @@ def client_url_wrong(scene, victim):
     scene.restart(victim, f"--advertise-client-urls=http://{victim.host}:1")
 
 
+@fault("settings", "wrong")
+def listens_on_loopback(scene, victim):
+    kind, port = scene.rng.choice([("peer", victim.peer_port), ("client", victim.port)])
+    scheme = (victim.peer_url if kind == "peer" else victim.endpoint).partition(":")[0]
+    scene.restart(victim, f"--listen-{kind}-urls={scheme}://127.0.0.1:{port}")
+
+
+@fault("settings", "wrong")
+def proxy_in_environment(scene, victim):
+    victim.env.update(HTTP_PROXY="http://127.0.0.1:1", HTTPS_PROXY="http://127.0.0.1:1")  # in its own namespace
+    scene.restart(victim)
+
+
 # ---- The data directory ----
 
 def empty_directory(victim):

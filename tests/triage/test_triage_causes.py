@@ -6,6 +6,7 @@ import pytest
 from diagnosis import comes, ends_and_is_heard, faults, first_is, goes, look
 from harness import users
 from harness.certificates import Authority, Security
+from harness.client import put_op, refusal
 from harness.programs import ETCD35, OURS
 from harness.waiting import wait_for
 
@@ -46,6 +47,23 @@ def test_restored_alone(cluster, sandbox):
     ends_and_is_heard(victim.start_refused, cluster, "member-failed")
     finding = first_is("member-failed", cluster, says="must take no part")
     assert (finding["member"], finding["resource"]) == (victim.name, "data")
+
+
+@only_ours
+def test_added_member_does_not_start(sandbox, release):
+    cluster = sandbox.cluster(2).start()
+    added = cluster.admit(learner=True)
+    added.initial_cluster = f"{cluster[0]}={cluster[0].peer_url},{added}={added.peer_url}"
+    ends_and_is_heard(added.start_refused, cluster.others(added), "member count is unequal")
+
+
+@only_ours
+def test_the_error_of_refused_calls_is_quoted(member):
+    def is_quoted():
+        for _ in range(30):
+            refusal(member.client.txn, success=[put_op(b"%d" % number) for number in range(129)])
+        return any("too many operations" in finding["cause"] for finding in look([member])["findings"])
+    wait_for("the error is the cause", is_quoted)
 
 
 def test_left_out(cluster, release):

@@ -402,25 +402,6 @@ static void heavy_loads_and_other_problems_are_found(void **state)
     finds(model, "metrics-unread", "m2");
 }
 
-static Cetcdpb__Report healthy_report(uint64_t member_id)
-{
-    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
-    report.member_id = member_id;
-    report.is_serving = true;
-    report.uptime = 3600000;
-    report.disk_available = UINT64_C(1) << 40;
-    return report;
-}
-
-static void hear(struct model *model, Cetcdpb__Report *report)
-{
-    Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
-    response.report = report;
-    refresh(model);
-    model_apply_conditions(model, report->member_id, &response, now);
-    refresh(model);
-}
-
 /* The finding about m2, which has logged this once, some seconds ago, and something harmless twice. */
 static const struct model_finding *finding_of_logged(struct model *model, const char *message,
                                                      Cetcdpb__Resource resource, uint32_t seconds)
@@ -490,7 +471,8 @@ static void the_cause_fits_the_error_of_a_link(void **state)
         {"dial tcp h1:2380: connect: cannot assign requested address", "no local port"},
         {"remote error: tls: protocol version not supported", "no TLS version"},
         {"remote error: tls: bad certificate", "a peer certificate"},
-        {"x509: nobody has listed this", "a peer certificate is refused: x509: nobody has listed this"},
+        {"x509: nobody has listed this",
+         "m2 refuses the peer certificate of m1: x509: nobody has listed this"},
         {"nobody has listed this", "nobody has listed this; candidates: "},
         {"answered with status 503", "status 503; candidates: a proxy"},
         {"answered with status 412", "http://h1:2379 leads to another host"},
@@ -550,7 +532,7 @@ static void who_refuses_a_certificate_tells_why(void **state)
     refresh(model);
     model_apply_conditions(model, 1, &response, now + SECOND);
     assert_string_equal(finding_of_link(model, "remote error: tls: bad certificate")->cause,
-                        "a peer certificate is refused: certificate serial 5 revoked");
+                        "m1 refuses the peer certificate of m2: certificate serial 5 revoked");
     model_free(model);
 }
 

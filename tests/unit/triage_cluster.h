@@ -196,6 +196,25 @@ static inline void refresh(struct model *model)
     model_refresh(model, now, WALL + now);
 }
 
+static inline Cetcdpb__Report healthy_report(uint64_t member_id)
+{
+    Cetcdpb__Report report = CETCDPB__REPORT__INIT;
+    report.member_id = member_id;
+    report.is_serving = true;
+    report.uptime = 3600000;
+    report.disk_available = UINT64_C(1) << 40;
+    return report;
+}
+
+static inline void hear(struct model *model, Cetcdpb__Report *report)
+{
+    Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
+    response.report = report;
+    refresh(model);
+    model_apply_conditions(model, report->member_id, &response, now);
+    refresh(model);
+}
+
 /* The model must report exactly this finding, with `part` in its text. Frees the model. */
 static inline void finds(struct model *model, const char *id, const char *part)
 {

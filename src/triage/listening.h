@@ -1,0 +1,11 @@
+/* listening: compares the addresses on which a member listens with the one at which it is called. */
+#ifndef TRIAGE_LISTENING_H
+#define TRIAGE_LISTENING_H
+
+#include "triage/model.h"
+
+/* `listeners` are URLs, separated by commas. MODEL_NO: none of them takes a connection to `url`, unless something
+ * forwards it. MODEL_NOT_KNOWN: there are none, or it depends on what a name resolves to. */
+enum model_answer listening_at(const char *listeners, const char *url);
+
+#endif

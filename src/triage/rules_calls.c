@@ -1,0 +1,107 @@
+/* The rule about calls that a member refuses. Our members tell the errors; of etcd, only their codes are known. */
+#include "triage/rules.h"
+
+#include <string.h>
+
+static const struct {
+    const char *part, *advice;
+} remedies[] = {
+    {"too many operations", "let the client split its transactions, or raise --max-txn-ops on all members"},
+    {"too large", "let the client send smaller requests, or raise --max-request-bytes on all members"},
+    {"larger than max", "let the client send smaller requests, or raise --max-request-bytes on all members"},
+    {"user name is empty", "authentication is enabled, and the client does not log in: give it a user"},
+    {"authentication failed", "correct the client's user name or password; user passwd sets a new one"},
+    {"authentication is not enabled", "take the user out of the client's settings, or run auth enable"},
+    {"permission denied",
+     "compare its requests with user get and role get; role grant-permission allows more"},
+    {"invalid auth token",
+     "let the client log in again. If it does, compare --auth-token, its keys and the time on all members"},
+    {"has been compacted", "let the client read the keys anew, at the current revision; or keep more history "
+                           "(--auto-compaction-retention, or whoever compacts)"},
+    {"future revision", "restart the client, so that it forgets its revision: that is from before a restore, "
+                        "or from another cluster"},
+    {"lease not found",
+     "the lease has expired or was revoked: let the client get a new one, and keep it alive"},
+    {"not supported for learner", "take the learner out of the client's endpoints, or promote it"},
+    {"too many requests", "slow the clients down, and check the member's disk"},
+};
+
+static const char *candidates_of(enum grpc_code code)
+{
+    switch (code) {
+    case GRPC_UNAUTHENTICATED:
+        return "tokens that have expired, or that this member cannot verify because its --auth-token or its "
+               "keys differ from the others'";
+    case GRPC_PERMISSION_DENIED:
+        return "a user lacks a role, or a role a permission";
+    case GRPC_INVALID_ARGUMENT:
+        return "a wrong or missing password, requests above --max-request-bytes or --max-txn-ops, or "
+               "malformed ones";
+    case GRPC_OUT_OF_RANGE:
+        return "clients ask for revisions that are compacted, or that do not exist yet";
+    case GRPC_NOT_FOUND:
+        return "clients use leases that have expired";
+    case GRPC_FAILED_PRECONDITION:
+        return "clients grant leases that exist, log in while authentication is off, or send their calls to "
+               "a learner";
+    case GRPC_RESOURCE_EXHAUSTED:
+        return "clients exceed a limit on their requests or answers, or send more than can be applied";
+    default:
+        return NULL;
+    }
+}
+
+/* Returns the most frequent of `most` and the member's refusals that have this method, or without one this code. Only those count that blame the request. */
+static const Cetcdpb__Refusal *commonest(const Cetcdpb__Refusal *most, const struct model_member *member,
+                                         const char *method, enum grpc_code code)
+{
+    for (size_t i = 0; member->report != NULL && i < member->report->n_refusals; i++) {
+        const Cetcdpb__Refusal *refusal = member->report->refusals[i];
+        bool fits = method != NULL ? strcmp(refusal->method, method) == 0 : refusal->code == (uint32_t)code;
+        if (fits && candidates_of((enum grpc_code)refusal->code) != NULL &&
+            (most == NULL || refusal->weight > most->weight))
+            most = refusal;
+    }
+    return most;
+}
+
+static void say_refusal(struct model_finding *finding, const Cetcdpb__Refusal *refusal)
+{
+    if (refusal == NULL) return;
+    SAY(finding, cause, "%s is refused with \"%s\"", refusal->method, refusal->error);
+    SAY(finding, advice, "correct the client's requests, as that error says");
+    for (size_t i = 0; i < sizeof(remedies) / sizeof(remedies[0]); i++)
+        if (strstr(refusal->error, remedies[i].part) != NULL) SAY(finding, advice, "%s", remedies[i].advice);
+}
+
+void triage_say_refusal(const struct model *model, struct model_finding *finding, const char *method)
+{
+    const Cetcdpb__Refusal *most = NULL;
+    for (size_t i = 0; i < model->member_count; i++)
+        most = commonest(most, model->members[i], method, GRPC_OK);
+    say_refusal(finding, most);
+}
+
+/* The code itself tells that the requests are the reason, unless space is. */
+void rule_calls_refused(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        const struct experience *experience = &member->experience;
+        const char *candidates = candidates_of(experience->failed_code);
+        if (!experience->calls_fail || candidates == NULL || experience->reads_are_bad ||
+            model->alarm_count > 0)
+            continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, member->serial, "%s refuses %s of its clients' calls",
+                       LABEL(member), units_percent(experience->failed_share).text);
+        triage_say_error(finding, "", candidates);
+        SAY(finding, advice, "find the client by the error %s in its own log",
+            grpc_code_name(experience->failed_code));
+        triage_command_to(finding, member, "endpoint status -w table");
+        triage_blame(triage, finding, MEASURE_ERRORS);
+        say_refusal(finding, commonest(NULL, member, NULL, experience->failed_code));
+        SAY(finding, check, "this finding disappears");
+    }
+}

@@ -1,0 +1,95 @@
+"""A member that waits for a quorum tells a diagnosis why, and stays silent for every other client, as etcd does."""
+import http.client
+import socket
+from pathlib import Path
+
+import pytest
+from diagnosis import faults, look
+from harness import users
+from harness.client import grpc
+from harness.waiting import LIMIT, wait_for
+
+
+def first_finding(members, *flags, says):
+    """The member answers from two seconds after its start, and the others' errors follow."""
+    def first():
+        report = look(members, *flags)
+        return says in str(faults(report)[:1]) and report
+    report = wait_for(f"the first finding says {says!r}", first)
+    return report, faults(report)[0]
+
+
+def alone_after_power_cut(cluster):
+    for member in cluster:
+        member.kill()
+    return cluster[0].spawn()
+
+
+def descriptors(member):
+    return len(list(Path(f"/proc/{member.pid}/fd").iterdir()))
+
+
+@pytest.mark.parametrize("secure", [False, True], ids=["plain", "tls"])
+def test_it_names_the_members_that_are_down_and_holds_its_clients(sandbox, certificates, secure):
+    security = certificates.security(mutual=True) if secure else None
+    cluster = sandbox.cluster(3, security=security).start()
+    waiting = alone_after_power_cut(cluster)
+    report, finding = first_finding([waiting], *(security.tool_flags() if secure else ()), says="1 of 3 voters run")
+    assert (report["health"], finding["advice"].startswith("start etcd on m2, m3.")) == ("CRITICAL", True)
+
+    with pytest.raises(grpc.FutureTimeoutError):
+        grpc.channel_ready_future(waiting.connect().channel).result(timeout=0.3)
+    with pytest.raises(TimeoutError):
+        waiting.http("/metrics", timeout=0.3)
+    if secure:
+        with socket.create_connection((waiting.host, waiting.port), timeout=0.3) as raw, pytest.raises(TimeoutError):
+            security.context().wrap_socket(raw, server_hostname=waiting.host)
+
+    silent = socket.create_connection((waiting.host, waiting.port), timeout=LIMIT)
+    call = waiting.connect().later("status_")
+    cluster[1].start()
+    assert call.exception() is None or call.code() == grpc.StatusCode.UNAVAILABLE  # it gives a connection 20 s
+    late = http.client.HTTPConnection(waiting.host)
+    late.sock = security.context(protocols=()).wrap_socket(silent, server_hostname=waiting.host) if secure else silent
+    late.request("GET", "/version")
+    assert late.getresponse().status == 200
+    late.close()
+
+
+def test_a_large_request_that_was_held_arrives_whole_and_one_that_was_given_up_is_closed(sandbox):
+    cluster = sandbox.cluster(3)
+    waiting = cluster[0].spawn()
+    _, finding = first_finding(cluster, says="1 of 3 voters run")
+    assert "restore" not in finding["advice"]
+    before = descriptors(waiting)
+    callers = [socket.create_connection((waiting.host, waiting.port)) for _ in range(50)]
+    wait_for("it has accepted them", lambda: descriptors(waiting) >= before + 40)
+    for caller in callers:
+        caller.close()
+    wait_for("it has closed them", lambda: descriptors(waiting) <= before + 10)
+
+    held = http.client.HTTPConnection(waiting.host, waiting.port, timeout=LIMIT)
+    held.request("POST", "/v3/kv/put", '{"key": "aw==", "value": "%s"}' % ("eHh4" * 10_000))
+    cluster[1].start()
+    assert held.getresponse().status == 200
+    held.close()
+    assert waiting.client.get(b"k").kvs[0].value == b"x" * 30_000
+
+
+def test_with_authentication_it_tells_only_that_it_waits(sandbox):
+    cluster = sandbox.cluster(3, "--bcrypt-cost=4").start()
+    root = users.enable(cluster[0], "secret")
+    root.must("KV/Put", {1: b"a", 2: b"b"})
+    cluster.stop()
+    waiting = cluster[0].spawn()
+    first_finding([waiting], "--user=root:secret", says="no quorum since the start")
+    answer = waiting.http("/metrics", headers={"Accept": "application/cetcd-early"})
+    assert (answer.status, answer.text) == (503, "")
+
+
+def test_founders_with_different_tokens(sandbox):
+    cluster = sandbox.cluster(3)
+    cluster[0].spawn()
+    cluster[1].spawn("--initial-cluster-token=other")
+    wait_for("it is named", lambda: any(finding["id"] == "other-cluster" and "--initial-cluster-token" in finding["cause"]
+                                        for finding in look(cluster)["findings"]))

@@ -1,0 +1,284 @@
+/* What triage concludes from the reports of our members, where the metrics leave several causes. */
+#include "tests/unit/triage_cluster.h"
+
+#include "triage/listening.h"
+
+#define TEXT(literal) ((char *)(uintptr_t)(literal))
+
+static void assert_has(const char *text, const char *part)
+{
+    if (strstr(text, part) == NULL) fail_msg("\"%s\" lacks \"%s\"", text, part);
+}
+
+static void listeners_are_compared_with_the_address_called(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *listeners, *url;
+        enum model_answer answer;
+    } cases[] = {
+        {"http://10.0.0.1:2380", "http://10.0.0.1:2380/", MODEL_YES},
+        {"http://127.0.0.1:2380,http://0.0.0.0:2381", "http://h:2381", MODEL_YES},
+        {"https://[::]:2379", "[fd00::1]:2379", MODEL_YES},
+        {"http://10.0.0.1:2380", "http://10.0.0.2:2380", MODEL_NO},
+        {"http://0.0.0.0:2380", "http://h:23800", MODEL_NO},
+        {"http://0.0.0.0:2380", "https://h:2380", MODEL_NO},
+        {"http://localhost:2380", "http://h:2380", MODEL_NO},
+        {"unix://h:2380", "http://h:2380", MODEL_NO},
+        {"http://10.0.0.1:2380", "http://h:2380", MODEL_NOT_KNOWN},
+        {"http://localhost:2380", "http://127.0.0.1:2380", MODEL_NOT_KNOWN},
+        {"", "http://h:2380", MODEL_NOT_KNOWN},
+        {"http://0.0.0.0:2380", "unix://h:2380", MODEL_NOT_KNOWN},
+        {"http://0.0.0.0:2380", "", MODEL_NOT_KNOWN},
+        {",:,://", "http://h:2380", MODEL_NO},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        if (listening_at(cases[i].listeners, cases[i].url) != cases[i].answer)
+            fail_msg("%s for %s", cases[i].listeners, cases[i].url);
+}
+
+/* Every member reports a link to each other one. */
+struct mesh {
+    Cetcdpb__Report reports[MEMBERS];
+    Cetcdpb__Link links[MEMBERS][MEMBERS], *lists[MEMBERS][MEMBERS];
+};
+
+static void mesh_init(struct mesh *mesh)
+{
+    for (size_t i = 0; i < MEMBERS; i++) {
+        mesh->reports[i] = healthy_report(i + 1);
+        mesh->reports[i].links = mesh->lists[i];
+        for (size_t k = 0; k < MEMBERS; k++) {
+            cetcdpb__link__init(&mesh->links[i][k]);
+            mesh->links[i][k].peer = k + 1;
+            mesh->links[i][k].age = 60000;
+            if (k != i) mesh->lists[i][mesh->reports[i].n_links++] = &mesh->links[i][k];
+        }
+    }
+}
+
+static const struct model_finding *hear_mesh(struct model *model, struct mesh *mesh)
+{
+    Cetcdpb__Report *others[] = {&mesh->reports[1], &mesh->reports[2]};
+    Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
+    response.report = &mesh->reports[0];
+    response.others = others;
+    response.n_others = 2;
+    refresh(model);
+    model_apply_conditions(model, 1, &response, now);
+    refresh(model);
+    assert_int_equal(model->finding_count, 1);
+    return &model->findings[0];
+}
+
+static void flags_and_network_are_told_apart(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *listeners, *error, *proxy, *cause;
+    } cases[] = {
+        {"http://127.0.0.1:2379", "dial tcp h3:2379: connect: connection refused", "", "m3 does not listen"},
+        {"http://0.0.0.0:2379", "dial tcp h3:2379: connect: connection refused", "", "a firewall rejects"},
+        {"https://0.0.0.0:2379", "EOF", "", "m3 does not listen"},
+        {"http://0.0.0.0:2379", "answered with status 403", "squid:3128", "through the proxy squid:3128"},
+        /* Its port has been forwarded until now. */
+        {"http://0.0.0.0:1", "dial tcp h3:2379: i/o timeout", "", "candidates: a firewall"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct model *model = new_cluster();
+        struct mesh mesh;
+        mesh_init(&mesh);
+        mesh.reports[2].listen_peer_urls = TEXT(cases[i].listeners);
+        mesh.links[0][2].dial_error = mesh.links[1][2].dial_error = TEXT(cases[i].error);
+        mesh.links[0][2].proxy = mesh.links[1][2].proxy = TEXT(cases[i].proxy);
+        assert_has(hear_mesh(model, &mesh)->cause, cases[i].cause);
+        model_free(model);
+    }
+}
+
+static void a_fault_of_all_links_is_no_members(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    for (size_t i = 0; i < MEMBERS; i++)
+        for (size_t k = 0; k < MEMBERS; k++)
+            mesh.links[i][k].dial_error = TEXT("x509: certificate has expired");
+    const struct model_finding *finding = hear_mesh(model, &mesh);
+    assert_string_equal(finding->text, "TLS fails between all of m1, m2, m3");
+    assert_int_equal(finding->member, 0);
+    model_free(model);
+}
+
+static void a_client_port_is_judged_by_its_listeners(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {{"http://127.0.0.1:2379", "it does not listen at"},
+                                           {"http://0.0.0.0:2379", "so a firewall"}};
+    for (size_t i = 0; i < 2; i++) {
+        struct model *model = new_cluster();
+        struct mesh mesh;
+        mesh_init(&mesh);
+        mesh.reports[2].listen_client_urls = TEXT(cases[i][0]);
+        told[2].failure = MODEL_REFUSED;
+        assert_has(hear_mesh(model, &mesh)->cause, cases[i][1]);
+        model_free(model);
+    }
+}
+
+static void a_client_url_that_the_member_has_not_published_shows_a_copy(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh.reports[2].advertise_client_urls = TEXT("http://h3:2379");
+    told[2].url = "http://clone:2379";
+    refresh(model);
+    model_fail_advertised(model, 3, (struct model_failure){MODEL_REFUSED, "connection refused"});
+    assert_has(hear_mesh(model, &mesh)->cause, "a copy of its data directory");
+    model_free(model);
+}
+
+static void a_member_that_cannot_catch_up_is_not_waited_for(void **state)
+{
+    (void)state;
+    Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT, *recent[] = {&once, &once, &once};
+    Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    logged.message = TEXT("failed to save incoming database snapshot");
+    logged.resource = CETCDPB__RESOURCE__DISK;
+    logged.recent = recent;
+    logged.count = logged.n_recent = 3;
+    mesh.reports[2].conditions = conditions;
+    mesh.reports[2].n_conditions = 1;
+    mesh.reports[2].is_serving = false;
+    mesh.reports[2].uptime = 10000;
+    told[2].failure = MODEL_HANGS;
+    const struct model_finding *finding = hear_mesh(model, &mesh);
+    assert_has(finding->cause, logged.message);
+    assert_null(strstr(finding->advice, "wait"));
+    model_free(model);
+}
+
+static void a_member_that_was_killed_in_its_start_does_not_wait(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh.reports[2].is_serving = false;
+    mesh.links[0][2].dial_error = mesh.links[1][2].dial_error =
+        TEXT("dial tcp h3:2379: connect: connection refused");
+    mesh.links[0][2].send_error = mesh.links[1][2].send_error = TEXT("EOF");
+    told[2].failure = MODEL_REFUSED;
+    assert_string_equal(hear_mesh(model, &mesh)->id, "member-down");
+    assert_string_equal(model_member_state(model, model->members[2]), "down");
+    model_free(model);
+}
+
+static void a_member_that_keeps_restarting_is_not_counted_on(void **state)
+{
+    (void)state;
+    Cetcdpb__Run killed = CETCDPB__RUN__INIT, *runs[] = {&killed, &killed, &killed};
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh.reports[2].runs = runs;
+    mesh.reports[2].n_runs = 3;
+    mesh.reports[2].uptime = 4000;
+    assert_string_equal(hear_mesh(model, &mesh)->id, "restarts");
+    assert_int_equal(model->verdict.spare, 0);
+    model_free(model);
+}
+
+static void the_commonest_error_of_the_calls_is_the_cause(void **state)
+{
+    (void)state;
+    Cetcdpb__Refusal refusals[3], *list[] = {&refusals[0], &refusals[1], &refusals[2]};
+    static const char *const errors[] = {"user name is empty", "too many operations", "context canceled"};
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    for (size_t i = 0; i < 3; i++) {
+        cetcdpb__refusal__init(&refusals[i]);
+        refusals[i].method = TEXT("Txn");
+        refusals[i].error = TEXT(errors[i]);
+        refusals[i].code = i < 2 ? GRPC_INVALID_ARGUMENT : GRPC_CANCELED;
+        refusals[i].weight = (uint32_t)i + 1;
+    }
+    mesh.reports[1].refusals = list;
+    mesh.reports[1].n_refusals = 3;
+    told[1].refused = 50;
+    refresh(model);
+    const struct model_finding *finding = hear_mesh(model, &mesh);
+    assert_string_equal(finding->cause, "Txn is refused with \"too many operations\"");
+    assert_has(finding->advice, "--max-txn-ops");
+    model_free(model);
+}
+
+static void syncs_that_are_off_are_a_finding(void **state)
+{
+    (void)state;
+    Cetcdpb__Setting setting = CETCDPB__SETTING__INIT, *settings[] = {&setting};
+    Cetcdpb__Report report = healthy_report(2);
+    setting.name = TEXT("unsafe-no-fsync");
+    setting.value = TEXT("true");
+    report.settings = settings;
+    report.n_settings = 1;
+    struct model *model = new_cluster();
+    hear(model, &report);
+    assert_int_equal(model->verdict.health, MODEL_DEGRADED);
+    finds(model, "syncs-off", "at m2");
+}
+
+static void no_member_is_replaced_for_an_alarm_that_is_left(void **state)
+{
+    (void)state;
+    for (uint32_t odd = 0; odd < 2; odd++) {
+        struct model *model = new_cluster();
+        for (size_t i = 0; i < MEMBERS; i++) told[i].error = "memberID:3 alarm:CORRUPT ";
+        refresh(model);
+        for (size_t i = 0; i < MEMBERS; i++)
+            model->members[i]->hash = (struct model_hash){i == 2 ? odd : 0, 1000, 0};
+        refresh(model);
+        assert_int_equal(strstr(model->findings[0].advice, "member remove") != NULL, odd);
+        assert_int_equal(strcmp(model->findings[0].command, "alarm disarm") == 0, !odd);
+        model_free(model);
+    }
+}
+
+static void slow_disks_of_a_majority_explain_the_leaders_clients(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[0].read = 400 * MILLISECOND;
+    told[1].fsync = told[2].fsync = 0.4;
+    for (int i = 0; i < 5; i++) refresh(model);
+    assert_int_equal(model->finding_count, 2);
+    assert_string_equal(model->findings[0].id, "disk-slow");
+    assert_true(model->findings[0].explains_symptoms);
+    model_free(model);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(listeners_are_compared_with_the_address_called),
+        cmocka_unit_test(flags_and_network_are_told_apart),
+        cmocka_unit_test(a_fault_of_all_links_is_no_members),
+        cmocka_unit_test(a_client_port_is_judged_by_its_listeners),
+        cmocka_unit_test(a_client_url_that_the_member_has_not_published_shows_a_copy),
+        cmocka_unit_test(a_member_that_cannot_catch_up_is_not_waited_for),
+        cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),
+        cmocka_unit_test(a_member_that_keeps_restarting_is_not_counted_on),
+        cmocka_unit_test(the_commonest_error_of_the_calls_is_the_cause),
+        cmocka_unit_test(syncs_that_are_off_are_a_finding),
+        cmocka_unit_test(no_member_is_replaced_for_an_alarm_that_is_left),
+        cmocka_unit_test(slow_disks_of_a_majority_explain_the_leaders_clients),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
