@@ -1,6 +1,7 @@
 #include "triage/findings.h"
 
 #include "base/duration.h"
+#include "triage/error_signs.h"
 #include "triage/links.h"
 #include "triage/rules.h"
 #include "triage/units.h"
@@ -320,6 +321,19 @@ void triage_command_to(struct model_finding *finding, const struct model_member 
 
 /* ---- All rules ---- */
 
+/* A rule advises for its fault alone, and does not know what else is wrong. */
+static void fit_advice(const struct model *model, struct model_finding *finding)
+{
+    if (model->verdict.reads != MODEL_NO || strstr(finding->advice, "quorum") != NULL ||
+        !error_sign_matches(finding->advice,
+                            "member update|with member add|member remove|replace the member|or remove it"))
+        return;
+    size_t used = strlen(finding->advice);
+    triage_write(
+        finding->advice + used, sizeof(finding->advice) - used,
+        ". The member list can be changed only once there is a quorum; operator.md has the ways without one");
+}
+
 static bool is_same(const struct model_finding *a, const struct model_finding *b)
 {
     return a->id == b->id && a->subject == b->subject;
@@ -410,7 +424,10 @@ void findings_evaluate(struct model *model)
         triage.can_explain = rules[i].can_explain;
         rules[i].look(&triage);
     }
-    for (size_t i = 0; i < triage.count; i++) triage_quote_log(model, &found[i]);
+    for (size_t i = 0; i < triage.count; i++) {
+        triage_quote_log(model, &found[i]);
+        fit_advice(model, &found[i]);
+    }
     keep_start_times(model, found, triage.count);
     remember(model, &triage);
     model->finding_count = 0;

@@ -241,7 +241,7 @@ struct model_finding {
     char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT];
     size_t evidence_count;
     char cause[MODEL_TEXT * 3];   /* the likely cause */
-    char advice[MODEL_TEXT * 2];  /* what to do */
+    char advice[MODEL_TEXT * 3];  /* what to do */
     char command[MODEL_TEXT * 2]; /* the next command, as arguments of etcdctl; "": none */
     char check[MODEL_TEXT * 2];   /* how to see that it worked */
     /* These keep the rest of a report in step with the finding; "": it knows no better. */

@@ -24,7 +24,8 @@ static const struct {
 } words[] = {
     [OTHER_CLUSTER] =
         {"cluster ids differ",
-         "it runs on the data directory of another cluster or member, or another etcd has its address",
+         "it runs on the data directory of another cluster or member, it was restored with other flags than "
+         "the others, or another etcd has its address",
          "compare its --data-dir, --initial-cluster and --initial-cluster-token with the others', and "
          "start it on its own directory. Keep the other directory: it may be another cluster's only copy"},
     [CERTIFICATE] = {"TLS fails",

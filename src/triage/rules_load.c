@@ -333,11 +333,14 @@ void rule_clock_off(struct triage *triage)
         if (worst == NULL || fabs(clock_ahead(member)) > fabs(clock_ahead(worst))) worst = member;
     }
     if (worst == NULL) return;
-    bool is_here =
-        names.count == known && known > 1 && most - least<CLOCK_OFF, is_ahead = clock_ahead(worst)> 0;
+    bool is_here = names.count == known && known > 1 && most - least < CLOCK_OFF;
+    bool is_ahead = clock_ahead(worst) > 0;
+    struct unit_text offset = triage_age(fabs(clock_ahead(worst)));
+    if (fabs(clock_ahead(worst)) < 1000)
+        triage_write(offset.text, sizeof(offset.text), "%.0f s", fabs(clock_ahead(worst)));
     struct model_finding *finding =
-        triage_add(triage, MODEL_WARNING, is_here ? 0 : worst->serial, "the clock of %s is %.0f s %s %s",
-                   is_here ? "this machine" : names.text, fabs(clock_ahead(worst)),
+        triage_add(triage, MODEL_WARNING, is_here ? 0 : worst->serial, "the clock of %s is %s %s %s",
+                   is_here ? "this machine" : names.text, offset.text,
                    is_ahead != is_here ? "ahead of" : "behind", is_here ? "the members'" : "this machine's");
     for (size_t i = 0; i < model->member_count; i++)
         if (!isnan(clock_ahead(model->members[i])))

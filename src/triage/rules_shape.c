@@ -123,8 +123,9 @@ void rule_member_removed(struct triage *triage)
     if (!model->member_list.good || model->leader == 0) return;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (!member->is_up || member->listed || member->leader != 0 || triage_is_explained(triage, i))
-            continue;
+        bool is_leaderless =
+            member->is_up ? member->leader == 0 : member->has_id && model_member_waits(member);
+        if (!is_leaderless || member->listed || triage_is_explained(triage, i)) continue;
         struct model_finding *finding =
             triage_add(triage, MODEL_WARNING, member->serial,
                        "the member at %.80s was removed from the cluster, but still runs", member->endpoint);

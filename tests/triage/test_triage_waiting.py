@@ -93,3 +93,14 @@ def test_founders_with_different_tokens(sandbox):
     cluster[1].spawn("--initial-cluster-token=other")
     wait_for("it is named", lambda: any(finding["id"] == "other-cluster" and "--initial-cluster-token" in finding["cause"]
                                         for finding in look(cluster)["findings"]))
+
+
+@pytest.mark.soak
+def test_a_removed_member_that_waits_leads_to_the_others(sandbox):
+    cluster = sandbox.cluster(3, network=sandbox.network()).start()
+    removed = cluster.followers()[0]
+    member_id = removed.id()
+    removed.kill()
+    cluster.cut(removed)
+    cluster.remove(removed, member_id=member_id)
+    first_finding([removed.spawn()], says="was removed from the cluster, but still runs")

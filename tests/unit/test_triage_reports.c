@@ -111,6 +111,22 @@ static void a_fault_of_all_links_is_no_members(void **state)
     model_free(model);
 }
 
+static void without_a_quorum_advice_says_that_no_member_can_be_changed(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    for (size_t i = 0; i < MEMBERS; i++) {
+        told[i].leader = 0;
+        mesh.reports[i].listen_peer_urls = TEXT("http://0.0.0.0:1");
+        for (size_t k = 0; k < MEMBERS; k++)
+            mesh.links[i][k].dial_error = TEXT("dial tcp: connect: connection refused");
+    }
+    assert_has(hear_mesh(model, &mesh)->advice, "only once there is a quorum");
+    model_free(model);
+}
+
 static void a_client_port_is_judged_by_its_listeners(void **state)
 {
     (void)state;
@@ -270,6 +286,7 @@ int main(void)
         cmocka_unit_test(listeners_are_compared_with_the_address_called),
         cmocka_unit_test(flags_and_network_are_told_apart),
         cmocka_unit_test(a_fault_of_all_links_is_no_members),
+        cmocka_unit_test(without_a_quorum_advice_says_that_no_member_can_be_changed),
         cmocka_unit_test(a_client_port_is_judged_by_its_listeners),
         cmocka_unit_test(a_client_url_that_the_member_has_not_published_shows_a_copy),
         cmocka_unit_test(a_member_that_cannot_catch_up_is_not_waited_for),
