@@ -116,15 +116,20 @@ void ports_make(struct port ports[PROTECTIONS], struct port port, const struct t
     ports[PROTECTION_EITHER] = port;
 }
 
-struct error *ports_bind(struct server *server)
+struct error *ports_limit(struct server *server)
 {
-    const struct options *options = server->options;
-    bool has_http = *options->listen_client_http_urls != '\0';
     server->connection_limit = connection_limit();
     if (server->connection_limit == 0)
         return error_new(ERROR_LIMIT,
                          "file descriptor limit of etcd process is too low; please set higher (more than %d)",
                          RESERVED_DESCRIPTORS);
+    return NULL;
+}
+
+struct error *ports_bind(struct server *server)
+{
+    const struct options *options = server->options;
+    bool has_http = *options->listen_client_http_urls != '\0';
     startup_log_urls(server->logger, "configuring peer listeners", "listen-peer-urls",
                      options->listen_peer_urls);
     TRY(listen_all(server, options->listen_peer_urls, TRAFFIC_PEER));

@@ -562,6 +562,7 @@ static struct error *check_initially(struct server *server)
 
 static struct error *start(struct server *server)
 {
+    TRY(ports_limit(server));
     TRY(startup_lock_memory(server->options));
     server->io_count = choose_io_loops(server->options);
     server->crew = crew_new();

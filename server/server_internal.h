@@ -142,6 +142,8 @@ struct server {
 struct error *server_stop(struct server *server) __attribute__((warn_unused_result));
 /* ---- ports.c ---- */
 
+/* Sets connection_limit. Call it first: with too few descriptors, not even a loop can be made. */
+struct error *ports_limit(struct server *server) __attribute__((warn_unused_result));
 /* Binds all addresses, so that an invalid one ends the start immediately. Does not serve anybody yet. */
 struct error *ports_bind(struct server *server) __attribute__((warn_unused_result));
 /* Fills in the ports for plain text, for TLS and for both. */

@@ -14,8 +14,9 @@ def without(streams):
     return ["sh", "-c", f'exec "$@" {streams}', "sh"]
 
 
-def test_too_few_descriptors_are_refused(sandbox):
-    refused = run("prlimit", "--nofile=150", *sandbox.member().command(), status=1)
+@pytest.mark.parametrize("limit", [9, 150])
+def test_too_few_descriptors_are_refused(sandbox, limit):
+    refused = run("prlimit", f"--nofile={limit}", *sandbox.member().command(), status=1)
     assert "file descriptor limit of etcd process is too low; please set higher" in refused.stderr
 
 

@@ -275,18 +275,22 @@ def test_a_stopped_process_is_named(sandbox):
     assert finding["advice"].endswith(f"kill -CONT {sandbox.path('pid').read_text().strip()}")
 
 
+# A port for gRPC alone tells nothing while its member waits, so the log must, as with etcd or with authentication.
+MUTE = "--listen-client-http-urls=http://127.0.0.1:9"
+
+
 def test_a_member_that_waits_for_the_others_is_told_from_one_that_hangs(sandbox):
-    report = bare_report(sandbox, """
-        etcd --initial-cluster default=http://localhost:2380,b=http://localhost:1 --log-outputs stdout >log &
+    report = bare_report(sandbox, f"""
+        etcd {MUTE} --initial-cluster default=http://localhost:2380,b=http://localhost:1 --log-outputs stdout >log &
         until grep -q "new election" log; do kill -0 $!; sleep 0.1; done""")
     assert report["findings"][0]["text"] == "default runs on this host, but waits for the other members"
     assert report["members"][0]["state"] == "waits"
 
 
 def test_a_member_that_waits_is_told_why(sandbox):
-    finding = bare_report(sandbox, """
+    finding = bare_report(sandbox, f"""
         all=default=http://localhost:2380,b=http://localhost:1
-        etcd --initial-cluster $all 2>log &
+        etcd {MUTE} --initial-cluster $all 2>log &
         etcd --initial-cluster $all --initial-cluster-token other --name b --listen-peer-urls http://localhost:1 \\
             --initial-advertise-peer-urls http://localhost:1 --listen-client-urls http://localhost:2 \\
             --advertise-client-urls http://localhost:2 2>b.log &
@@ -300,19 +304,19 @@ def test_a_member_that_waits_names_the_dates_of_peer_certificates(sandbox, start
     authority = Authority(sandbox.path("ca"), "authority")
     pair = authority.issue("peer", names="IP:127.0.0.1", start=start, end=end)
     finding = bare_report(sandbox, f"""
-        start() {{ etcd --name $1 --initial-cluster a=https://127.0.0.1:1,b=https://127.0.0.1:2 \\
+        start() {{ etcd $4 --name $1 --initial-cluster a=https://127.0.0.1:1,b=https://127.0.0.1:2 \\
             --listen-peer-urls https://127.0.0.1:$2 --initial-advertise-peer-urls https://127.0.0.1:$2 \\
             --listen-client-urls http://127.0.0.1:$3 --advertise-client-urls http://127.0.0.1:$3 \\
             --peer-cert-file {pair.certificate} --peer-key-file {pair.key} --peer-trusted-ca-file {authority.certificate} 2>$1.log & }}
-        start b 2 3; start a 1 2379
+        start b 2 3; start a 1 2379 {MUTE}
         until grep -q "prober.*has expired" a.log; do kill -0 $!; sleep 0.1; done""")["findings"][0]
     assert finding["cause"].startswith(f"a peer certificate {says}")
 
 
 def test_a_member_that_waits_passes_on_why_another_does_not_start(sandbox):
-    finding = bare_report(sandbox, """
+    finding = bare_report(sandbox, f"""
         all=default=http://localhost:2380,b=http://localhost:1
-        etcd --initial-cluster $all 2>log &
+        etcd {MUTE} --initial-cluster $all 2>log &
         until grep -q "new election" log; do kill -0 $!; sleep 0.1; done
         until grep -q "another member has stopped" log; do  # it waits only a moment to be heard
             etcd --initial-cluster $all --name b --listen-peer-urls http://localhost:1 \\
