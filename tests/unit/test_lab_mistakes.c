@@ -668,6 +668,35 @@ static void assert_graded(const char *run, const char *homework, const char *tex
     arena_free(arena);
 }
 
+static void a_run_of_an_earlier_format_keeps_its_grade(void **state)
+{
+    static const char *const goals[] = {"told x=3 and not waits", "told x=3 and not alone follower",
+                                        "told x=3 and not cut leader follower"};
+    (void)state;
+    struct buf text = {0};
+    for (size_t i = 0; i < COUNT(goals); i++) {
+        char exam[] = "/tmp/test-lab-XXXXXX";
+        buf_clear(&text);
+        buf_printf(&text, "title: T\nhomework: yes\npage:\ntask: x\ncheck: %s\n", goals[i]);
+        write_file(exam, buf_string(&text));
+        for (int format = 2; format <= JOURNAL_FORMAT; format++) {
+            struct session *session = BEGIN("reset");
+            buf_clear(&text);
+            buf_printf(&text,
+                       "format %d\ntask exam\nbegin\ntimeout S1\nuntil leader and settled\ncut S3\n"
+                       "put y=1 S3\nput x=1 S1\nput x=2 S1\nput x=3 S1\nrun 500ms\n",
+                       format);
+            must(session_read(session, buf_string(&text)));
+            buf_clear(&text);
+            history_write(session_history(session), session_frame(session)->event, &text);
+            session_free(session);
+            assert_graded(buf_string(&text), exam, format <= 3 ? "1 of 1 passed" : "the goal is not reached");
+        }
+        unlink(exam);
+    }
+    buf_deinit(&text);
+}
+
 static void grading_agrees_with_the_screen(void **state)
 {
     (void)state;
@@ -885,6 +914,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_run_that_is_not_saved_survives_whatever_would_drop_it),
         cmocka_unit_test(a_run_that_is_saved_in_its_past_is_not_saved_whole),
         cmocka_unit_test(a_lecture_goes_on_wherever_it_was_saved),
+        cmocka_unit_test(a_run_of_an_earlier_format_keeps_its_grade),
         cmocka_unit_test(grading_agrees_with_the_screen),
         cmocka_unit_test(whatever_a_pupil_does_is_graded_as_the_screen_says),
         cmocka_unit_test(homework_stays_solved_on_every_branch_that_has_its_solution),

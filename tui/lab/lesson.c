@@ -627,7 +627,10 @@ struct error *lesson_begin_run(const struct lesson *homework, struct session *se
     bool has_name = strcmp(homework->name, task) == 0;
     if (!homework->is_homework || *task == 0 || (homework->number != 0 && !has_name))
         return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK);
-    TRY(session_read(session, "members 3\nseed 1\nreset\n"));
+    char start[64];
+    snprintf(start, sizeof(start), "members 3\nseed 1\nreset\nformat %d\n",
+             journal_format(&journal->options));
+    TRY(session_read(session, start));
     for (size_t i = 0; i < homework->start.count; i++) TRY(session_do(session, homework->start.lines[i]));
     TRY(session_do(session, "begin"));
     if (journal_begins_with(journal, session_journal(session)) && end >= session_frame(session)->event)

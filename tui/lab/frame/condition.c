@@ -205,7 +205,8 @@ static bool is_cut(const struct question *question)
     const struct lab_frame *frame = question->frame;
     const struct question other = {.frame = frame,
                                    .member = question->other,
-                                   .any_follower = question->any_other_follower};
+                                   .any_follower =
+                                       question->any_other_follower && !frame->has_old_conditions};
     for (size_t i = 0; i < frame->members; i++)
         for (size_t k = 0; k < frame->members; k++) {
             if (!concerns(question, i)) continue;
@@ -218,6 +219,8 @@ static bool is_cut(const struct question *question)
 static bool is_alone(const struct question *question)
 {
     for (size_t i = 0; i < question->frame->members; i++) {
+        if (question->any_follower && question->frame->has_old_conditions && (int)i != question->member)
+            continue;
         size_t heard = 0;
         for (size_t k = 0; k < question->frame->members; k++)
             heard += k != i && hear_each_other(question->frame, i, k);

@@ -177,8 +177,8 @@ struct lab_frame {
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* from, to */
     bool has_slow_link;
     bool pre_vote, check_quorum;
-    bool holds_timers;     /* elections begin only on command */
-    bool has_old_commands; /* see stage_options */
+    bool holds_timers;                         /* elections begin only on command */
+    bool has_old_commands, has_old_conditions; /* see stage_options */
     bool is_joint;
     enum lab_log log;
     unsigned rules_off; /* a bit for each enum lab_rule */

@@ -113,9 +113,10 @@ static struct error *run_format(struct player *player, struct lab_words *words)
     uint64_t format;
     TRY(lab_parse_number(lab_word(words, 0), 1, &format));
     if (format > JOURNAL_FORMAT) return lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, LAB_NUMBER(format));
-    options.has_old_commands = format <= JOURNAL_OLD_FORMAT;
+    options.has_old_commands = format <= JOURNAL_OLD_COMMANDS;
+    options.has_old_conditions = format <= JOURNAL_OLD_CONDITIONS;
     bool has_begun = journal->count > 0 || journal->end > 0;
-    if (has_begun || options.has_old_commands == journal->options.has_old_commands) return NULL;
+    if (has_begun || journal_format(&options) == journal_format(&journal->options)) return NULL;
     return begin_anew(player, &options);
 }
 

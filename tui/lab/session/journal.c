@@ -15,6 +15,12 @@ struct stage_options journal_defaults(void)
     return (struct stage_options){.seed = 1, .members = 3, .pre_vote = true, .check_quorum = true};
 }
 
+int journal_format(const struct stage_options *options)
+{
+    if (options->has_old_commands) return JOURNAL_OLD_COMMANDS;
+    return options->has_old_conditions ? JOURNAL_OLD_CONDITIONS : JOURNAL_FORMAT;
+}
+
 static void copy(struct journal *to, const struct journal *from)
 {
     memcpy(to, from, offsetof(struct journal, actions) + from->count * sizeof(from->actions[0]));
@@ -94,7 +100,7 @@ void history_write(const struct history *history, uint64_t event, struct buf *ou
     const struct stage_options *options = &journal->options;
     uint64_t at = 0;
     buf_printf(out, "members %zu\nseed %" PRIu64 "\nformat %d\n", options->members, options->seed,
-               options->has_old_commands ? JOURNAL_OLD_FORMAT : JOURNAL_FORMAT);
+               journal_format(options));
     if (options->snapshot_count != 0) buf_printf(out, "snapshots %" PRIu64 "\n", options->snapshot_count);
     if (options->one_by_one) buf_append_string(out, "one-by-one on\n");
     if (!options->pre_vote) buf_append_string(out, "extensions off\n");

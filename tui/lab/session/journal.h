@@ -4,7 +4,7 @@
  *
  *     members 3
  *     seed 42
- *     format 3
+ *     format 4
  *     to 118
  *     crash S1
  *     to 240
@@ -16,8 +16,9 @@
 #include "tui/lab/stage/stage.h"
 
 enum {
-    JOURNAL_FORMAT = 3,     /* saved runs that name none have format 1 */
-    JOURNAL_OLD_FORMAT = 2, /* the last one with stage_options.has_old_commands */
+    JOURNAL_FORMAT = 4,         /* saved runs that name none have format 1 */
+    JOURNAL_OLD_COMMANDS = 2,   /* the last format with stage_options.has_old_commands */
+    JOURNAL_OLD_CONDITIONS = 3, /* and with has_old_conditions */
     JOURNAL_ACTIONS_MAX = 2000,
     JOURNAL_LINE_MAX = 160,
     JOURNAL_BRANCHES_MAX = 9,
@@ -60,6 +61,8 @@ struct history {
 
 /* The options of a file that names none. */
 struct stage_options journal_defaults(void);
+/* The format in which a run with these options is saved. */
+int journal_format(const struct stage_options *options);
 /* The values of the command `log`, in the order of enum lab_log, and NULL. */
 extern const char *const journal_logs[];
 /* The event after which two courses differ. */

@@ -344,6 +344,7 @@ struct lab_note stage_recall(const struct stage *stage, uint64_t number)
 
 void stage_observe(const struct stage *stage, struct lab_frame *frame)
 {
+    size_t calls = stage->options.has_old_conditions ? 3 : LAB_CALLS_MAX;
     *frame = (struct lab_frame){
         .now = sim_cluster_now(stage->cluster),
         .event = sim_cluster_events(stage->cluster),
@@ -353,10 +354,11 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
         .check_quorum = stage->options.check_quorum,
         .holds_timers = stage->options.holds_timers,
         .has_old_commands = stage->options.has_old_commands,
+        .has_old_conditions = stage->options.has_old_conditions,
         .log = stage->options.log,
         .rules_off = stage->hooks.rules_off,
         .is_checked = stage->safety != NULL,
-        .call_count = stage->call_count < LAB_CALLS_MAX ? stage->call_count : LAB_CALLS_MAX,
+        .call_count = stage->call_count < calls ? stage->call_count : calls,
         .tally = stage->tally,
         .committed = stage->committed,
         .last_event = stage->last_event,
