@@ -612,13 +612,22 @@ static void the_story_tells_that_a_snapshot_has_arrived(void **state)
 
 static void the_story_tells_a_second_commit_at_the_same_index(void **state)
 {
+    static const char *const ways[] = {
+        "wipe S1\nwipe S2\nwipe S3\ntimeout S3\nuntil leader S3\nput x=2\n",
+        "rule up-to-date off\ncrash S1\ntimeout S3\nuntil leading S3\nrule up-to-date on\n",
+    };
     (void)state;
-    struct session *session = BEGIN("log plain", "timeout S1", "until settled", "wipe S1", "wipe S2",
-                                    "wipe S3", "timeout S2", "until commit-of S2 = 1");
-    const struct lab_note *note = session_frame(session)->notes;
-    while (note->kind != LAB_NOTE_COMMIT && note->kind != LAB_NOTE_ACTION) note++;
-    assert_true(note->kind == LAB_NOTE_COMMIT && note->index == 1);
-    session_free(session);
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
+        struct session *session =
+            BEGIN("log plain", "timers off", "extensions off", "timeout S1", "until settled", "cut S3",
+                  "put x=1", "until committed x=1", "drop all", "heal");
+        must(session_read(session, ways[i]));
+        must(session_do(session, "until commit-of S3 = 2"));
+        const struct lab_note *note = session_frame(session)->notes;
+        while (note->kind != LAB_NOTE_COMMIT && note->kind != LAB_NOTE_ACTION) note++;
+        assert_true(note->kind == LAB_NOTE_COMMIT && note->index == 2);
+        session_free(session);
+    }
 }
 
 static void the_story_tells_an_action_before_its_effects(void **state)

@@ -76,12 +76,6 @@ static void look_at_role(struct stage *stage, size_t member, const struct stage_
     note->term = status->hard_state.term;
 }
 
-/* Without a rule, or after a disk was lost, another entry may be committed at the same index. */
-static bool may_commit_twice(const struct stage *stage)
-{
-    return stage->hooks.rules_off != 0 || stage->has_lost_disk;
-}
-
 /* Returns whether the member has visibly changed. */
 static bool look_at_member(struct stage *stage, size_t member)
 {
@@ -123,7 +117,7 @@ static bool look_at_member(struct stage *stage, size_t member)
         stage_keep_committed(stage, raft);
         bool is_hidden = stage->options.log != LAB_LOG_FULL && stage->committed <= stage->options.members;
         if (!is_hidden) stage_note(stage, LAB_NOTE_COMMIT, member)->index = stage->committed;
-    } else if (known->role == RAFT_LEADER && known->commit > before.commit && may_commit_twice(stage)) {
+    } else if (known->role == RAFT_LEADER && known->commit > before.commit && stage->may_commit_twice) {
         stage_note(stage, LAB_NOTE_COMMIT, member)->index = known->commit;
     }
     return has_changed;

@@ -373,7 +373,7 @@ struct error *stage_wipe(struct stage *stage, size_t member)
     fs_sim_free(sim_member_set_disk(sim_cluster_member(stage->cluster, member), fs_sim_new(&empty)));
     memset(&stage->remains[member], 0, sizeof(stage->remains[member]));
     stage->is_fenced[member] = false;
-    stage->has_lost_disk = true;
+    stage->may_commit_twice = true;
     raft_ids_insert(&stage->hooks.wiped, sim_member_id(sim_cluster_member(stage->cluster, member)));
     stage_look(stage);
     error_free(stage_restart(stage, member));
@@ -442,6 +442,7 @@ void stage_set_check_quorum(struct stage *stage, bool on)
 
 void stage_set_rule(struct stage *stage, enum lab_rule rule, bool on)
 {
+    stage->may_commit_twice |= !on;
     stage->hooks.rules_off =
         on ? stage->hooks.rules_off & ~(1u << rule) : stage->hooks.rules_off | 1u << rule;
 }

@@ -46,7 +46,7 @@ struct stage {
     struct stage_call *calls;
     struct lab_call shown_calls[LAB_CALLS_MAX]; /* call n is at n % LAB_CALLS_MAX */
     size_t call_count;
-    bool has_lost_disk;
+    bool may_commit_twice; /* a rule was off or a disk was lost: an index may get another entry */
     bool is_fenced[LAB_MEMBERS_MAX];
     bool is_asked[LAB_MEMBERS_MAX];             /* it has not run since a request has reached it */
     unsigned numbers;                           /* counts puts without a value, which store the next number */
