@@ -337,6 +337,9 @@ static void a_long_value_is_whole_or_visibly_shortened(void **state)
                         (strstr(shown[k], put + 2) != NULL || strstr(shown[k], "...") != NULL));
         assert_non_null(strstr(frame->notes[0].text, put));
     }
+    must(session_read(session, "put /services/payment/instances/number-1=up\nuntil not waits"));
+    assert_true(holds(session, "applied S1 /services/payment/instances/number-1=up"));
+    assert_false(holds(session, "applied S1 /services/payment/instances/number-1=down"));
     buf_deinit(&pair);
     buf_deinit(&line);
     session_free(session);

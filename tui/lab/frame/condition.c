@@ -233,11 +233,14 @@ static bool is_alone(const struct question *question)
 static bool has_applied(const struct question *question)
 {
     const struct lab_member *member = &question->frame->member[question->member];
+    const char *value = strchr(question->text, '=');
     for (size_t i = 0; i < LAB_KEYS_MAX; i++) {
         char pair[2 * LAB_TEXT];
         if (member->keys[i].key[0] == 0) break;
         snprintf(pair, sizeof(pair), "%s=%s", member->keys[i].key, member->keys[i].value);
-        if (is_text(pair, question->text)) return true;
+        bool has_long_key = value != NULL && lab_is_shortened(member->keys[i].key, question->text);
+        if (has_long_key ? is_text(pair + strlen(member->keys[i].key), value) : is_text(pair, question->text))
+            return true;
     }
     return false;
 }
