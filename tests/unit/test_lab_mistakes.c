@@ -45,7 +45,7 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
         {"put x=1 S1 S2", "\"S2\" is too much"},
         {"get S2", "get x S2"},
         {"get x=1", "a key without a value"},
-        {"restart leader", "write restart down"},
+        {"restart leader", "write restart S2"},
         {"cut S1, S2", "a group has no blanks"},
         {"cut S1 S1", "no link"},
         {"cut S1,S2,S3", "no link"},
@@ -102,6 +102,27 @@ static void a_line_that_would_not_do_what_it_says_is_refused(void **state)
     must_say(controller_do(controller, "remove S1"), "remove", "all voters but S1 are being removed");
     controller_free(controller);
     session_free(session);
+}
+
+static void the_advice_for_restart_with_a_role_works(void **state)
+{
+    static const char *const ways[][3] = {
+        {"crash leader", "restart leader", "restart down"},
+        {"freeze S2\ncrash leader", "restart leader", "restart down"},
+        {"freeze leader", "restart leader", "restart S3"},
+        {"crash S1\nfreeze S2\nfreeze leader", "restart leader", "restart S3"},
+        {"freeze leader\nfreeze S2", "restart follower", "restart S2"},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(ways); i++) {
+        struct session *session = BEGIN("timeout S3", "until leader S3");
+        must(session_read(session, ways[i][0]));
+        struct controller *controller = controller_new(session, glyphs_get(false));
+        must_say(controller_do(controller, ways[i][1]), ways[i][0], ways[i][2]);
+        must(controller_do(controller, ways[i][2]));
+        controller_free(controller);
+        session_free(session);
+    }
 }
 
 static void a_key_may_be_named_like_a_member(void **state)
@@ -342,6 +363,33 @@ static void a_long_value_is_whole_or_visibly_shortened(void **state)
     assert_false(holds(session, "applied S1 /services/payment/instances/number-1=down"));
     buf_deinit(&pair);
     buf_deinit(&line);
+    session_free(session);
+}
+
+#define LONG "/services/payment/instances/of-the-eastern-region/of-this-year/number-"
+
+static void conditions_tell_long_entries_apart(void **state)
+{
+    static const char *const conditions[] = {"logged", "committed", "applied S1", "told"};
+    static const struct {
+        const char *pair;
+        bool was_put;
+    } pairs[] = {{LONG "1=up", true},  {LONG "1=", true},    {"x=" LONG "1", true}, {"x=", true},
+                 {LONG "1=on", false}, {LONG "2=up", false}, {LONG "2=", false},    {"x=" LONG "2", false}};
+    (void)state;
+    struct session *session =
+        BEGIN("members 1", "until settled", "put " LONG "1=up", "put x=" LONG "1", "until not waits");
+    for (size_t i = 0; i < COUNT(conditions); i++)
+        for (size_t k = 0; k < COUNT(pairs); k++) {
+            char condition[JOURNAL_LINE_MAX];
+            snprintf(condition, sizeof(condition), "%s %s", conditions[i], pairs[k].pair);
+            if (holds(session, condition) != pairs[k].was_put) fail_msg("%s", condition);
+        }
+    for (int i = 0; i < LAB_ENTRIES_MAX; i++) must(session_do(session, "put y=1"));
+    must(session_do(session, "until not waits"));
+    assert_true(holds(session, "not logged x= and committed x=" LONG "1 and not committed x=" LONG "2"));
+    must(session_read(session, "members 1\nformat 3\nuntil settled\nput x=" LONG "1\nuntil not waits"));
+    assert_true(holds(session, "committed x=" LONG "2"));
     session_free(session);
 }
 
@@ -897,7 +945,9 @@ int main(int count, char **arguments)
     if (count > 2) cmocka_set_test_filter(arguments[2]);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_that_would_not_do_what_it_says_is_refused),
+        cmocka_unit_test(the_advice_for_restart_with_a_role_works),
         cmocka_unit_test(a_key_may_be_named_like_a_member),
+        cmocka_unit_test(conditions_tell_long_entries_apart),
         cmocka_unit_test(a_session_opens_but_names_the_line_that_it_has_not_obeyed),
         cmocka_unit_test(the_advice_to_wait_for_a_client_works),
         cmocka_unit_test(a_file_that_does_what_it_says_gets_no_warning),

@@ -155,6 +155,24 @@ static void a_majority_with_empty_disks_founds_a_second_cluster(void **state)
     }
 }
 
+static void a_member_that_contradicts_its_past_is_named_once(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("timers off", "log plain", "timeout S1", "until settled", "put x=1",
+                                    "run 1s", "crash S3", "crash S2", "wipe S1", "wipe S2", "timeout S1",
+                                    "until settled", "put x=2", "run 1s", "crash S1", "wipe S2", "wipe S1",
+                                    "timeout S2", "until settled", "transfer S1", "until leader S1");
+    struct buf text = {0};
+    assert_true(holds(session, "broken state-machine and broken completeness"));
+    lab_violation_text(session_frame(session), LAB_STATE_MACHINE, &text);
+    lab_violation_text(session_frame(session), LAB_COMPLETENESS, &text);
+    assert_non_null(
+        strstr(buf_string(&text), "S1 has applied different entries at index 2 before and after"));
+    assert_non_null(strstr(buf_string(&text), "without entry 2, which it had committed itself"));
+    buf_deinit(&text);
+    session_free(session);
+}
+
 static void a_joint_change_needs_both_majorities_even_after_a_restart(void **state)
 {
     (void)state;
@@ -188,6 +206,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(only_stale_reads_break_linearizability),
         cmocka_unit_test(a_member_with_an_empty_disk_stays_out),
         cmocka_unit_test(a_majority_with_empty_disks_founds_a_second_cluster),
+        cmocka_unit_test(a_member_that_contradicts_its_past_is_named_once),
         cmocka_unit_test(a_joint_change_needs_both_majorities_even_after_a_restart),
         cmocka_unit_test(a_joint_change_is_left_before_the_next_even_without_the_rule),
         cmocka_unit_test(two_removals_at_once_are_safe_only_with_the_rule),

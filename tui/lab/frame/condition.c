@@ -112,11 +112,20 @@ static bool concerns(const struct question *question, size_t member)
     return question->member == LAB_NOBODY || question->member == (int)member;
 }
 
-/* "x=" matches every value of x. Of a long text, a frame has only the beginning. */
-static bool is_text(const char *text, const char *wanted)
+static bool has_checksums(const char *wanted, struct lab_checksums checksums)
 {
+    struct lab_checksums own = lab_checksums_of(wanted);
+    bool takes_any_value = strcspn(wanted, "=") + 1 == strlen(wanted);
+    return own.key == checksums.key && (takes_any_value || own.value == checksums.value);
+}
+
+/* "x=" matches every value of x. Of a long text, a frame has only the beginning and the checksums. */
+static bool is_text(const struct question *question, const char *text, struct lab_checksums checksums)
+{
+    const char *wanted = question->text;
     size_t size = strlen(wanted);
-    if (lab_is_shortened(text, wanted)) return true;
+    if (lab_is_shortened(text, wanted))
+        return question->frame->has_old_conditions || has_checksums(wanted, checksums);
     return size > 0 && wanted[size - 1] == '=' ? strncmp(text, wanted, size) == 0 : strcmp(text, wanted) == 0;
 }
 
@@ -233,13 +242,13 @@ static bool is_alone(const struct question *question)
 static bool has_applied(const struct question *question)
 {
     const struct lab_member *member = &question->frame->member[question->member];
-    const char *value = strchr(question->text, '=');
     for (size_t i = 0; i < LAB_KEYS_MAX; i++) {
+        const struct lab_key *key = &member->keys[i];
         char pair[2 * LAB_TEXT];
-        if (member->keys[i].key[0] == 0) break;
-        snprintf(pair, sizeof(pair), "%s=%s", member->keys[i].key, member->keys[i].value);
-        bool has_long_key = value != NULL && lab_is_shortened(member->keys[i].key, question->text);
-        if (has_long_key ? is_text(pair + strlen(member->keys[i].key), value) : is_text(pair, question->text))
+        if (key->key[0] == 0) break;
+        snprintf(pair, sizeof(pair), "%s=%s", key->key, key->value);
+        if (lab_is_shortened(key->key, question->text) ? has_checksums(question->text, key->checksums)
+                                                       : is_text(question, pair, key->checksums))
             return true;
     }
     return false;
@@ -251,7 +260,9 @@ static bool has_logged(const struct question *question)
         const struct lab_member *member = &question->frame->member[i];
         if (!concerns(question, i)) continue;
         for (size_t k = 0; k < LAB_ENTRIES_MAX; k++)
-            if (member->entries[k].term != 0 && is_text(member->entries[k].text, question->text)) return true;
+            if (member->entries[k].term != 0 &&
+                is_text(question, member->entries[k].text, member->entries[k].checksums))
+                return true;
     }
     return false;
 }
@@ -263,10 +274,10 @@ static bool is_committed(const struct question *question)
         for (size_t k = 0; k < LAB_ENTRIES_MAX; k++) {
             const struct lab_entry *entry = &frame->member[i].entries[k];
             if (entry->term == 0 || frame->first_entry + k > frame->member[i].commit) continue;
-            if (is_text(entry->text, question->text)) return true;
+            if (is_text(question, entry->text, entry->checksums)) return true;
         }
     for (size_t i = 0; i < frame->older_count; i++)
-        if (is_text(frame->older[i], question->text)) return true;
+        if (is_text(question, frame->older[i].text, frame->older[i].checksums)) return true;
     return false;
 }
 
@@ -294,7 +305,7 @@ static bool has_told(const struct question *question)
     for (size_t i = 0; i < question->frame->call_count; i++) {
         const struct lab_call *call = &question->frame->calls[i];
         if (call->state == LAB_CALL_OK && strncmp(call->asked, "put ", 4) == 0 &&
-            is_text(call->asked + 4, question->text))
+            is_text(question, call->asked + 4, call->checksums))
             return true;
     }
     return false;

@@ -1,6 +1,7 @@
 #include "tui/lab/frame/entry_text.h"
 
 #include "api/message.h"
+#include "base/crc32c.h"
 #include "cluster/cluster.h"
 
 #include "raft_internal.pb-c.h"
@@ -27,6 +28,25 @@ bool lab_is_shortened(const char *text, const char *whole)
     if (size < LAB_TEXT - CHARACTER_MAX) return false;
     size_t kept = size - strlen(DOTS);
     return strcmp(text + kept, DOTS) == 0 && strncmp(text, whole, kept) == 0;
+}
+
+static struct lab_checksums checksums(struct bytes key, struct bytes value)
+{
+    return (struct lab_checksums){crc32c(0, key.data, key.size), crc32c(0, value.data, value.size)};
+}
+
+struct lab_checksums lab_checksums_of(const char *pair)
+{
+    size_t size = strcspn(pair, "=");
+    return checksums(bytes_of(pair, size), bytes_from_string(pair + size + (pair[size] != 0)));
+}
+
+struct lab_key lab_key_of(struct bytes key, struct bytes value)
+{
+    struct lab_key shown = {.checksums = checksums(key, value)};
+    lab_shorten(shown.key, sizeof(shown.key), key);
+    lab_shorten(shown.value, sizeof(shown.value), value);
+    return shown;
 }
 
 /* To raft, a promotion is the addition of a voter. Only the context tells them apart. */
@@ -67,19 +87,19 @@ static void text_of_conf_change(const struct raft_entry *entry, const uint64_t *
     raft_conf_change_v2_deinit(&change);
 }
 
-static void text_of_put(const Etcdserverpb__PutRequest *put, char text[LAB_TEXT])
+static void describe_put(const Etcdserverpb__PutRequest *put, struct lab_entry *shown)
 {
     char pair[2 * LAB_TEXT];
     snprintf(pair, sizeof(pair), "%.*s=%.*s", (int)put->key.len, (char *)put->key.data, (int)put->value.len,
              (char *)put->value.data);
-    lab_shorten(text, LAB_TEXT, bytes_from_string(pair));
+    lab_shorten(shown->text, LAB_TEXT, bytes_from_string(pair));
+    shown->checksums =
+        checksums(bytes_of(put->key.data, put->key.len), bytes_of(put->value.data, put->value.len));
 }
 
 static void text_of_request(const Etcdserverpb__InternalRaftRequest *request, char text[LAB_TEXT])
 {
-    if (request->put != NULL)
-        text_of_put(request->put, text);
-    else if (request->compaction != NULL)
+    if (request->compaction != NULL)
         snprintf(text, LAB_TEXT, "compact %lld", (long long)request->compaction->revision);
     else if (request->cluster_member_attr_set != NULL)
         snprintf(text, LAB_TEXT, "sys");
@@ -89,25 +109,29 @@ static void text_of_request(const Etcdserverpb__InternalRaftRequest *request, ch
         snprintf(text, LAB_TEXT, "other");
 }
 
-void lab_entry_text(const struct raft_entry *entry, const uint64_t *ids, size_t count, char text[LAB_TEXT])
+struct lab_entry lab_entry_of(const struct raft_entry *entry, const uint64_t *ids, size_t count)
 {
+    struct lab_entry shown = {.term = entry->term};
     if (entry->type != RAFT_ENTRY_NORMAL) {
-        text_of_conf_change(entry, ids, count, text);
-        return;
+        text_of_conf_change(entry, ids, count, shown.text);
+        return shown;
     }
     if (blob_bytes(entry->data).size == 0) {
-        snprintf(text, LAB_TEXT, "new");
-        return;
+        snprintf(shown.text, LAB_TEXT, "new");
+        return shown;
     }
     struct arena *arena = arena_new();
     const Etcdserverpb__InternalRaftRequest *request =
         (const void *)message_unpack(&etcdserverpb__internal_raft_request__descriptor,
                                      blob_bytes(entry->data), arena, NULL);
-    if (request != NULL)
-        text_of_request(request, text);
+    if (request == NULL)
+        snprintf(shown.text, LAB_TEXT, "?");
+    else if (request->put != NULL)
+        describe_put(request->put, &shown);
     else
-        snprintf(text, LAB_TEXT, "?");
+        text_of_request(request, shown.text);
     arena_free(arena);
+    return shown;
 }
 
 bool lab_is_other_entry_text(const char *text)

@@ -5,7 +5,10 @@
 #include "tui/lab/frame/frame.h"
 
 /* `ids` are the raft ids of S1, S2, ... */
-void lab_entry_text(const struct raft_entry *entry, const uint64_t *ids, size_t count, char text[LAB_TEXT]);
+struct lab_entry lab_entry_of(const struct raft_entry *entry, const uint64_t *ids, size_t count);
+struct lab_key lab_key_of(struct bytes key, struct bytes value);
+/* Of "KEY=VALUE". */
+struct lab_checksums lab_checksums_of(const char *pair);
 /* Copies a key, a value or a request. One that is too long ends with whole characters and "...". */
 void lab_shorten(char *text, size_t size, struct bytes whole);
 /* Whether the text is what lab_shorten leaves of `whole`, in LAB_TEXT bytes or more. */

@@ -57,11 +57,17 @@ enum lab_call_state {
     LAB_CALL_FAILED,
 };
 
+/* Of a whole key and its value. They tell texts apart that are shortened to the same beginning. */
+struct lab_checksums {
+    uint32_t key, value;
+};
+
 /* A request of a client. */
 struct lab_call {
     int member;
     enum lab_call_state state;
     char asked[2 * LAB_TEXT], value[LAB_TEXT];
+    struct lab_checksums checksums; /* of a put */
 };
 
 enum lab_life {
@@ -72,12 +78,14 @@ enum lab_life {
 };
 
 struct lab_entry {
-    uint64_t term;       /* 0: the member does not have this entry */
-    char text[LAB_TEXT]; /* its content */
+    uint64_t term;                  /* 0: the member does not have this entry */
+    char text[LAB_TEXT];            /* its content */
+    struct lab_checksums checksums; /* of a put */
 };
 
 struct lab_key {
     char key[LAB_TEXT], value[LAB_TEXT];
+    struct lab_checksums checksums;
 };
 
 struct lab_member {
@@ -187,9 +195,9 @@ struct lab_frame {
     struct lab_call calls[LAB_CALLS_MAX]; /* newest first */
     size_t call_count;
     struct lab_tally tally;
-    uint64_t first_entry;                /* index of entries[0] for every member */
-    uint64_t committed;                  /* highest committed index of any member */
-    char older[LAB_OLDER_MAX][LAB_TEXT]; /* committed entries before first_entry, or in a snapshot */
+    uint64_t first_entry;                  /* index of entries[0] for every member */
+    uint64_t committed;                    /* highest committed index of any member */
+    struct lab_entry older[LAB_OLDER_MAX]; /* committed entries before first_entry, or in a snapshot */
     size_t older_count;
     struct lab_message messages[LAB_MESSAGES_MAX]; /* sorted by arrival */
     size_t message_count;                          /* number of all messages in flight */

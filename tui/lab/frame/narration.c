@@ -130,8 +130,11 @@ void lab_violation_text(const struct lab_frame *frame, enum lab_property propert
                                        {"term", LAB_NUMBER(violation->term)},
                                        {"index", LAB_NUMBER(violation->index)},
                                        {"key", violation->key}};
+    enum lab_text text = properties[property].broken;
+    if (violation->member == violation->other && text == SAY_APPLIED_OTHER) text = SAY_APPLIED_ANEW;
+    if (violation->member == violation->other && text == SAY_LEADER_LACKS) text = SAY_LEADER_LACKS_OWN;
     lab_say(out, SAY_BROKEN, lab_property_title(property));
-    lab_fill(out, lab_text(properties[property].broken), values, COUNT(values));
+    lab_fill(out, lab_text(text), values, COUNT(values));
 }
 
 /* ---- messages ---- */

@@ -78,10 +78,8 @@ static void show_log(struct live_member *member, const struct wal_content *conte
     uint64_t ids[LAB_MEMBERS_MAX];
     for (size_t i = 0; i < member->live->count; i++) ids[i] = member->live->members[i].id;
     memset(shown->entries, 0, sizeof(shown->entries));
-    for (size_t i = skipped; i < entries->count; i++) {
-        shown->entries[i - skipped].term = entries->items[i].term;
-        lab_entry_text(&entries->items[i], ids, member->live->count, shown->entries[i - skipped].text);
-    }
+    for (size_t i = skipped; i < entries->count; i++)
+        shown->entries[i - skipped] = lab_entry_of(&entries->items[i], ids, member->live->count);
     if (entries->count > 0) {
         member->first_entry = entries->items[skipped].index;
         shown->first = entries->items[0].index;
@@ -146,11 +144,6 @@ static void on_status(void *context, struct client_reply *reply)
     member->shown.is_voter = !member->shown.is_learner;
 }
 
-static void copy_text(char text[LAB_TEXT], ProtobufCBinaryData data)
-{
-    lab_shorten(text, LAB_TEXT, bytes_of(data.data, data.len));
-}
-
 static void on_keys(void *context, struct client_reply *reply)
 {
     struct live_member *member = context;
@@ -160,8 +153,9 @@ static void on_keys(void *context, struct client_reply *reply)
     memset(member->shown.keys, 0, sizeof(member->shown.keys));
     member->shown.key_count = (size_t)range->count;
     for (size_t i = 0; i < range->n_kvs && i < LAB_KEYS_MAX; i++) {
-        copy_text(member->shown.keys[i].key, range->kvs[i]->key);
-        copy_text(member->shown.keys[i].value, range->kvs[i]->value);
+        const Mvccpb__KeyValue *pair = range->kvs[i];
+        member->shown.keys[i] =
+            lab_key_of(bytes_of(pair->key.data, pair->key.len), bytes_of(pair->value.data, pair->value.len));
     }
 }
 

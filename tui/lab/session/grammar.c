@@ -217,12 +217,26 @@ static bool is_request_about_member(const struct lab_command *command)
     return is_called(command, "remove") || is_called(command, "promote") || is_called(command, "transfer");
 }
 
+/* `down` names no frozen member. One is meant if it was frozen in that role, or if nobody is down. */
+static struct error *refuse_to_restart(const char *role, const struct lab_frame *frame)
+{
+    int meant = LAB_NOBODY;
+    bool is_any_down = condition_member("down", frame) != LAB_NOBODY;
+    for (int i = 0; i < (int)frame->members; i++) {
+        if (frame->member[i].life != LAB_FROZEN) continue;
+        bool has_role = (frame->member[i].role == RAFT_LEADER) == (strcmp(role, "leader") == 0);
+        if (has_role || (meant == LAB_NOBODY && !is_any_down)) meant = i;
+    }
+    if (meant == LAB_NOBODY) return lab_error(ERROR_INVALID, SAY_RESTART_ROLE, role);
+    return lab_error(ERROR_INVALID, SAY_RESTART_FROZEN, role, lab_name(meant));
+}
+
 static struct error *check_member(const struct lab_command *command, const char *name,
                                   const struct lab_frame *frame)
 {
     size_t number, voters = 0;
     if (is_called(command, "restart") && (strcmp(name, "leader") == 0 || strcmp(name, "follower") == 0))
-        return lab_error(ERROR_INVALID, SAY_RESTART_ROLE, name);
+        return refuse_to_restart(name, frame);
     TRY(lab_parse_member(frame, name, &number));
     const struct lab_member *member = &frame->member[number];
     for (size_t i = 0; i < frame->members; i++) voters += frame->member[i].is_voter;

@@ -14,15 +14,14 @@
 
 #define TICK (100 * MILLISECOND)
 
-static void describe_entry(const struct stage *stage, const struct raft_entry *entry, char text[LAB_TEXT])
+static struct lab_entry describe_entry(const struct stage *stage, const struct raft_entry *entry)
 {
     uint64_t ids[LAB_MEMBERS_MAX];
     size_t members = sim_cluster_members(stage->cluster);
     for (size_t i = 0; i < members; i++) ids[i] = sim_member_id(sim_cluster_member(stage->cluster, i));
     if (stage->options.log != LAB_LOG_FULL && entry->term == 1)
-        snprintf(text, LAB_TEXT, "cfg");
-    else
-        lab_entry_text(entry, ids, members, text);
+        return (struct lab_entry){.term = 1, .text = "cfg"};
+    return lab_entry_of(entry, ids, members);
 }
 
 /* ---- messages ---- */
@@ -46,8 +45,10 @@ static void describe_message(const struct stage *stage, const struct sim_packet 
     shown->index = message.snapshot != NULL ? message.snapshot->index : message.index;
     shown->commit = message.commit;
     shown->entries = message.entries.count;
-    if (message.type == RAFT_APP && shown->entries > 0)
-        describe_entry(stage, &message.entries.items[shown->entries - 1], shown->text);
+    if (message.type == RAFT_APP && shown->entries > 0) {
+        struct lab_entry last = describe_entry(stage, &message.entries.items[shown->entries - 1]);
+        memcpy(shown->text, last.text, LAB_TEXT);
+    }
     shown->row = flight != NULL ? flight->row : STAGE_ROWS_MAX;
     shown->is_routine = flight != NULL && flight->is_routine;
     size_t place = packet->number % STAGE_OUTCOMES;
@@ -135,11 +136,8 @@ static void observe_entries(const struct stage *stage, const struct raft *raft, 
     struct raft_entries entries = {0};
     if (low <= shown->last &&
         raft_entries_between(raft, low, shown->last + 1, RAFT_NO_LIMIT, &entries) == RAFT_OK)
-        for (size_t i = 0; i < entries.count && low + i - first < LAB_ENTRIES_MAX; i++) {
-            struct lab_entry *entry = &shown->entries[low + i - first];
-            entry->term = entries.items[i].term;
-            describe_entry(stage, &entries.items[i], entry->text);
-        }
+        for (size_t i = 0; i < entries.count && low + i - first < LAB_ENTRIES_MAX; i++)
+            shown->entries[low + i - first] = describe_entry(stage, &entries.items[i]);
     raft_entries_deinit(&entries);
 }
 
@@ -160,11 +158,11 @@ void stage_keep_committed(struct stage *stage, const struct raft *raft)
 {
     for (uint64_t commit = raft_status(raft).hard_state.commit; stage->committed < commit;) {
         uint64_t index = ++stage->committed;
-        char *text = stage->committed_texts[index % LAB_OLDER_MAX];
+        struct lab_entry *kept = &stage->committed_entries[index % LAB_OLDER_MAX];
         struct raft_entries entries = {0};
-        text[0] = 0;
+        *kept = (struct lab_entry){0};
         if (raft_entries_between(raft, index, index + 1, RAFT_NO_LIMIT, &entries) == RAFT_OK)
-            describe_entry(stage, &entries.items[0], text);
+            *kept = describe_entry(stage, &entries.items[0]);
         raft_entries_deinit(&entries);
     }
 }
@@ -182,11 +180,6 @@ static void observe_remains(const struct stage *stage, size_t member, uint64_t f
     shown->first = remains->first;
     shown->last = shown->stored = remains->last;
     shown->commit = remains->commit;
-}
-
-static void text_of(char text[LAB_TEXT], ProtobufCBinaryData data)
-{
-    lab_shorten(text, LAB_TEXT, bytes_of(data.data, data.len));
 }
 
 static void observe_keys(struct sim_member *member, struct lab_member *shown)
@@ -212,8 +205,9 @@ static void observe_keys(struct sim_member *member, struct lab_member *shown)
             : (const void *)message_unpack(&etcdserverpb__range_response__descriptor, buf_bytes(&response),
                                            arena, NULL);
     for (size_t i = 0; found != NULL && i < found->n_kvs && i < LAB_KEYS_MAX; i++) {
-        text_of(shown->keys[i].key, found->kvs[i]->key);
-        text_of(shown->keys[i].value, found->kvs[i]->value);
+        const Mvccpb__KeyValue *pair = found->kvs[i];
+        shown->keys[i] =
+            lab_key_of(bytes_of(pair->key.data, pair->key.len), bytes_of(pair->value.data, pair->value.len));
     }
     arena_free(arena);
     buf_deinit(&response);
@@ -280,9 +274,7 @@ static void observe_older(const struct stage *stage, struct lab_frame *frame)
         if (frame->member[i].first > end) end = frame->member[i].first;
     for (uint64_t index = stage->committed;
          index > hidden_entries(stage) && index + LAB_OLDER_MAX > stage->committed; index--)
-        if (index < end)
-            memcpy(frame->older[frame->older_count++], stage->committed_texts[index % LAB_OLDER_MAX],
-                   LAB_TEXT);
+        if (index < end) frame->older[frame->older_count++] = stage->committed_entries[index % LAB_OLDER_MAX];
 }
 
 static void observe_links(const struct stage *stage, struct lab_frame *frame)

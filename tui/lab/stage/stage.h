@@ -50,8 +50,8 @@ struct stage_options {
     /* As in runs of formats 1 and 2: a heartbeat can undo stage_time_out, and `follower` and `down` do not
      * pass over members that are outside the cluster. */
     bool has_old_commands;
-    /* As in runs of formats 1 to 3, whose grade must stay: conditions see only the last three clients, and in `alone`
-     * and at the far end of `cut`, `follower` is the first one. */
+    /* As in runs of formats 1 to 3, whose grade must stay: conditions see only the last three clients and the
+     * beginning of a long entry, and in `alone` and at the far end of `cut`, `follower` is the first one. */
     bool has_old_conditions;
     enum lab_log log;
     const struct stage_guest *guest; /* if not NULL, the options above are ignored */

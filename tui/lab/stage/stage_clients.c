@@ -97,6 +97,7 @@ static struct lab_call shown_call(const struct stage_call *call, size_t member)
     bool has_flag = strncmp(call->asked, flag, strlen(flag)) == 0;
     char *asked = mem_printf("%s%s", has_flag ? "get -s" : "", call->asked + (has_flag ? strlen(flag) : 0));
     lab_shorten(shown.asked, sizeof(shown.asked), bytes_from_string(asked));
+    if (strncmp(asked, "put ", 4) == 0) shown.checksums = lab_checksums_of(asked + 4);
     free(asked);
     return shown;
 }

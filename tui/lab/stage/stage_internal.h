@@ -55,7 +55,7 @@ struct stage {
     struct lab_member remains[LAB_MEMBERS_MAX]; /* for members that are down: the content of their disk */
     uint64_t remains_from[LAB_MEMBERS_MAX];     /* index of entries[0] of each */
     uint64_t committed;
-    char committed_texts[LAB_OLDER_MAX][LAB_TEXT]; /* entry n is at n % LAB_OLDER_MAX */
+    struct lab_entry committed_entries[LAB_OLDER_MAX]; /* entry n is at n % LAB_OLDER_MAX */
     struct stage_flight flights[STAGE_FLIGHTS_MAX];
     size_t flight_count;
     uint64_t newest_flight;
