@@ -10,6 +10,7 @@
 
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 /* How long a removed member still answers the others. */
@@ -128,7 +129,7 @@ static void on_failed(void *context, const struct error *error)
                LOG_STRING("error", refusal->text));
         _exit(1);
     }
-    if (error_is(error, ERROR_NO_SPACE))
+    if (error_is(error, ERROR_NO_SPACE) && strcasestr(error->text, "quota") == NULL)
         log_error(server->logger, "the disk is full; free space on it, then start this member again",
                   LOG_STRING("data-dir", server->options->data_dir),
                   LOG_STRING("wal-dir", server->options->wal_dir));

@@ -179,7 +179,9 @@ static void raise_condition(const struct log_record *record)
     bool is_serving = state.vitals.arena != NULL && state.vitals.report->is_serving;
     if (warning->text[0] == 0 && (record->level >= LOG_ERROR || is_serving)) warning = &unlisted_cause;
     struct condition *condition = condition_of(record, warning, peer);
-    snprintf(condition->message, sizeof(condition->message), "%s", record->message);
+    bool is_stats = strcmp(record->message, "request stats") == 0; /* etcd's words do not say what is wrong */
+    snprintf(condition->message, sizeof(condition->message), "%s%s", record->message,
+             is_stats ? " of a slow call" : "");
     condition->detail[0] = 0;
     append_field(condition->detail, sizeof(condition->detail), record,
                  warning->resource == CETCDPB__RESOURCE__DISK ? files : places);

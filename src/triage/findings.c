@@ -171,7 +171,7 @@ void triage_show(struct model_finding *finding, const char *format, ...)
     if (finding->evidence_count == MODEL_EVIDENCE_MAX) return;
     va_list arguments;
     va_start(arguments, format);
-    write_cut(finding->evidence[finding->evidence_count++], MODEL_TEXT, format, arguments);
+    write_cut(finding->evidence[finding->evidence_count++], sizeof(finding->evidence[0]), format, arguments);
     va_end(arguments);
 }
 
@@ -208,9 +208,14 @@ Cetcdpb__Resource triage_resource_of(const char *error)
         {"too many open files", RESOURCE(DESCRIPTORS)},
         {"allocate memory", RESOURCE(MEMORY)},
         {"file too large", RESOURCE(DISK)},
+        {"stale file", RESOURCE(DISK)},
+        {"no such device", RESOURCE(DISK)},
+        {"needs cleaning", RESOURCE(DISK)},
+        {"fdatasync", RESOURCE(DISK)},
         {"already in use", RESOURCE(SETTINGS)},
         {"assign requested address", RESOURCE(SETTINGS)},
         {"permission denied", RESOURCE(SETTINGS)},
+        {"not permitted", RESOURCE(SETTINGS)},
     };
     /* The address that follows may contain any of the words. */
     if (strncmp(error, "dial ", 5) == 0 && strstr(error, "lookup ") == NULL &&
@@ -315,11 +320,35 @@ void triage_say_error(struct model_finding *finding, const char *error, const ch
 
 void triage_command_to(struct model_finding *finding, const struct model_member *member, const char *command)
 {
-    if (triage_is_word(bytes_from_string(member->endpoint)))
+    if (triage_is_word(bytes_from_string(member->endpoint)) && !model_member_waits(member))
         SAY(finding, command, "--endpoints=%s %s", member->endpoint, command);
 }
 
 /* ---- All rules ---- */
+
+/* Our members show their clients only to root, and etcd at least lets root read every key. */
+static bool lacks_root(const struct model *model)
+{
+    bool lacks = model->access.asked && !model->access.good && model->access.trouble == MODEL_FORBIDDEN;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_fetch *clients = &model->members[i]->clients;
+        lacks |= clients->asked && !clients->good && clients->trouble == MODEL_FORBIDDEN;
+    }
+    return lacks;
+}
+
+static void fit_command(const struct model *model, struct model_finding *finding)
+{
+    char command[sizeof(finding->command)];
+    if (finding->command[0] == 0 || !lacks_root(model) ||
+        error_sign_matches(finding->command, "--user|endpoint status|endpoint health|member list"))
+        return;
+    memcpy(command, finding->command, sizeof(command));
+    int flags =
+        strncmp(command, "--endpoints=", strlen("--endpoints=")) == 0 ? (int)strcspn(command, " ") + 1 : 0;
+    SAY(finding, command, "%.*s--user=root %s", flags, command, command + flags);
+    triage_show(finding, "this user lacks the role root, which the next steps need");
+}
 
 /* A rule advises for its fault alone, and does not know what else is wrong. */
 static void fit_advice(const struct model *model, struct model_finding *finding)
@@ -427,6 +456,7 @@ void findings_evaluate(struct model *model)
     for (size_t i = 0; i < triage.count; i++) {
         triage_quote_log(model, &found[i]);
         fit_advice(model, &found[i]);
+        fit_command(model, &found[i]);
     }
     keep_start_times(model, found, triage.count);
     remember(model, &triage);

@@ -238,7 +238,7 @@ struct model_finding {
     int64_t since;              /* wall */
     uint64_t subject;           /* tells findings of one rule apart: a member's serial or cluster id, or 0 */
     char text[MODEL_TEXT];      /* what is wrong, in one line */
-    char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT];
+    char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT * 2];
     size_t evidence_count;
     char cause[MODEL_TEXT * 3];   /* the likely cause */
     char advice[MODEL_TEXT * 3];  /* what to do */

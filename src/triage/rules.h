@@ -136,8 +136,8 @@ rule_fn rule_member_failed, rule_restarts, rule_descriptors_short, rule_memory_s
 bool triage_keeps_restarting(const struct model *model, const struct model_member *member);
 /* rules_told.c: the members' own words. */
 rule_fn rule_errors_reported, rule_probe_refused;
-/* Takes cause, advice and resource from an error that the member at fault keeps logging. Returns whether there is one. */
-bool triage_say_own_error(const struct model *model, struct model_finding *finding);
+/* Takes cause, advice and resource from an error that the member at fault keeps logging. Returns its message; NULL: there is none. */
+const char *triage_say_own_error(const struct model *model, struct model_finding *finding);
 /* Adds what the member at fault has logged lately to the evidence. */
 void triage_quote_log(const struct model *model, struct model_finding *finding);
 /* rules_data.c: space, history, and whether all members have the same data. */

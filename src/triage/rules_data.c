@@ -495,6 +495,13 @@ void rule_no_compaction(struct triage *triage)
 
 /* ---- Disks ---- */
 
+/* NAN: unknown. A member that serves no metrics may still send its report to the others. */
+static double disk_space(const struct model_member *member)
+{
+    if (member->has_metrics) return model_scrape(member, 0)->disk_space;
+    return member->report != NULL ? (double)member->report->disk_available : NAN;
+}
+
 /* The log and the database may be on different volumes. The member's warning names the fullest. */
 static void show_fullest(struct model_finding *finding, const Cetcdpb__Report *report, const char *warning)
 {
@@ -513,7 +520,7 @@ static void warn_of_inodes(struct triage *triage, const struct model_member *mem
         triage_add(triage, left < INODES_LAST ? MODEL_ALERT : MODEL_WARNING, member->serial,
                    "the disk of %s runs out of inodes: %" PRIu64 " are left", LABEL(member), left);
     triage_show(finding, "it has %" PRIu64 " inodes in all, and %s of free space", report->inodes_total,
-                units_bytes(model_scrape(member, 0)->disk_space).text);
+                units_bytes(disk_space(member)).text);
     show_fullest(finding, report, "the disk has few inodes left");
     SAY(finding, cause, "many small files on the same disk");
     SAY(finding, advice,
@@ -529,19 +536,18 @@ void rule_disk_full(struct triage *triage)
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        const struct scrape *scrape = model_scrape(member, 0);
-        if (!member->has_metrics) continue;
-        if (!(scrape->disk_space < SPACE_LOW)) {
+        double space = disk_space(member);
+        if (!(space < SPACE_LOW)) {
             warn_of_inodes(triage, member);
             continue;
         }
         struct model_finding *finding =
-            triage_add(triage, scrape->disk_space < SPACE_LAST ? MODEL_ALERT : MODEL_WARNING, member->serial,
-                       "the disk of %s is nearly full: %s are left", LABEL(member),
-                       units_bytes(scrape->disk_space).text);
+            triage_add(triage, space < SPACE_LAST ? MODEL_ALERT : MODEL_WARNING, member->serial,
+                       "the disk of %s is nearly full: %s are left", LABEL(member), units_bytes(space).text);
         show_fullest(finding, member->report, "the disk is nearly full");
-        triage_show(finding, "the database has %s, the log up to 64M times --max-wals",
-                    units_bytes(scrape->db_size).text);
+        if (member->has_metrics)
+            triage_show(finding, "the database has %s, the log up to 64M times --max-wals",
+                        units_bytes(model_scrape(member, 0)->db_size).text);
         SAY(finding, cause,
             "other files on the same disk, such as logs or backups, or a disk smaller than the quota");
         SAY(finding, advice,

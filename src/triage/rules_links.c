@@ -187,7 +187,8 @@ static void show_link(const struct model *model, struct model_finding *finding,
     else if (link.state == LINK_LOSSY && from->report == NULL)
         triage_show(finding, "%s to %s: messages are lost", LABEL(from), LABEL(to));
     else if (link.state > LINK_WHOLE)
-        triage_show(finding, "%s to %s: %s of packets lost, round trip %s, %zu connections broken lately",
+        triage_show(finding,
+                    "%s to %s: %s of packets lost, round trip %s, at least %zu connections broken lately",
                     LABEL(from), LABEL(to), units_percent(link.loss).text,
                     units_seconds(link.round_trip).text, link.breaks);
 }
@@ -207,7 +208,7 @@ static void say_what(struct model_finding *finding, enum fault fault, const stru
         SAY(finding, text, "the other members do not reach %s at its peer URL: %s", name.text,
             member->peer_url);
     if (fault == NOT_DIALED && is_dialed)
-        SAY(finding, text, "%s cannot connect to %s, only the reverse", name.text, others);
+        SAY(finding, text, "%s cannot open connections to %s, though it takes theirs", name.text, others);
     if (fault == LOSSY)
         SAY(finding, text, "packets or connections are lost between %s and %s", name.text, others);
     if (fault == SLOW) SAY(finding, text, "the network is slow between %s and %s", name.text, others);
@@ -394,6 +395,17 @@ static void suspect_name(struct model_finding *finding, const struct model_membe
         words[OTHER_CLUSTER].advice);
 }
 
+/* The others reach each other at their peer URLs, so those are right. */
+static void blame_own_host(struct model_finding *finding, const struct model_member *member)
+{
+    SAY(finding, cause,
+        "a firewall, a route or a wrong name on the host of %s stops the connections that it opens",
+        LABEL(member));
+    SAY(finding, advice,
+        "on that host, run curl PEER-URL/version for another member, and look at nft list ruleset and ip "
+        "route");
+}
+
 /* It has no data of this cluster yet. The first start has fixed its ids, so other flags alone change nothing. */
 static void say_never_joined(struct model_finding *finding, const struct model_member *member)
 {
@@ -431,6 +443,8 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
     }
     say_what(finding, fault, member, others.text, is_dialed);
     say_why(model, finding, fault, best_complaint(model, member, links));
+    if (fault == NOT_DIALED && is_dialed && others.count > 1 && finding->resource == RESOURCE(LINK))
+        blame_own_host(finding, member);
     if (fault == OTHER_CLUSTER && has_host_name(member->peer_url)) suspect_name(finding, member);
     for (size_t i = 0; i < model->member_count; i++) {
         if ((links >> i & 1) == 0) continue;

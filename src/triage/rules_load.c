@@ -124,7 +124,7 @@ void rule_disk_hangs(struct triage *triage)
             triage_add(triage, MODEL_WARNING, member->serial,
                        "the disk of %s hangs: no write has finished for %s", LABEL(member),
                        units_age((int64_t)(fmin(waited, 1e9) * 1e9)).text);
-        triage_show(finding, "%s applies nothing, so requests sent to it time out", LABEL(member));
+        triage_show(finding, "%s applies nothing, so writes sent to it time out", LABEL(member));
         SAY(finding, cause,
             "a volume that is stalled, detached or failing, or network storage that cannot be reached");
         SAY(finding, advice, "run dmesg and iostat -x 1 on its host%s",

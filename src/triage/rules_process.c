@@ -34,7 +34,9 @@ static void advise_by_resource(const struct model *model, struct model_finding *
 {
     const char *advice = "read the end of its log: journalctl -u etcd, or kubectl logs --previous";
     if (finding->resource == RESOURCE(DISK))
-        advice = "look at df and dmesg on its host; free space or mend the disk, then start it";
+        advice = strcasestr(finding->cause, "no space") != NULL
+                     ? "look at df on its host; free space or enlarge the disk, then start it"
+                     : "look at dmesg and at the mounts on its host; mend the volume, then start it";
     if (finding->resource == RESOURCE(MEMORY))
         advice = "confirm it with dmesg on its host, and raise its limit of memory; large ranges and many "
                  "watchers need most";
@@ -60,7 +62,20 @@ static const struct known_end {
     {"refuses its settings", "it refuses its settings", NULL},
     {"no free inodes", "its disk has no inodes left",
      "look at df -i on its host; remove files there that are not etcd's, however small, then start it"},
+    {"disk quota exceeded", "its user's quota on the file system is used up",
+     "raise that quota or remove other files of that user or project (repquota -a, xfs_quota -x -c report), "
+     "then "
+     "start it; --quota-backend-bytes has no part in this"},
     {"no space", "its disk is full", NULL},
+    {"input/output error", "its disk fails",
+     "look at dmesg on its host for the reason; mend the disk or the way to it, then start the member"},
+    {"stale file", "its network file system has lost its files",
+     "mount the volume again, check that the data directory is there, then start it"},
+    {"not permitted", "the system forbids it an operation",
+     "look at lsattr for a file that the error names, and at the audit log for SELinux, AppArmor and "
+     "seccomp; then start it"},
+    {"too many open files", "it has no file descriptors left",
+     "raise its limit (LimitNOFILE=, ulimit -n) or the host's (fs.file-max), then start it"},
     {"already in use", "another process has its port",
      "find that process with ss -ltnp on its host and stop it, then start the member"},
     {"assign requested address", "its host lacks the address that it listens on",
@@ -439,12 +454,21 @@ void rule_timers_short(struct triage *triage)
     }
 }
 
+static const char *harm_of_difference(const char *name)
+{
+    if (strcmp(name, "auth-token") == 0) return "the members refuse each other's tokens";
+    if (strncmp(name, "max-", 4) == 0) return "the fate of a request depends on the member that gets it";
+    if (strncmp(name, "quota-", 6) == 0) return "the smallest quota stops the writes of all";
+    return "elections come too soon or too late, depending on the member";
+}
+
 void rule_settings_differ(struct triage *triage)
 {
     const struct model *model = triage->model;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         struct model_finding *finding = NULL;
+        const char *first = NULL;
         for (size_t k = 0; member->report != NULL && k < member->report->n_settings; k++) {
             const Cetcdpb__Setting *setting = member->report->settings[k];
             const char *usual = commoner_value(model, setting);
@@ -453,14 +477,11 @@ void rule_settings_differ(struct triage *triage)
                 finding =
                     triage_add(triage, MODEL_WARNING, member->serial,
                                "%s runs with another --%s than the others", LABEL(member), setting->name);
+            if (first == NULL) first = setting->name;
             triage_show(finding, "--%s is %s there, and %s elsewhere", setting->name, setting->value, usual);
         }
         if (finding == NULL) continue;
-        SAY(finding, cause,
-            "a change that has not reached all members. With other timers a member starts needless "
-            "elections; with "
-            "other limits, a request's fate depends on the member; with another --auth-token, the members "
-            "refuse each other's tokens");
+        SAY(finding, cause, "a change that has not reached all members; %s", harm_of_difference(first));
         SAY(finding, advice, "restart the members one by one with the same values");
         triage_command_to(finding, member, "endpoint status -w table");
         SAY(finding, check, "this finding disappears");

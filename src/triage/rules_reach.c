@@ -145,6 +145,19 @@ static uint64_t hidden_members(const struct model *model)
     return hidden;
 }
 
+/* The members that the others do not reach, and at whose client URL another member answers. */
+static uint64_t masked_members(const struct model *model)
+{
+    uint64_t masked = hidden_members(model);
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->listed && !member->is_up && !runs(model, member) && member->advertised.good &&
+            member->advertised_id != member->id)
+            masked |= UINT64_C(1) << i;
+    }
+    return masked;
+}
+
 /* The voters that do not answer. */
 static uint64_t missing_voters(const struct triage *triage)
 {
@@ -483,8 +496,10 @@ void rule_member_joining(struct triage *triage)
         SAY(finding, advice, "wait; stopping it would make it begin again");
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "it answers, and its lag goes to 0");
-        if (triage_say_own_error(model, finding)) {
-            SAY(finding, text, "%s does not catch up: it keeps reporting an error", LABEL(member));
+        const char *error = triage_say_own_error(model, finding);
+        if (error != NULL) {
+            SAY(finding, text, "%s does not catch up: %s, again and again", LABEL(member), error);
+            finding->command[0] = 0;
             finding->severity = MODEL_WARNING;
         }
         triage_explain(triage, i);
@@ -569,7 +584,7 @@ static struct model_finding *report_silent(struct triage *triage, const struct m
                     member->is_connected ? "is still connected to it" : "does not reach it either",
                     *error ? ": " : "", error);
     }
-    if (!model_member_waits(member)) triage_command_to(finding, member, "endpoint health");
+    triage_command_to(finding, member, "endpoint health");
     SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
     return finding;
 }
@@ -652,7 +667,7 @@ void rule_client_path(struct triage *triage)
 
 void rule_member_down(struct triage *triage)
 {
-    uint64_t which = silent_members(triage, MODEL_REFUSED) | hidden_members(triage->model);
+    uint64_t which = silent_members(triage, MODEL_REFUSED) | masked_members(triage->model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         const Cetcdpb__Report *last = member->last_report;
         struct model_finding *finding = report_silent(triage, member, "is down");
@@ -662,7 +677,8 @@ void rule_member_down(struct triage *triage)
         SAY(finding, advice, "check systemctl status etcd and journalctl -u etcd on its host, and start it");
         if (member->trouble != MODEL_REFUSED)
             SAY(finding, cause,
-                "the others do not reach it; it cannot be asked, since it advertises a load balancer");
+                "the others do not reach it; it cannot be asked, since another member answers at its client "
+                "URL");
         if (last == NULL) continue;
         triage_show(finding, "last heard %s ago, when it used %s of memory, of %s",
                     units_age(triage->model->now - member->reported).text,
@@ -774,7 +790,7 @@ void rule_member_unreachable(struct triage *triage)
                 : "check that its host is up, then check the network path to it. If the host is gone for "
                   "good, replace the member (operator.md)");
     }
-    which = silent_members(triage, MODEL_OTHER_TROUBLE) & ~hidden_members(model);
+    which = silent_members(triage, MODEL_OTHER_TROUBLE) & ~masked_members(model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         char what[MODEL_TEXT];
         triage_write(what, sizeof(what), "fails with \"%.80s\"", error_sign_words(member));
@@ -916,6 +932,18 @@ static enum model_severity wrong_client_url_severity(const struct model_member *
     return member->advertised.good || trouble == MODEL_REFUSED ? MODEL_WARNING : MODEL_NOTE;
 }
 
+static void suspect_forwarding(struct model_finding *finding, const struct model_member *member)
+{
+    triage_say_error(finding, "",
+                     "a wrong --advertise-client-urls, or a name, a proxy or a rule for forwarding that "
+                     "leads to the wrong member");
+    SAY(finding, advice,
+        "if that is not the address of %s, restart it with the right --advertise-client-urls. Otherwise look "
+        "at "
+        "getent hosts, and at what forwards that address",
+        LABEL(member));
+}
+
 /* A member publishes its flag before it serves, so another URL in the list comes from another process with its id. */
 static void suspect_copy(struct model_finding *finding, const struct model_member *member)
 {
@@ -954,7 +982,7 @@ void rule_client_url_wrong(struct triage *triage)
                         member->is_up ? member->advertised.why : member->status.why);
         if (member->is_up)
             triage_show(finding, "%s itself answers at %.80s", LABEL(member), member->endpoint);
-        else
+        else if (runs(model, member))
             triage_show(finding, "other members are connected to %s, so it is running", LABEL(member));
         SAY(finding, cause,
             "--advertise-client-urls is wrong or does not fit --listen-client-urls, or the address cannot be "
@@ -967,10 +995,11 @@ void rule_client_url_wrong(struct triage *triage)
         if (!member->advertised.good)
             compare_client_listeners(finding, member, member->client_url,
                                      member->is_up ? member->advertised.trouble : member->trouble);
+        if (member->advertised.good) suspect_forwarding(finding, member);
         suspect_copy(finding, member);
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "endpoint health --cluster lists it as healthy");
-        if (!member->is_up) triage_explain(triage, i);
+        if (!member->is_up && runs(model, member)) triage_explain(triage, i);
     }
 }
 

@@ -82,6 +82,10 @@ static void explain(const struct model *model, struct model_finding *finding,
     finding->resource = resource_of(condition);
     if (resource_of(condition) == RESOURCE(DISK))
         SAY(finding, advice, "look at df and dmesg on its host, and search its log for these words");
+    if (resource_of(condition) == RESOURCE(LINK))
+        SAY(finding, advice,
+            "look for a proxy or firewall between the members that limits the size or the duration of a "
+            "request, or resets connections");
     if (may_be_of_a_stranger(condition) || strstr(condition->message, "rejected connection") != NULL)
         explain_refusal(finding, condition);
     if (resource_of(condition) == RESOURCE(DATA))
@@ -142,19 +146,24 @@ static bool is_worse(const Cetcdpb__Condition *a, const Cetcdpb__Condition *b)
     return times_within(a, REPORTED_WINDOW) > times_within(b, REPORTED_WINDOW);
 }
 
-bool triage_say_own_error(const struct model *model, struct model_finding *finding)
+/* One snapshot that breaks off is the effect of a restart. If all do, that is the fault. */
+static bool keeps_failing(const Cetcdpb__Condition *condition)
+{
+    return times_within(condition, REPEATED_WINDOW) >= REPEATED &&
+           (strstr(condition->message, "database snapshot") != NULL ||
+            (is_worth_telling(condition) && severity_of(condition) == MODEL_WARNING));
+}
+
+const char *triage_say_own_error(const struct model *model, struct model_finding *finding)
 {
     const Cetcdpb__Report *report = model_member_by_serial(model, finding->member)->report;
     const Cetcdpb__Condition *worst = NULL;
-    for (size_t i = 0; report != NULL && i < report->n_conditions; i++) {
-        const Cetcdpb__Condition *condition = report->conditions[i];
-        if (is_worth_telling(condition) && severity_of(condition) == MODEL_WARNING &&
-            times_within(condition, REPEATED_WINDOW) >= REPEATED &&
-            (worst == NULL || is_worse(condition, worst)))
-            worst = condition;
-    }
-    if (worst != NULL) explain(model, finding, worst);
-    return worst != NULL;
+    for (size_t i = 0; report != NULL && i < report->n_conditions; i++)
+        if (keeps_failing(report->conditions[i]) && (worst == NULL || is_worse(report->conditions[i], worst)))
+            worst = report->conditions[i];
+    if (worst == NULL) return NULL;
+    explain(model, finding, worst);
+    return worst->message;
 }
 
 /* Members also log the refusals of one that is explained already. But each has its own disk and files. What is

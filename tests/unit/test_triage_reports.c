@@ -2,6 +2,9 @@
 #include "tests/unit/triage_cluster.h"
 
 #include "triage/listening.h"
+#include "triage/rules.h"
+
+#include <errno.h>
 
 #define TEXT(literal) ((char *)(uintptr_t)(literal))
 
@@ -159,14 +162,14 @@ static void a_client_url_that_the_member_has_not_published_shows_a_copy(void **s
 
 static void a_member_that_cannot_catch_up_is_not_waited_for(void **state)
 {
-    (void)state;
     Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT, *recent[] = {&once, &once, &once};
     Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
     struct model *model = new_cluster();
     struct mesh mesh;
     mesh_init(&mesh);
     logged.message = TEXT("failed to save incoming database snapshot");
-    logged.resource = CETCDPB__RESOURCE__DISK;
+    logged.is_effect = *state != NULL;
+    logged.resource = logged.is_effect ? CETCDPB__RESOURCE__LINK : CETCDPB__RESOURCE__DISK;
     logged.recent = recent;
     logged.count = logged.n_recent = 3;
     mesh.reports[2].conditions = conditions;
@@ -280,6 +283,58 @@ static void slow_disks_of_a_majority_explain_the_leaders_clients(void **state)
     model_free(model);
 }
 
+static void a_dead_member_at_whose_address_another_answers_is_down(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[2].failure = MODEL_OTHER_TROUBLE;
+    told[0].active[2] = told[1].active[2] = 0;
+    refresh(model);
+    triage_write(model->members[2]->endpoint, MODEL_TEXT, "http://other:1");
+    model->members[2]->advertised = (struct model_fetch){.asked = true, .good = true};
+    model->members[2]->advertised_id = 2;
+    refresh(model);
+    assert_string_equal(model->findings[0].id, "member-down");
+    assert_string_equal(model->findings[1].id, "client-url-wrong");
+    model_free(model);
+}
+
+static void commands_that_need_root_ask_for_it(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].error = "memberID:3 alarm:NOSPACE ";
+    model_fail(&model->access, (struct model_failure){MODEL_FORBIDDEN, "permission denied"});
+    refresh(model);
+    refresh(model);
+    assert_string_equal(model->findings[0].command, "--user=root alarm disarm");
+    model_free(model);
+}
+
+/* Whatever the system may answer to a sync of the log. */
+static void errors_of_a_volume_never_lead_to_a_replacement(void **state)
+{
+    (void)state;
+    for (int number = 1; number < 134; number++) {
+        char words[200];
+        Cetcdpb__Report report = healthy_report(3);
+        Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
+        triage_write(words, sizeof(words), "wal: sync member/wal/0.wal: fdatasync: %s", strerror(number));
+        report.last_words = words;
+        response.report = &report;
+        struct model *model = new_cluster();
+        refresh(model);
+        told[2].failure = MODEL_REFUSED;
+        model_apply_conditions(model, 1, &response, now);
+        refresh(model);
+        assert_string_equal(model->findings[0].cause, words);
+        assert_null(strstr(model->findings[0].advice, "replace the member"));
+        assert_int_equal(strstr(model->findings[0].advice, "free space") != NULL, number == ENOSPC);
+        model_free(model);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +345,10 @@ int main(void)
         cmocka_unit_test(a_client_port_is_judged_by_its_listeners),
         cmocka_unit_test(a_client_url_that_the_member_has_not_published_shows_a_copy),
         cmocka_unit_test(a_member_that_cannot_catch_up_is_not_waited_for),
+        cmocka_unit_test_prestate(a_member_that_cannot_catch_up_is_not_waited_for, TEXT("for a link")),
+        cmocka_unit_test(a_dead_member_at_whose_address_another_answers_is_down),
+        cmocka_unit_test(commands_that_need_root_ask_for_it),
+        cmocka_unit_test(errors_of_a_volume_never_lead_to_a_replacement),
         cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),
         cmocka_unit_test(a_member_that_keeps_restarting_is_not_counted_on),
         cmocka_unit_test(the_commonest_error_of_the_calls_is_the_cause),
