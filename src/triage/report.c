@@ -51,6 +51,17 @@ static void unset_variables(struct buf *out, const char *line)
     }
 }
 
+/* Of two users the last one counts, and the first would only puzzle the reader. A quoted name stays. */
+static void drop_first_user(struct buf *line)
+{
+    char *first = strstr((char *)(uintptr_t)buf_string(line), " --user=");
+    if (first == NULL || strstr(first + 1, " --user=") == NULL) return;
+    size_t size = 1 + strcspn(first + 1, " '\"\\");
+    if (first[size] != ' ') return;
+    memmove(first, first + size, strlen(first + size));
+    line->size -= size;
+}
+
 void report_command(const struct model_finding *finding, const struct report_program *program,
                     struct buf *out)
 {
@@ -65,6 +76,7 @@ void report_command(const struct model_finding *finding, const struct report_pro
     else
         buf_printf(&line, "%s%s%s %s", program->name,
                    says_where ? "" : " --endpoints=", says_where ? "" : program->endpoints, finding->command);
+    drop_first_user(&line);
     unset_variables(out, buf_string(&line));
     say_text(out, buf_string(&line));
     buf_deinit(&line);

@@ -2,6 +2,7 @@
 #include "tests/unit/triage_cluster.h"
 
 #include "triage/listening.h"
+#include "triage/report.h"
 #include "triage/rules.h"
 
 #include <errno.h>
@@ -309,6 +310,10 @@ static void commands_that_need_root_ask_for_it(void **state)
     refresh(model);
     refresh(model);
     assert_string_equal(model->findings[0].command, "--user=root alarm disarm");
+    struct buf line = {0};
+    report_command(&model->findings[0], &(struct report_program){.name = "etcdctl --user=app"}, &line);
+    assert_has(buf_string(&line), "etcdctl --user=root alarm disarm");
+    buf_deinit(&line);
     model_free(model);
 }
 
