@@ -17,6 +17,7 @@
 #define CHANGE_DELAY    (20 * MILLISECOND) /* the streams of a link open and close together */
 #define TELL_TIMEOUT    (3 * SECOND)
 #define LAST_WORDS_TIME (300 * MILLISECOND)
+#define CUT             (4 * SECOND)    /* of silence */
 #define MEMORY          (10.0 * SECOND) /* of packets and losses */
 
 /* ---- Links ---- */
@@ -74,6 +75,8 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
     told->age = conditions_milliseconds(now - link->begun);
     told->silence =
         conditions_milliseconds(now - (link->heard_at > link->begun ? link->heard_at : link->begun));
+    /* What a cut has cost says nothing about the link once it is back. */
+    if (told->silence * MILLISECOND >= CUT) link->packets = link->packets_lost = 0;
     told->packets = (uint32_t)(link->packets + 0.5);
     told->packets_lost = (uint32_t)(link->packets_lost + 0.5);
     told->dial_error = link->dial_error[0] != 0 ? link->dial_error : link->move_error;

@@ -81,6 +81,11 @@ static const struct error_sign of_others[] = {
     {"", NULL, NULL, NULL, NULL, false},
 };
 
+static const struct error_sign mixed_schemes = {
+    .brief = "mixed schemes",
+    .text = "this client speaks TLS to a port without",
+    .cause = "the endpoints mix http:// and https://, and the client takes the first one's scheme for all",
+    .advice = "give only endpoints of one scheme"};
 static const struct error_sign only_metrics = {
     .brief = "not a client port",
     .text = "the port serves metrics, but no gRPC",
@@ -115,7 +120,11 @@ const struct error_sign *error_sign_of(const struct model_member *member)
     const struct error_sign *row = trouble == MODEL_TLS || trouble == MODEL_EXPIRED ? of_tls : of_others;
     /* A member that is busy or stopping has answered before. */
     if (trouble == MODEL_OTHER_TROUBLE && member->status.answered == 0 && !member->advertised.good) {
-        if (member->metrics.good) return &only_metrics;
+        if (member->metrics.good)
+            return strstr(member->status.why, "authentication handshake") != NULL &&
+                           strncmp(member->endpoint, "http:", 5) == 0
+                       ? &mixed_schemes
+                       : &only_metrics;
         if (strstr(member->metrics.why, FAILURE_HTTP_STATUS) != NULL) return &only_pages;
     }
     while (!error_sign_matches(error_sign_words(member), row->parts)) row++;

@@ -350,17 +350,41 @@ static void fit_command(const struct model *model, struct model_finding *finding
     triage_show(finding, "this user lacks the role root, which the next steps need");
 }
 
+/* The voters that do not answer, if the quorum needs all others and the finding is not about one of them. */
+static struct triage_names needed_back(const struct model *model, const struct model_finding *finding)
+{
+    struct triage_names names = {.count = 0};
+    if (model->verdict.reads != MODEL_YES || model->verdict.spare != 0) return names;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->listed || member->is_learner ||
+            (member->is_up ? !member->is_isolated : member->is_connected))
+            continue;
+        if (member->serial == finding->member) return (struct triage_names){.count = 0};
+        triage_name(&names, member);
+    }
+    return names;
+}
+
 /* A rule advises for its fault alone, and does not know what else is wrong. */
 static void fit_advice(const struct model *model, struct model_finding *finding)
 {
-    if (model->verdict.reads != MODEL_NO || strstr(finding->advice, "quorum") != NULL ||
-        !error_sign_matches(finding->advice,
-                            "member update|with member add|member remove|replace the member|or remove it"))
-        return;
-    size_t used = strlen(finding->advice);
-    triage_write(
-        finding->advice + used, sizeof(finding->advice) - used,
-        ". The member list can be changed only once there is a quorum; operator.md has the ways without one");
+    char *const end = strchr(finding->advice, 0);
+    size_t room = sizeof(finding->advice) - (size_t)(end - finding->advice);
+    const struct triage_names missing = needed_back(model, finding);
+    const struct model_member *member = model_member_by_serial(model, finding->member);
+    if (model->verdict.reads == MODEL_NO && strstr(finding->advice, "quorum") == NULL &&
+        error_sign_matches(finding->advice,
+                           "member update|with member add|member remove|replace the member|or remove it"))
+        triage_write(end, room,
+                     ". The member list can be changed only once there is a quorum; operator.md has the ways "
+                     "without one");
+    if (missing.count > 0 && (member == NULL || (member->listed && !member->is_learner)) &&
+        error_sign_matches(finding->advice,
+                           "restart|stop the member|member remove|replace the member|upgrade ") &&
+        !error_sign_matches(finding->advice, "restart the client|restart or fix|no restart"))
+        triage_write(end, room, ". Bring back %s first: until then, the quorum needs every other voter",
+                     missing.text);
 }
 
 static bool is_same(const struct model_finding *a, const struct model_finding *b)

@@ -13,7 +13,10 @@
 #define BREAKS_WINDOW   30000 /* ms */
 #define BREAKS_APART    1000  /* ms; both streams of a link break at once */
 
-enum { LOST_LEAST = 4, BREAKS_MANY = 2 };
+enum {
+    LOST_LEAST = 4,
+    BREAKS_MANY = 3
+}; /* one long cut breaks connections twice, at its start and at its end */
 
 bool link_carries(enum link_state state)
 {

@@ -764,6 +764,8 @@ void model_apply_read(struct model *model, uint64_t serial, struct model_failure
                        failure.trouble == MODEL_LOGIN_SLOW))
         return;
     member->experience.refused += has_failed;
+    /* We share that limit with the other programs on this host, so it says nothing about the member. */
+    if (has_failed && strstr(failure.why, "--max-client-bytes-per-second") != NULL) return;
     experience_add_read(&member->experience, now, took, is_denied ? NULL : failure.why);
 }
 

@@ -23,6 +23,7 @@ static const struct {
     {"lease not found",
      "the lease has expired or was revoked: let the client get a new one, and keep it alive"},
     {"not supported for learner", "take the learner out of the client's endpoints, or promote it"},
+    {"--max-client-bytes-per-second", "let the client read less, or raise that limit on all members"},
     {"too many requests", "slow the clients down, and check the member's disk"},
 };
 

@@ -377,7 +377,13 @@ void rule_alarm_left(struct triage *triage)
     const struct model *model = triage->model;
     const struct model_member *raised_by = NULL, *most = fullest_member(model);
     if (!has_alarm(model, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &raised_by)) return;
+    const struct model_member *corrupt = NULL;
     if (most == NULL || most->quota_used >= share_with_room(most)) return;
+    if (has_alarm(model, ETCDSERVERPB__ALARM_TYPE__CORRUPT,
+                  &corrupt)) { /* alarm disarm would lift that one, too */
+        triage->space_is_said = true;
+        return;
+    }
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0,
                    "there is space again, but the alarm NOSPACE still refuses writes");
@@ -421,6 +427,18 @@ static void show_busiest_prefix(const struct traffic *traffic, struct model_find
                     units_percent(prefix->bytes / traffic->bytes).text, traffic_row_text(prefix, text));
 }
 
+/* There is still room, so the first question is whether these writes are wanted. */
+static void blame_growth(struct triage *triage, struct model_finding *finding)
+{
+    char advice[sizeof(finding->advice)], command[sizeof(finding->command)];
+    if (finding->resource != RESOURCE(CLIENTS)) return;
+    memcpy(advice, finding->advice, sizeof(advice));
+    memcpy(command, finding->command, sizeof(command));
+    SAY(finding, advice, "stop the client that writes so much, unless that is intended. Then %s", advice);
+    triage_blame(triage, finding, MEASURE_IN);
+    if (strstr(command, "endpoint status") == NULL) memcpy(finding->command, command, sizeof(command));
+}
+
 void rule_quota_high(struct triage *triage)
 {
     const struct model_member *most = fullest_member(triage->model);
@@ -441,6 +459,7 @@ void rule_quota_high(struct triage *triage)
     if (is_soon) show_busiest_prefix(&triage->model->traffic, finding);
     /* While it grows towards the quota, a step helps only if it frees a good part of the database. */
     advise_space(triage, finding, most, is_soon ? most->quota_used / 2 : FINDINGS_QUOTA_HIGH);
+    if (is_soon && most->quota_used < FINDINGS_QUOTA_HIGH) blame_growth(triage, finding);
     SAY(finding, check, "less than 80%% of the quota is used");
 }
 

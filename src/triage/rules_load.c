@@ -147,7 +147,7 @@ static void report_slow_disk(struct triage *triage, const struct model_member *m
         "another program writes to the same disk, the volume is throttled, or the disk is failing");
     SAY(finding, advice, "run iostat -x 1 on its host; move other writers away%s%s",
         time.is_log ? ", or give the WAL a disk of its own (--wal-dir)" : " from the disk of --data-dir",
-        member->id == triage->model->leader && triage->model->voters_up > 1
+        member->id == triage->model->leader && triage->model->voters_up > triage->model->voters / 2 + 1
             ? ". It is the leader: move the leadership to another member meanwhile"
             : "");
     triage_command_to(finding, member, "endpoint status -w table");

@@ -199,7 +199,10 @@ void rule_members_unknown(struct triage *triage)
         triage_add(triage, MODEL_WARNING, 0,
                    "the endpoint does not tell who the members are, so they cannot be examined");
     triage_show(finding, "member list: %.120s", model->member_list.why);
-    triage_say_error(finding, model->member_list.why, "a learner, a gRPC proxy");
+    if (error_sign_matches(model->member_list.why, "learner|gRPC proxy"))
+        SAY(finding, cause, "%s", model->member_list.why);
+    else
+        triage_say_error(finding, model->member_list.why, "a proxy before the member, or the member itself");
     SAY(finding, advice, "give the client URL of a voting member as the endpoint");
     SAY(finding, check, "all members are listed");
     for (size_t i = 0; i < model->member_count; i++) {
@@ -726,9 +729,12 @@ void rule_member_hangs(struct triage *triage)
             SAY(finding, state, "busy");
             triage_show(finding, "it serves its metrics, so the process runs");
             SAY(finding, cause,
-                "one of: a disk that does not respond, a defragmentation, a request that keeps it busy");
+                "one of: packets that are lost between here and it, a request that keeps it busy%s",
+                member->report != NULL ? "" : ", a disk that does not respond, a defragmentation");
             SAY(finding, advice,
-                "on its host, iostat -x 1 shows a stuck disk, and top a busy process; its log says the rest");
+                "run endpoint health on its own host: if it is quick there, it is the network. Otherwise top "
+                "shows a busy "
+                "process, and iostat -x 1 a stuck disk; its log says the rest");
         } else if (member->last_report != NULL && member->last_report->is_stopping) {
             finding->resource = RESOURCE(PROCESS);
             triage_show(finding, "%s ago it told the others that it stops",

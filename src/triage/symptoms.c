@@ -63,13 +63,18 @@ static bool reaches_all_clients(const struct triage *triage, const struct model_
            2 * faulty >= model->voters;
 }
 
+/* The order in which findings get a symptom. A member that is down makes nothing slow by itself. */
+enum pass { OWN, OF_RUNNING, OF_ANY, PASSES };
+
 static bool explains(const struct triage *triage, const struct model_finding *finding,
-                     const struct model_member *member, bool only_own)
+                     const struct model_member *member, enum pass pass)
 {
     const struct model_member *culprit = model_member_by_serial(triage->model, finding->member);
     if (!finding->can_explain) return false;
     if (culprit == member) return true;
-    if (only_own) return false;
+    if (pass == OWN ||
+        (pass == OF_RUNNING && culprit != NULL && !culprit->is_up && !member->experience.cannot_read))
+        return false;
     bool is_link = culprit != NULL && finding->resource == RESOURCE(LINK) &&
                    link_of(triage->model, member, culprit).state > LINK_WHOLE && culprit->is_up;
     return is_link || reaches_all_clients(triage, culprit);
@@ -94,10 +99,10 @@ static uint64_t give_symptoms(struct triage *triage, uint64_t left)
 {
     const struct model *model = triage->model;
     size_t shown[MODEL_FINDINGS_MAX] = {0};
-    for (int only_own = 1; only_own >= 0; only_own--)
+    for (enum pass pass = OWN; pass < PASSES; pass++)
         for (size_t k = 0; k < triage->count; k++)
             for (size_t i = 0; i < model->member_count; i++) {
-                if ((left >> i & 1) == 0 || !explains(triage, &triage->found[k], model->members[i], only_own))
+                if ((left >> i & 1) == 0 || !explains(triage, &triage->found[k], model->members[i], pass))
                     continue;
                 give_symptom(model, &triage->found[k], model->members[i], shown[k]++);
                 left &= ~(UINT64_C(1) << i);
@@ -170,8 +175,13 @@ static void list_candidates(const struct model *model, struct model_finding *fin
 {
     const struct model_label name = model_member_label(suspect);
     const char *role = suspect->id == model->leader ? "the leader " : "";
+    const struct experience *experience = &suspect->experience;
     /* A status that is a little slow does not account for reads that take far longer. */
-    if (local_time(suspect) > fmax(EXPERIENCE_SLOW, suspect->experience.read_typical / 4)) {
+    if (experience->reads_failed > 0 && experience->read_worst < EXPERIENCE_SLOW) {
+        triage_say_error(finding, experience->read_error,
+                         "the member refuses the reads at once, or a proxy before it does");
+        SAY(finding, advice, "search the log of %s for these words", name.text);
+    } else if (local_time(suspect) > fmax(EXPERIENCE_SLOW, suspect->experience.read_typical / 4)) {
         SAY(finding, cause,
             "even the status of %s%s is slow, which needs no other member: %sa request that keeps it busy, "
             "or the "

@@ -150,6 +150,17 @@ def test_etcd_listens_elsewhere(sandbox):
 
 
 @pytest.mark.soak
+def test_a_cut_that_is_over_is_no_lossy_link(sandbox):
+    cluster = sandbox.cluster(3, network=sandbox.network()).start()
+    victim = cluster.leader()
+    cluster.cut(victim)
+    victim.wait_for_log("nothing was heard for too long", times=4)
+    cluster.heal()
+    victim.wait_until_ready()
+    assert "link-lossy" not in str(goes("partition", cluster)["findings"])
+
+
+@pytest.mark.soak
 def test_all_links_are_cut(sandbox, release):
     cluster = sandbox.cluster([release] * 3, network=sandbox.network()).start()
     for member in cluster:

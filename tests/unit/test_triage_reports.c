@@ -340,6 +340,52 @@ static void errors_of_a_volume_never_lead_to_a_replacement(void **state)
     }
 }
 
+static void no_restart_is_advised_that_would_cost_the_quorum(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    refresh(model);
+    told[1].version = "3.5.16";
+    told[2].failure = MODEL_REFUSED;
+    told[0].active[2] = told[1].active[2] = 0;
+    refresh(model);
+    assert_null(strstr(model->findings[0].advice, "Bring back"));
+    assert_has(model->findings[1].advice, "Bring back m3 first");
+    model_free(model);
+}
+
+static void the_alarm_for_space_is_not_disarmed_with_that_for_corruption(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[0].error = "memberID:3 alarm:NOSPACE ";
+    refresh(model);
+    model->members[0]->alarms[model->members[0]->alarm_count++] =
+        (struct model_alarm){3, ETCDSERVERPB__ALARM_TYPE__CORRUPT};
+    model_refresh(model, now, WALL + now);
+    assert_int_equal(model->finding_count, 1);
+    assert_string_equal(model->findings[0].id, "corrupt");
+    model_free(model);
+}
+
+static void a_read_that_is_refused_at_once_is_no_slow_one(void **state)
+{
+    (void)state;
+    static const char *const errors[] = {"nobody has listed this",
+                                         "it has used up its --max-client-bytes-per-second"};
+    for (size_t i = 0; i < 2; i++) {
+        struct model *model = new_cluster();
+        for (int round = 0; round < 5; round++) {
+            model_apply_read(model, 2, (struct model_failure){MODEL_OTHER_TROUBLE, errors[i]}, MILLISECOND,
+                             now);
+            refresh(model);
+        }
+        assert_has(model->findings[0].cause, errors[i]);
+        assert_int_equal(model->verdict.spare, i);
+        model_free(model);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -352,6 +398,9 @@ int main(void)
         cmocka_unit_test(a_member_that_cannot_catch_up_is_not_waited_for),
         cmocka_unit_test_prestate(a_member_that_cannot_catch_up_is_not_waited_for, TEXT("for a link")),
         cmocka_unit_test(a_dead_member_at_whose_address_another_answers_is_down),
+        cmocka_unit_test(no_restart_is_advised_that_would_cost_the_quorum),
+        cmocka_unit_test(the_alarm_for_space_is_not_disarmed_with_that_for_corruption),
+        cmocka_unit_test(a_read_that_is_refused_at_once_is_no_slow_one),
         cmocka_unit_test(commands_that_need_root_ask_for_it),
         cmocka_unit_test(errors_of_a_volume_never_lead_to_a_replacement),
         cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),
