@@ -1,4 +1,5 @@
 /* The laboratory names what it would otherwise ignore: on the `:` line, in sessions, in lessons and in options. */
+#include "base/duration.h"
 #include "base/rng.h"
 #include "base/text.h"
 #include "tests/unit/lab_fixture.h"
@@ -824,6 +825,31 @@ static void whatever_a_pupil_does_is_graded_as_the_screen_says(void **state)
     }
 }
 
+/* Both actions break the limit, and the second one undoes the goal, too. */
+static void homework_is_solved_again_although_an_action_follows_at_the_same_event(void **state)
+{
+    static const char *const actions[] = {"crash S3", "crash S1"}, *const ways[] = {"next", "run 1s", "play"};
+    (void)state;
+    char exam[] = "/tmp/test-lab-XXXXXX";
+    write_file(exam, "title: T\nhomework: yes\ndo: timers off\ndo: extensions off\npage:\ntask: x\n"
+                     "check: candidate\nlimit: actions <= 1\n");
+    for (size_t i = 0; i < COUNT(actions) * COUNT(ways); i++) {
+        const char *const steps[] = {"run 150ms", "timeout S1", "until candidate",
+                                     actions[i % COUNT(actions)], "back 1"};
+        struct session *session = BEGIN("seed 1");
+        struct controller *controller = controller_new(session, glyphs_get(false));
+        must(controller_open_lesson(controller, exam));
+        for (size_t k = 0; k < COUNT(steps); k++) must(controller_do(controller, steps[k]));
+        assert_int_equal(controller_lesson(controller), CONTROLLER_WAITS_FOR_TASK);
+        must(controller_do(controller, ways[i / COUNT(actions)]));
+        controller_advance(controller, 10 * SECOND);
+        assert_int_equal(controller_lesson(controller), CONTROLLER_WAITS_FOR_ENTER);
+        controller_free(controller);
+        session_free(session);
+    }
+    unlink(exam);
+}
+
 static void homework_stays_solved_on_every_branch_that_has_its_solution(void **state)
 {
     static const char *const steps[] = {"run 150ms", "timeout S1", "until candidate",
@@ -970,6 +996,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_run_of_an_earlier_format_keeps_its_grade),
         cmocka_unit_test(grading_agrees_with_the_screen),
         cmocka_unit_test(whatever_a_pupil_does_is_graded_as_the_screen_says),
+        cmocka_unit_test(homework_is_solved_again_although_an_action_follows_at_the_same_event),
         cmocka_unit_test(homework_stays_solved_on_every_branch_that_has_its_solution),
         cmocka_unit_test(homework_is_solved_where_a_jump_in_time_has_passed_its_goal),
         cmocka_unit_test(a_solution_that_runs_past_a_brief_goal_ends_there),

@@ -556,6 +556,7 @@ void controller_advance(struct controller *controller, int64_t nanoseconds)
                             : "";
     char *line = mem_printf("time %lld %s", (long long)clock,
                             controller->play_until == NULL ? check : controller->play_until);
+    uint64_t before = session_frame(controller->session)->event;
     struct error *error = controller_run(controller, line);
     free(line);
     if (controller->play_until == NULL) controller->is_own_way = false;
@@ -565,5 +566,6 @@ void controller_advance(struct controller *controller, int64_t nanoseconds)
     }
     if (controller->plays && !session_frame(controller->session)->is_live) controller->clock = clock;
     controller_look_at_lesson(controller, error != NULL);
+    controller_return_to_hidden_goal(controller, before);
     error_free(error);
 }

@@ -122,6 +122,9 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail);
 /* Time has jumped ahead from that event. If the goal of the task was reached on the way, and it is still open, it
  * goes back to that moment, which is the one that grading counts. */
 void controller_return_to_goal(struct controller *controller, uint64_t from);
+/* The same for homework whose goal was reached just before an action. An event that is repeated is shown with the
+ * actions after it, so no frame has that moment. */
+void controller_return_to_hidden_goal(struct controller *controller, uint64_t from);
 struct detour controller_detour(const struct controller *controller);
 /* A checksum of what is said about the detour; 0: there is none. */
 uint32_t controller_complaint(const struct controller *controller);

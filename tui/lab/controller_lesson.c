@@ -3,6 +3,7 @@
 #include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/tally.h"
+#include "tui/lab/grade.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -295,6 +296,16 @@ static bool has_no_action_left(const struct controller *controller, const struct
     return lesson_unmet(&page->limits, session_frame(controller->session)) == NULL;
 }
 
+static void end_task(struct controller *controller)
+{
+    controller->state = PAGE_DONE;
+    controller->solved.is_set = true;
+    controller->has_unsaved_solution |= controller->has_unsaved_work;
+    controller->solved.event = session_frame(controller->session)->event;
+    controller->solved.branch = session_history(controller->session)->branch;
+    end_scene(controller);
+}
+
 void controller_look_at_lesson(struct controller *controller, bool may_derail)
 {
     reopen_homework(controller);
@@ -313,13 +324,33 @@ void controller_look_at_lesson(struct controller *controller, bool may_derail)
     if (may_derail)
         controller->is_spent = controller->state == PAGE_TASK && has_no_action_left(controller, page) &&
                                !session_would_reach(controller->session, page->check);
-    if (controller_lesson(controller) != CONTROLLER_WAITS_FOR_TASK || !holds(controller, page->check)) return;
-    controller->state = PAGE_DONE;
-    controller->solved.is_set = true;
-    controller->has_unsaved_solution |= controller->has_unsaved_work;
-    controller->solved.event = session_frame(controller->session)->event;
-    controller->solved.branch = session_history(controller->session)->branch;
-    end_scene(controller);
+    if (controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK && holds(controller, page->check))
+        end_task(controller);
+}
+
+/* Whether an action was repeated since the event `from`. */
+static bool has_repeated_action(const struct controller *controller, uint64_t from)
+{
+    const struct journal *journal = session_journal(controller->session);
+    uint64_t now = session_frame(controller->session)->event;
+    for (size_t i = 0; i < journal->count; i++)
+        if (journal->actions[i].event > from && journal->actions[i].event <= now) return true;
+    return false;
+}
+
+void controller_return_to_hidden_goal(struct controller *controller, uint64_t from)
+{
+    uint64_t event;
+    char line[32];
+    if (controller_page_open(controller) == NULL || !controller->lesson->is_homework ||
+        controller->state != PAGE_TASK || controller->dead_end.reason != SAY_NOTHING ||
+        controller->play_until != NULL)
+        return;
+    if (!has_repeated_action(controller, from) ||
+        !grade_passes(controller->lesson, controller->session, &event))
+        return;
+    snprintf(line, sizeof(line), "to %s", LAB_NUMBER(event));
+    if (run(controller, line)) end_task(controller);
 }
 
 void controller_return_to_goal(struct controller *controller, uint64_t from)
@@ -330,9 +361,13 @@ void controller_return_to_goal(struct controller *controller, uint64_t from)
     if (controller->lesson->is_homework && start == NULL) return;
     uint64_t earliest = controller->lesson->is_homework ? start->event : controller->opened;
     if (from < earliest) from = earliest;
-    if (controller->play_until != NULL || !go_back_to_goal(controller, page, from)) return;
-    controller_look_at_lesson(controller, true);
-    if (controller->state == PAGE_DONE && controller->said[0] == 0)
+    if (controller->play_until != NULL) return;
+    uint64_t now = session_frame(controller->session)->event;
+    controller_return_to_hidden_goal(controller, from);
+    if (controller->state == PAGE_TASK && go_back_to_goal(controller, page, from))
+        controller_look_at_lesson(controller, true);
+    if (controller->state == PAGE_DONE && session_frame(controller->session)->event < now &&
+        controller->said[0] == 0)
         controller_tell(controller, SAY_BACK_AT_GOAL);
 }
 

@@ -3,8 +3,6 @@
 #include "base/memory.h"
 #include "tui/app/plain_text.h"
 #include "tui/lab/frame/condition.h"
-#include "tui/lab/lesson.h"
-#include "tui/lab/session/session.h"
 #include "tui/screen/canvas.h"
 
 #include <dirent.h>
@@ -142,6 +140,23 @@ static struct error *replay(struct session *session, const struct lesson *lesson
     }
     TRY(go_on(session, lesson, run->end));
     return judge(lesson, frame);
+}
+
+bool grade_passes(const struct lesson *homework, const struct session *session, uint64_t *event)
+{
+    struct run *run = mem_zalloc(1, sizeof(*run));
+    struct session *again = NULL;
+    run->journal = *session_journal(session);
+    run->end = session_frame(session)->event;
+    struct error *error = session_new(NULL, &again);
+    if (error == NULL) error = lesson_begin_run(homework, again, homework->name, &run->journal, run->end);
+    if (error == NULL) error = replay(again, homework, run);
+    bool passes = error == NULL;
+    if (passes) *event = session_frame(again)->event;
+    error_free(error);
+    session_free(again);
+    free(run);
+    return passes;
 }
 
 static bool has_other_rules(const struct run *run, const struct lesson *lesson)

@@ -7,6 +7,8 @@
 
 #include "base/error.h"
 #include "base/flag.h"
+#include "tui/lab/lesson.h"
+#include "tui/lab/session/session.h"
 
 #include <stdio.h>
 
@@ -15,5 +17,7 @@
  * file and the one that `out` writes get no row. */
 struct error *grade_runs(const struct words *paths, const char *name, FILE *out)
     __attribute__((warn_unused_result));
+/* Whether the run of the session would pass if it were saved now. If so, `event` is its first moment of success. */
+bool grade_passes(const struct lesson *homework, const struct session *session, uint64_t *event);
 
 #endif
