@@ -7,6 +7,7 @@
 #include "password/password.h"
 #include "rescue/repair.h"
 #include "server/conditions/conditions.h"
+#include "server/fatal_signals.h"
 #include "server/http/waiting.h"
 #include "server/peer/discovery.h"
 #include "server/startup.h"
@@ -615,6 +616,7 @@ struct error *server_run(const struct options *options, const struct logger *log
         return error; /* the process ends, and the operating system cleans up */
     }
     events_catch_signals(server);
+    fatal_signals_catch(server);
     upkeep_start(server);
     server->compactor = compactor_new(&(const struct compactor_config){
         .loop = server->control,
@@ -625,6 +627,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     });
     /* The initial check also runs the loop, and may have used up its loop_stop. */
     if (!server->is_stopping) loop_run(server->control);
+    fatal_signals_release();
     error = server_stop(server);
     *signal_number = server->signal_number;
     cluster_urls_deinit(&server->client_urls);

@@ -1,5 +1,6 @@
 #include "base/memory.h"
 
+#include <errno.h>
 #include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 static void __attribute__((noreturn)) out_of_memory(size_t size)
 {
     fprintf(stderr, "out of memory: an allocation of %zu bytes failed\n", size);
+    errno = ENOMEM; /* for a handler of SIGABRT */
     abort();
 }
 

@@ -191,6 +191,7 @@ static void take_process(const struct process *process, const struct words *comm
     member.group = (gid_t)status_number(status, "\nGid:");
     member.is_strangers = !is_units && member.user != 0 && member.user != geteuid();
     member.is_stopped = status.data != NULL && strcasestr((const char *)status.data, "\nState:\tT") != NULL;
+    member.tracer = member.is_stopped ? (int)status_number(status, "\nTracerPid:") : 0;
     member.pid = member.last_pid = process->pid;
     member.program = arena_printf(member.arena, "%.15s", host_base_name(word_string(command, 0)));
     member.has_own_network = has_own_network(process);

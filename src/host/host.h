@@ -54,6 +54,7 @@ struct host_member {
     const char *program;                  /* as the kernel names it */
     bool is_pod;
     bool is_stopped; /* its process, by a signal or a debugger */
+    int tracer;      /* the debugger that holds it; 0: none does */
     int pid;         /* 0: it does not run */
     int last_pid;    /* at an earlier scan */
     /* Anybody can start a process with any flags. Unless root, this user or systemd has started it, only

@@ -535,9 +535,17 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
     if (inquest->log.count > 0)
         show_line(inquest, waits != NULL ? "it logged" : "last line",
                   waits != NULL ? waits : &inquest->log.lines[inquest->log.count - 1]);
+    if (inquest->member->is_stopped && inquest->member->tracer > 0)
+        return (struct verdict){arena_printf(arena, "hangs: its process %d is stopped", pid),
+                                arena_printf(arena, "a debugger or tracer holds it: process %d",
+                                             inquest->member->tracer),
+                                arena_printf(arena,
+                                             "let that detach, or end it: ps -f -p %d shows whose it is",
+                                             inquest->member->tracer),
+                                false};
     if (inquest->member->is_stopped)
         return (struct verdict){
-            arena_printf(arena, "hangs: its process %d is stopped", pid), "SIGSTOP, Control-Z or a debugger",
+            arena_printf(arena, "hangs: its process %d is stopped", pid), "SIGSTOP or Control-Z",
             arena_printf(arena, "unless somebody is working on it, let it go on: kill -CONT %d", pid), false};
     const struct member_log *log = &inquest->log;
     const char *database = arena_printf(arena, "%s/member/snap/db", inquest->member->settings[HOST_DATA_DIR]);

@@ -52,8 +52,11 @@ static const struct error_sign of_tls[] = {
      "it was not renewed in time, or this machine's clock is wrong",
      "replace the member's --cert-file and --key-file" NO_RESTART, true},
     {"unknown authority", "certificate not trusted", "this client does not trust the member's certificate",
-     "--cacert is missing or is not its issuer, or the member has made the certificate itself (--auto-tls)",
-     "give the authority that has signed the member's --cert-file as --cacert" OR_LOCAL, true},
+     "one of: --cacert is missing or is not its issuer; the member's --cert-file lacks the intermediate "
+     "certificate; the member has made it itself (--auto-tls)",
+     "openssl s_client -showcerts -connect ADDRESS shows what it sends. Give its authority as --cacert, or "
+     "append the intermediate to its --cert-file" OR_LOCAL,
+     true},
     {"wanted to match|certificate is valid for|IP SANs|Common Name", "name not in certificate",
      "the member's certificate lacks the name of the endpoint",
      "the certificate was made for other names or addresses, as when a load balancer or a new address is "

@@ -56,3 +56,9 @@ enum model_answer listening_at(const char *listeners, const char *url)
     }
     return best;
 }
+
+bool listening_same_host(const char *a, const char *b)
+{
+    const struct place one = place_of(bytes_from_string(a)), other = place_of(bytes_from_string(b));
+    return one.host.size > 0 && bytes_equal(one.host, other.host);
+}

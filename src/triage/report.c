@@ -211,6 +211,8 @@ static void say_member(const struct model *model, const struct model_member *mem
                    grpc_code_name(member->experience.failed_code));
     for (size_t i = 0; i < model->member_count; i++) {
         enum link_state state = link_of(model, member, model->members[i]).state;
+        /* That is not the network's doing. */
+        if (model->members[i]->trouble == MODEL_REFUSED && !model->members[i]->is_connected) continue;
         if (state <= LINK_WHOLE) continue;
         buf_append_string(out, "  link to ");
         say_text(out, model_member_label(model->members[i]).text);

@@ -124,12 +124,15 @@ rule_fn rule_calls_refused;
 rule_fn rule_two_clusters, rule_token_refused, rule_login_needed, rule_login_blocked, rule_login_slow,
     rule_certificate_expired, rule_certificate_refused;
 /* rules_reach.c: which members answer us. */
-rule_fn rule_own_limit, rule_local_member, rule_members_unknown, rule_quorum_lost, rule_nothing_reachable,
-    rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted, rule_client_path,
-    rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out, rule_endpoint_dead;
+rule_fn rule_own_limit, rule_large_answers_lost, rule_local_member, rule_members_unknown, rule_quorum_lost,
+    rule_nothing_reachable, rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted,
+    rule_client_path, rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out,
+    rule_endpoint_dead;
 /* rules_links.c: which members reach each other. One analysis serves all of its rows. */
 rule_fn rule_other_cluster, rule_peer_certificate, rule_peer_name, rule_peer_url_wrong, rule_partition,
     rule_link_lossy, rule_link_slow;
+/* Cause and advice for a listed member that has never served, and belongs to another cluster. */
+void triage_say_never_joined(struct model_finding *finding, const struct model_member *member);
 /* rules_process.c: what a member's process lacks, and how its runs have ended. */
 rule_fn rule_member_failed, rule_restarts, rule_descriptors_short, rule_memory_short, rule_processor_short,
     rule_timers_short, rule_settings_differ, rule_syncs_off;

@@ -1,6 +1,7 @@
 /* Rules about why this client is not let in: another cluster, a login, certificates. */
 #include "base/duration.h"
 #include "triage/error_signs.h"
+#include "triage/listening.h"
 #include "triage/silent.h"
 #include "triage/units.h"
 
@@ -26,6 +27,26 @@ static void blame_data_directory(struct triage *triage, struct model_finding *fi
             "it was started on another cluster's data directory, or on an empty one with other flags");
         SAY(finding, advice,
             "stop it, since its clients see other data; keep that directory, and start it on its own");
+        triage_explain(triage, i);
+    }
+}
+
+/* A member that has never served has no client URL to compare. But its peer URL tells its host. */
+static void blame_unjoined(struct triage *triage, struct model_finding *finding,
+                           const struct model_member *stranger)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count && finding->member == 0; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->listed || member->client_url[0] != 0 || member->is_up ||
+            triage_is_explained(triage, i) || !listening_same_host(member->peer_url, stranger->endpoint))
+            continue;
+        finding->member = member->serial;
+        finding->resource = RESOURCE(DATA);
+        SAY(finding, text,
+            "two clusters: %s has never joined, and a member of another one answers on its host",
+            LABEL(member));
+        triage_say_never_joined(finding, member);
         triage_explain(triage, i);
     }
 }
@@ -73,6 +94,7 @@ void rule_two_clusters(struct triage *triage)
         triage_command(triage, finding, "member list -w table");
         SAY(finding, check, "endpoint status -w json shows the same cluster_id for all endpoints");
         blame_data_directory(triage, finding, member);
+        blame_unjoined(triage, finding, member);
     }
 }
 

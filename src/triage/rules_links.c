@@ -407,15 +407,21 @@ static void blame_own_host(struct model_finding *finding, const struct model_mem
 }
 
 /* It has no data of this cluster yet. The first start has fixed its ids, so other flags alone change nothing. */
-static void say_never_joined(struct model_finding *finding, const struct model_member *member)
+void triage_say_never_joined(struct model_finding *finding, const struct model_member *member)
 {
     bool is_founder = member->name[0] != 0;
-    SAY(finding, cause, "%s, or runs on an old data directory",
+    SAY(finding, cause, "%s %s", LABEL(member),
+        is_founder ? "was left out of a restore, runs on an old data directory, or was first started with "
+                     "another --initial-cluster or --initial-cluster-token than the others"
+                   : "was added, but has founded a cluster of its own, or runs on an old data directory");
+    SAY(finding, advice,
+        "stop %s, and move its data directory away; keep it, since it may hold writes that the others lack. "
+        "Then %s",
+        LABEL(member),
         is_founder
-            ? "it was first started with another --initial-cluster or --initial-cluster-token than the others"
-            : "it was added, but has founded a cluster of its own");
-    SAY(finding, advice, "stop it, move its data directory away, and %s",
-        is_founder ? "start it with the others' --initial-cluster and --initial-cluster-token" : TRIAGE_JOIN);
+            ? "let it begin as the others did: empty, with their --initial-cluster and "
+              "--initial-cluster-token, or, if they were restored, from their snapshot with those flags"
+            : TRIAGE_JOIN);
 }
 
 static struct model_finding *report(struct triage *triage, size_t at, enum fault fault)
@@ -452,7 +458,7 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
         /* Both sides get an error of TLS, but a member that waits for the others does not report its own. */
         if (fault == CERTIFICATE) say_known_error(finding, link_of(model, model->members[i], member).error);
     }
-    if (fault == OTHER_CLUSTER && member->client_url[0] == 0) say_never_joined(finding, member);
+    if (fault == OTHER_CLUSTER && member->client_url[0] == 0) triage_say_never_joined(finding, member);
     if (!is_told && member->is_up && fault >= CUT) {
         finding->resource = RESOURCE(UNSPECIFIED);
         SAY(finding, cause, "%s; or names or peer certificates. Which one, etcd says only in its log",

@@ -60,6 +60,22 @@ static const struct known_end {
     const char *part, *text, *advice;
 } known_ends[] = {
     {"refuses its settings", "it refuses its settings", NULL},
+    {"out of memory", "it has run out of memory",
+     "raise its limit (LimitAS=, LimitDATA=, ulimit -v and -d) or free memory on its host, then start it; "
+     "large "
+     "values, large ranges and many watchers need most"},
+    {"crashed: Bus error", "it could not read its database",
+     "look at dmesg on its host, and check that nothing has cut or replaced the file; then start it, and it "
+     "checks its data"},
+    {"it has crashed", "it has crashed",
+     "keep the end of its log and the core dump (coredumpctl) for a bug report, then start it"},
+    {"CPU time limit", "it has used up its limit of CPU time",
+     "remove that limit (LimitCPU=, ulimit -t), then start it"},
+    {"it: Hangup", "SIGHUP has ended it",
+     "start it, as a service or with nohup. SIGHUP comes from a terminal that closes, or from a reload or "
+     "logrotate; etcd reloads nothing on it"},
+    {"a signal has ended", "a signal has ended it",
+     "find who has sent it, such as a watchdog; then start it"},
     {"no free inodes", "its disk has no inodes left",
      "look at df -i on its host; remove files there that are not etcd's, however small, then start it"},
     {"disk quota exceeded", "its user's quota on the file system is used up",
@@ -252,6 +268,9 @@ void rule_restarts(struct triage *triage)
         if (!member->is_up) triage_show(finding, "at the moment it does not answer");
         say_last_end(finding, last);
         advise_by_resource(model, finding, member);
+        const struct known_end *known = last == NULL ? NULL : known_end_of(last->error);
+        if (known != NULL && known->advice != NULL && (is_loop || !member->is_up))
+            SAY(finding, advice, "%s", known->advice);
         SAY(finding, check, "it keeps running for ten minutes");
         if (is_loop) triage_explain(triage, i);
     }

@@ -42,6 +42,37 @@ void rule_own_limit(struct triage *triage)
     triage->explained |= which;
 }
 
+/* A status fits into one packet, and a page of metrics does not. That all members fail alike points to this side. */
+void rule_large_answers_lost(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    uint64_t which = 0;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->metrics.answered != 0) return;
+        if (member->status.answered != 0 && member->metrics.failures > 0 &&
+            member->metrics.trouble == MODEL_HANGS && !model_member_waits(member))
+            which |= UINT64_C(1) << i;
+    }
+    if (__builtin_popcountll(which) < 2) return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, 0, "small answers of the members arrive here, but no large ones");
+    for (size_t i = 0; i < model->member_count; i++)
+        if ((which >> i & 1) != 0)
+            triage_show(finding, "%s has told its status, but /metrics never comes",
+                        model->members[i]->endpoint);
+    SAY(finding, brief, "large packets lost");
+    triage_say_error(finding, "",
+                     "the way from them to this machine drops large packets (MTU), as a VPN or an overlay "
+                     "may; all members are out of file descriptors");
+    SAY(finding, advice,
+        "run ping -M do -s 1472 to a member's host. If only a plain ping works, lower the MTU here, or let "
+        "ICMP pass. "
+        "diagnose on a member's host tells how the cluster is");
+    SAY(finding, check, "this finding disappears");
+    triage->explained |= which;
+}
+
 /* ---- The member on this host ---- */
 
 /* Whether a silent endpoint can be no member's: its member has left the list, or all of the list answer elsewhere. */
@@ -694,7 +725,8 @@ void rule_member_down(struct triage *triage)
             : last->is_stopping
                 ? "it was stopped in an orderly way, by a signal; since then it was not started, or a start "
                   "has ended without a word"
-                : "it has told the others no error: a signal has ended it, or it has crashed");
+                : "it has told the others no error: it was killed (SIGKILL, the OOM killer), it has crashed, "
+                  "or its host has restarted");
         if (strncmp(member->peer_url, "https:", 6) == 0)
             triage_show(finding,
                         "a later start that failed on its peer certificate would show only in its log");
@@ -753,8 +785,8 @@ void rule_member_hangs(struct triage *triage)
             SAY(finding, cause,
                 "the whole process stands still: SIGSTOP, a debugger, a frozen container, or heavy paging");
             SAY(finding, advice,
-                "run ps -o stat,wchan -C etcd on its host (T: stopped, continue it with kill -CONT; D: "
-                "frozen or paging)");
+                "run ps -o stat,wchan -C etcd on its host (T: stopped, continue it with kill -CONT; t: a "
+                "debugger holds it; D: frozen or paging)");
         } else {
             SAY(finding, text, "%s hangs or waits: it accepts connections but does not answer",
                 LABEL(member));
@@ -897,8 +929,9 @@ void rule_endpoint_dead(struct triage *triage)
             "with member add and an empty data directory");
         if (model->member_list.answered == 0) {
             SAY(finding, text, "nothing answers at %.100s", member->endpoint);
-            SAY(finding, cause,
-                "a member that is down, or a mistyped address: the member list could not be read");
+            SAY(finding, cause, "%s: the member list could not be read",
+                member->has_id ? "a member that has just stopped answering, or the way to it"
+                               : "a member that is down, or a mistyped address");
             SAY(finding, advice, "check etcd on that host");
         }
         if (silent_say_cause(finding, member))

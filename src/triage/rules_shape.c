@@ -293,26 +293,45 @@ static struct unit_text expiry(double seconds)
     return text;
 }
 
-/* Our members also tell of the certificates that clients never see: those for peers, and the authorities. */
+static bool has_expiring_file(const struct model *model, const struct model_member *member)
+{
+    const struct scrape *scrape = model_scrape(member, 0);
+    return member->is_up && member->has_metrics && scrape->file_days < CERTIFICATE_SOON &&
+           !(seconds_left(model, member) < (scrape->file_days + 2) * DAY);
+}
+
+/* Our members also tell of the certificates that clients never see: those for peers, and the authorities. Members
+ * that name the same file and day share a finding. */
 static void warn_of_files(struct triage *triage)
 {
     const struct model *model = triage->model;
+    uint64_t told = 0;
     for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        const struct scrape *scrape = model_scrape(member, 0);
-        if (!member->is_up || !member->has_metrics || !(scrape->file_days < CERTIFICATE_SOON) ||
-            seconds_left(model, member) < (scrape->file_days + 2) * DAY)
-            continue;
+        const struct scrape *scrape = model_scrape(model->members[i], 0);
+        struct triage_names names = {.count = 0};
+        if ((told >> i & 1) != 0 || !has_expiring_file(model, model->members[i])) continue;
+        for (size_t k = i; k < model->member_count; k++) {
+            const struct scrape *other = model_scrape(model->members[k], 0);
+            if (!has_expiring_file(model, model->members[k]) ||
+                fabs(other->file_days - scrape->file_days) >= 1 ||
+                strcmp(other->expiring_file, scrape->expiring_file) != 0)
+                continue;
+            triage_name(&names, model->members[k]);
+            told |= UINT64_C(1) << k;
+        }
         struct model_finding *finding =
-            triage_add(triage, MODEL_WARNING, member->serial, "a certificate of %s has expired: %s",
-                       LABEL(member), scrape->expiring_file);
+            triage_add(triage, MODEL_WARNING, model->members[i]->serial,
+                       "a certificate of %s has expired: %s", names.text, scrape->expiring_file);
+        if (names.count > 1) finding->member = 0;
         if (scrape->file_days >= 0)
-            SAY(finding, text, "a certificate of %s expires within %.0f day%s: %s", LABEL(member),
+            SAY(finding, text, "a certificate of %s expires within %.0f day%s: %s", names.text,
                 scrape->file_days + 1, scrape->file_days > 0 ? "s" : "", scrape->expiring_file);
         triage_show(finding, "open connections go on after that, but new ones that need it fail");
         SAY(finding, cause, "it is not renewed, or the renewed files do not reach the member");
         SAY(finding, advice,
-            "replace that file and its key; openssl x509 -noout -enddate -in FILE shows the date");
+            "replace that file and its key; openssl x509 -noout -enddate -in FILE shows the date. If it is "
+            "an "
+            "authority, first let all members and clients trust both the old and the new one");
         SAY(finding, check, "this finding disappears");
     }
 }

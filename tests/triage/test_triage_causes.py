@@ -1,4 +1,7 @@
 """Faults that look like others: the finding must name the cause, and its advice must fit."""
+import os
+import resource
+import signal
 import socket
 import time
 
@@ -7,7 +10,7 @@ from diagnosis import comes, ends_and_is_heard, faults, first_is, goes, look
 from harness import users
 from harness.certificates import Authority, Security
 from harness.client import put_op, refusal
-from harness.programs import ETCD35, OURS
+from harness.programs import ETCD35, OPTIMIZED, OURS, run
 from harness.waiting import wait_for
 
 ROOT = "--user=root:secret"
@@ -64,6 +67,53 @@ def test_the_error_of_refused_calls_is_quoted(member):
             refusal(member.client.txn, success=[put_op(b"%d" % number) for number in range(129)])
         return any("too many operations" in finding["cause"] for finding in look([member])["findings"])
     wait_for("the error is the cause", is_quoted)
+
+
+@only_ours
+@pytest.mark.parametrize(("number", "says"), [(signal.SIGHUP, "SIGHUP has ended it"), (signal.SIGABRT, "a signal has ended it")])
+def test_a_fatal_signal_is_told_and_still_ends_the_member(cluster, number, says):
+    victim = cluster.followers()[0]
+
+    def end():
+        if victim.process is None:
+            victim.start()
+        wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
+        resource.prlimit(victim.pid, resource.RLIMIT_CORE, (0, resource.getrlimit(resource.RLIMIT_CORE)[1]))
+        victim.process.send_signal(number)
+        assert victim.ended() == -number
+    ends_and_is_heard(end, cluster, says)
+
+
+@pytest.mark.soak
+def test_a_crash_is_told_and_still_ends_the_member(sandbox):
+    cluster = sandbox.cluster([OPTIMIZED] * 3).start()
+    victim = cluster.followers()[0]
+    victim.client.fill((b"%d" % number, bytes(9000)) for number in range(100))
+    victim.ctl("defrag")
+    wait_for("they have heard of each other", lambda: look(cluster)["may_fail"] == 1)
+    os.truncate(victim.db, 8192)
+    refusal(victim.client.everything)
+    assert victim.ended() == -signal.SIGBUS
+    first_is("member-failed", cluster, says="could not read its database")
+
+
+@pytest.mark.soak
+def test_one_member_is_left_out_of_a_restore(cluster, sandbox):
+    old, *restored = cluster
+    old.ctl("snapshot", "save", sandbox.path("snapshot.db"))
+    old.freeze()
+    for member in restored:
+        member.kill()
+        member.data = sandbox.path(f"restored-{member}")
+        run(OURS.etcdutl, "snapshot", "restore", sandbox.path("snapshot.db"), f"--data-dir={member.data}", f"--name={member}",
+            f"--initial-cluster={cluster.initial_cluster()}", f"--initial-advertise-peer-urls={member.peer_url}",
+            "--initial-cluster-token=new")
+        member.spawn()
+    restored[0].wait_until_ready()
+    restored[1].wait_until_ready()
+    old.thaw()
+    finding = first_is("two-clusters", cluster, says="has never joined")
+    assert (finding["member"], "from their snapshot" in finding["advice"]) == (old.name, True)
 
 
 def test_left_out(cluster, release):

@@ -386,6 +386,20 @@ static void a_read_that_is_refused_at_once_is_no_slow_one(void **state)
     }
 }
 
+static void members_whose_pages_never_come_are_not_blamed_one_by_one(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) {
+        tell_status(model, i);
+        model_fail_metrics(model, i + 1, (struct model_failure){MODEL_HANGS, "context deadline exceeded"});
+    }
+    model_refresh(model, now, WALL + now);
+    assert_int_equal(model->finding_count, 1);
+    assert_string_equal(model->findings[0].id, "large-answers-lost");
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -401,6 +415,7 @@ int main(void)
         cmocka_unit_test(no_restart_is_advised_that_would_cost_the_quorum),
         cmocka_unit_test(the_alarm_for_space_is_not_disarmed_with_that_for_corruption),
         cmocka_unit_test(a_read_that_is_refused_at_once_is_no_slow_one),
+        cmocka_unit_test(members_whose_pages_never_come_are_not_blamed_one_by_one),
         cmocka_unit_test(commands_that_need_root_ask_for_it),
         cmocka_unit_test(errors_of_a_volume_never_lead_to_a_replacement),
         cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),
