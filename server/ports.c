@@ -49,6 +49,24 @@ static bool is_bound(struct server *server, const char *address, enum traffic tr
     return false;
 }
 
+static bool is_wildcard(const char *address)
+{
+    return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
+}
+
+/* Whether one of the addresses that are bound already stands in the way of this one. */
+static bool collides(const struct server *server, const char *address)
+{
+    const char *port = strrchr(address, ':');
+    for (size_t i = 0; i < server->bound_count && port != NULL; i++) {
+        const char *other = server->bound[i].address, *other_port = strrchr(other, ':');
+        if (other_port != NULL && strcmp(port, other_port) == 0 &&
+            (strcmp(address, other) == 0 || is_wildcard(address) || is_wildcard(other)))
+            return true;
+    }
+    return false;
+}
+
 static struct error *bind_address(struct server *server, struct bound *bound)
 {
     struct loop *loops[IO_LOOPS_MAX];
@@ -87,6 +105,14 @@ static struct error *listen_one(struct server *server, const char *url, enum tra
                                 .traffic = traffic,
                                 .protection = protection};
         error = bind_address(server, bound);
+        if (error != NULL && strstr(error->text, "already in use") != NULL && collides(server, address)) {
+            struct error *own =
+                error_new(error->kind,
+                          "%s: this member listens there itself, by another of its --listen-* URLs",
+                          error->text);
+            error_free(error);
+            error = own;
+        }
     }
     if (error == NULL)
         server->bound_count++;

@@ -164,6 +164,7 @@ struct error *server_stop(struct server *server)
     hand_over_leadership(server);
     compactor_stop(server->compactor);
     drain_connections(server);
+    vitals_tell_stop(server);
     upkeep_stop(server);
     revision_clock_stop(server->clock);
     struct error *error = engine_stop(server->engine);

@@ -309,10 +309,14 @@ static void tell_others(const struct options *options, const struct tls *dial, u
     arena_free(arena);
 }
 
+void vitals_tell_stop(struct server *server)
+{
+    tell_others(server->options, server->security.dial, server->member.cluster_id, false);
+}
+
 void vitals_stop(struct server *server)
 {
     loop_timer_clear(server->control, &server->vitals.pulse);
-    tell_others(server->options, server->security.dial, server->member.cluster_id, false);
     while (server->vitals.is_at_disks) loop_run_once(server->control, 10 * MILLISECOND);
     runs_end(&server->vitals.runs, NULL);
 }

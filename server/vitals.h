@@ -35,7 +35,9 @@ struct vitals {
 void vitals_start(struct server *server);
 /* Measures at once, since the member has begun to serve clients, or to stop. */
 void vitals_measure(struct server *server);
-/* After an orderly stop: tells the other members and the next run. Waits for the pool. */
+/* Tells the other members of an orderly stop. Call it before anything waits for a disk, which may hang. */
+void vitals_tell_stop(struct server *server);
+/* After an orderly stop: tells the next run. Waits for the pool. */
 void vitals_stop(struct server *server);
 /* The process is about to end on this error: tells the other members and the next run. Any thread. */
 void vitals_fail(struct server *server, const struct error *error);

@@ -57,7 +57,7 @@ static struct {
     struct refusal refusals[REFUSALS_MAX];
     struct kept vitals, links, heard[HEARD_MAX];
     char *listeners;
-    char last_words[400];
+    char last_words[800];
 } state = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 uint32_t conditions_milliseconds(int64_t nanoseconds)

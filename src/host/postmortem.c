@@ -521,6 +521,17 @@ static struct verdict judge_waiting(const struct inquest *inquest, const struct 
                             "start the others, or mend the way to their peer ports", false};
 }
 
+/* When the run at the end of the log was told to stop; 0: it was not. */
+static int64_t stopping_since(const struct member_log *log)
+{
+    for (size_t i = log->count; i-- > 0 && strstr(log->lines[i].message, "starting an etcd server") == NULL;)
+        if (strstr(log->lines[i].message, "received signal; shutting down") != NULL)
+            return log->lines[i].wall;
+    return 0;
+}
+
+#define STOP_USUAL (10 * SECOND)
+
 /* For a member whose process is there. The text is NULL if the host tells nothing. */
 static struct verdict judge_running(struct inquest *inquest, const struct postmortem_subject *subject)
 {
@@ -576,6 +587,14 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
                 : arena_printf(arena, "see that the other members run, and read its log (%s)", log->problem),
             false};
     if (!subject->is_refused) return (struct verdict){.text = NULL};
+    int64_t stopping = stopping_since(log);
+    if (stopping != 0 && clock_wall() - stopping > STOP_USUAL)
+        return (struct verdict){arena_printf(arena, "was told to stop%s, but its process %d has not ended",
+                                             ago(arena, stopping), pid),
+                                "a stop waits for the last writes, so its disk probably hangs",
+                                "look at dmesg and iostat -x 1. kill -KILL loses nothing that was "
+                                "acknowledged, but a start needs a disk that works",
+                                false};
     return (struct verdict){arena_printf(arena, "does not listen, though its process %d runs", pid),
                             "it is starting or stopping, or its settings have changed since its start",
                             "wait for it, and follow its log", false};

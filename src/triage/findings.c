@@ -320,6 +320,7 @@ void triage_command_to_all(const struct model *model, struct model_finding *find
 
 void triage_say_error(struct model_finding *finding, const char *error, const char *candidates)
 {
+    finding->is_guess = true;
     SAY(finding, cause, "%.*s%scandidates: %s", MODEL_TEXT, error, error[0] != 0 ? "; " : "", candidates);
 }
 

@@ -233,6 +233,7 @@ struct model_finding {
     uint64_t member;            /* the serial of the member at fault; 0: none, or not one alone */
     bool can_explain;           /* such a fault can make clients suffer */
     bool explains_symptoms;     /* clients suffer from it */
+    bool is_guess;              /* the cause is no more than candidates */
     bool is_split;              /* writes succeed, but into separate copies of the data */
     bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
     int64_t since;              /* wall */
@@ -240,7 +241,7 @@ struct model_finding {
     char text[MODEL_TEXT];      /* what is wrong, in one line */
     char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT * 2];
     size_t evidence_count;
-    char cause[MODEL_TEXT * 3];   /* the likely cause */
+    char cause[MODEL_TEXT * 5];   /* the likely cause */
     char advice[MODEL_TEXT * 3];  /* what to do */
     char command[MODEL_TEXT * 2]; /* the next command, as arguments of etcdctl; "": none */
     char check[MODEL_TEXT * 2];   /* how to see that it worked */

@@ -39,7 +39,7 @@ static const struct {
               "the name in a peer URL is not in DNS or /etc/hosts there, or the name server does not answer",
               "run getent hosts NAME on the host that reports the error"},
     [CUT] = {"the links are cut", "a firewall or a routing problem between the peer URLs",
-             "on its host, connect to the others' peer URLs, and the reverse: curl PEER-URL/version"},
+             "on the host at each end, connect to the other's peer URL: curl PEER-URL/version"},
     [NOT_DIALED] =
         {"new connections fail",
          "a firewall blocks new connections in one direction, or the peer URL in the member list is wrong",
@@ -67,8 +67,15 @@ static const struct {
      "ADDRESS shows what a peer port accepts"},
 };
 
+/* A member reads its certificate for each connection. */
+static bool lacks_own_file(const char *error)
+{
+    return strncmp(error, "open ", 5) == 0;
+}
+
 static enum fault fault_of_error(const char *error)
 {
+    if (lacks_own_file(error)) return CERTIFICATE;
     switch (triage_resource_of(error)) {
     case RESOURCE(DATA):
         return OTHER_CLUSTER;
@@ -169,6 +176,7 @@ static int suspicion(const struct triage *triage, size_t at)
         if (fault_of_error(link_of(triage->model, other, member).error) == OTHER_CLUSTER &&
             link_of(triage->model, member, other).error[0] == 0)
             links += 2;
+        links += 2 * lacks_own_file(link_of(triage->model, member, other).error);
     }
     return 4 * links + 2 * (member->experience.is_bad || !member->is_up) +
            (member->id != triage->model->leader);
@@ -242,10 +250,11 @@ static struct complaint complaint_of(const struct model *model, const struct mod
     return (struct complaint){link.error, from, to};
 }
 
-/* Whether a member has checked a certificate, and says what is wrong with it. */
+/* Whether a member has checked a certificate or cannot read its own, and says what is wrong with it. */
 static bool judges_certificate(const char *error)
 {
-    return error_sign_matches(error, "x509: |certificate") && strstr(error, "remote error") == NULL;
+    return (lacks_own_file(error) || error_sign_matches(error, "x509: |certificate")) &&
+           strstr(error, "remote error") == NULL;
 }
 
 /* The one that tells most, on the links between the member and those of the mask. Its error may be empty. */
@@ -271,7 +280,12 @@ static void say_certificate(struct model_finding *finding, struct complaint comp
                              about = model_member_label(complaint.about);
     const char *error = complaint.error;
     SAY(finding, cause, "%s refuses the peer certificate of %s: %s", by.text, about.text, error);
-    if (error_sign_matches(error, "unknown authority"))
+    if (lacks_own_file(error)) {
+        SAY(finding, cause, "%s cannot read its own peer certificate or key: %s", by.text, error);
+        SAY(finding, advice,
+            "put that file back, readable for etcd. Restart no member before that: open connections still "
+            "work, new ones do not");
+    } else if (error_sign_matches(error, "unknown authority"))
         SAY(finding, advice,
             "the --peer-trusted-ca-file of %s must hold the issuer of the --peer-cert-file of %s; openssl "
             "verify "
@@ -322,6 +336,10 @@ static bool say_why_not_dialed(const struct model *model, struct model_finding *
             "restart it with --listen-peer-urls that fit its peer URL, or correct that URL with member "
             "update; or "
             "mend whatever should forward that address to it");
+        if (listening_at(called->report->listen_client_urls, called->peer_url) == MODEL_YES)
+            SAY(finding, advice,
+                "its --listen-client-urls have that address: restart it with the two flags exchanged, or "
+                "correct its peer URL with member update");
     } else if (listens == MODEL_YES && strstr(complaint.error, "connection refused") != NULL) {
         SAY(finding, cause,
             "%s listens on the port of its peer URL, so a firewall rejects the connections, or the address "
@@ -437,6 +455,8 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
                                        ? MODEL_ALERT
                                        : MODEL_WARNING;
     struct model_finding *finding = triage_add(triage, severity, member->serial, "%s", "");
+    if (!member->is_up && member->endpoint[0] != 0 && !model_member_waits(member))
+        triage_show(finding, "clients do not reach %s either: %s", LABEL(member), error_sign_words(member));
     if (member->is_up && member->leader == 0)
         triage_show(finding, "%s knows no leader, in term %" PRIu64, LABEL(member), member->term);
     for (size_t i = 0; i < model->member_count; i++) {

@@ -1,6 +1,7 @@
 /* Rules about what a member's process lacks, and how its runs have ended. */
 #include "base/duration.h"
 #include "triage/links.h"
+#include "triage/remedies.h"
 #include "triage/rules.h"
 #include "triage/units.h"
 
@@ -34,9 +35,7 @@ static void advise_by_resource(const struct model *model, struct model_finding *
 {
     const char *advice = "read the end of its log: journalctl -u etcd, or kubectl logs --previous";
     if (finding->resource == RESOURCE(DISK))
-        advice = strcasestr(finding->cause, "no space") != NULL
-                     ? "look at df on its host; free space or enlarge the disk, then start it"
-                     : "look at dmesg and at the mounts on its host; mend the volume, then start it";
+        advice = "look at dmesg and at the mounts on its host; mend the volume, then start it";
     if (finding->resource == RESOURCE(MEMORY))
         advice = "confirm it with dmesg on its host, and raise its limit of memory; large ranges and many "
                  "watchers need most";
@@ -55,69 +54,6 @@ static void advise_by_resource(const struct model *model, struct model_finding *
     triage_command_to(finding, member, "endpoint health");
 }
 
-/* Errors of the system that tell their remedy. The first that matches counts. */
-static const struct known_end {
-    const char *part, *text, *advice;
-} known_ends[] = {
-    {"refuses its settings", "it refuses its settings", NULL},
-    {"out of memory", "it has run out of memory",
-     "raise its limit (LimitAS=, LimitDATA=, ulimit -v and -d) or free memory on its host, then start it; "
-     "large "
-     "values, large ranges and many watchers need most"},
-    {"crashed: Bus error", "it could not read its database",
-     "look at dmesg on its host, and check that nothing has cut or replaced the file; then start it, and it "
-     "checks its data"},
-    {"it has crashed", "it has crashed",
-     "keep the end of its log and the core dump (coredumpctl) for a bug report, then start it"},
-    {"CPU time limit", "it has used up its limit of CPU time",
-     "remove that limit (LimitCPU=, ulimit -t), then start it"},
-    {"it: Hangup", "SIGHUP has ended it",
-     "start it, as a service or with nohup. SIGHUP comes from a terminal that closes, or from a reload or "
-     "logrotate; etcd reloads nothing on it"},
-    {"a signal has ended", "a signal has ended it",
-     "find who has sent it, such as a watchdog; then start it"},
-    {"no free inodes", "its disk has no inodes left",
-     "look at df -i on its host; remove files there that are not etcd's, however small, then start it"},
-    {"disk quota exceeded", "its user's quota on the file system is used up",
-     "raise that quota or remove other files of that user or project (repquota -a, xfs_quota -x -c report), "
-     "then "
-     "start it; --quota-backend-bytes has no part in this"},
-    {"no space", "its disk is full", NULL},
-    {"input/output error", "its disk fails",
-     "look at dmesg on its host for the reason; mend the disk or the way to it, then start the member"},
-    {"stale file", "its network file system has lost its files",
-     "mount the volume again, check that the data directory is there, then start it"},
-    {"not permitted", "the system forbids it an operation",
-     "look at lsattr for a file that the error names, and at the audit log for SELinux, AppArmor and "
-     "seccomp; then start it"},
-    {"too many open files", "it has no file descriptors left",
-     "raise its limit (LimitNOFILE=, ulimit -n) or the host's (fs.file-max), then start it"},
-    {"already in use", "another process has its port",
-     "find that process with ss -ltnp on its host and stop it, then start the member"},
-    {"assign requested address", "its host lacks the address that it listens on",
-     "compare ip address on its host with --listen-peer-urls and --listen-client-urls, then start it"},
-    {"bind: permission denied", "it may not listen at its address",
-     "use a port above 1023, or give it CAP_NET_BIND_SERVICE; for a unix socket, let it write to the "
-     "directory. Then start it"},
-    {"permission denied", "it may not use a file",
-     "give the file that the error names to the user that runs etcd (chown), then start it"},
-    {"read-only file", "its disk is read-only",
-     "look at dmesg on its host for the reason; mend the disk, mount it for writing, then start the member"},
-    {"start thread", "it cannot start its threads",
-     "raise its limit on threads (TasksMax=, ulimit -u, the pod's limit of PIDs) or on memory, then start "
-     "it"},
-    {"file too large", "a file of it may not grow",
-     "raise its limit on the size of files (LimitFSIZE=, ulimit -f), then start it"},
-};
-
-/* NULL: it is none of them. */
-static const struct known_end *known_end_of(const char *error)
-{
-    for (size_t i = 0; i < sizeof(known_ends) / sizeof(known_ends[0]); i++)
-        if (strcasestr(error, known_ends[i].part) != NULL) return &known_ends[i];
-    return NULL;
-}
-
 /* Advice for lost data can do harm, so the words must point there. */
 static Cetcdpb__Resource resource_of_end(const char *words)
 {
@@ -130,6 +66,18 @@ static Cetcdpb__Resource resource_of_end(const char *words)
     for (size_t i = 0; i < sizeof(of_data) / sizeof(of_data[0]); i++)
         if (strcasestr(words, of_data[i]) != NULL) return RESOURCE(DATA);
     return strstr(words, "--") != NULL || strstr(words, "option") != NULL ? RESOURCE(SETTINGS) : resource;
+}
+
+static void show_initial_cluster(const struct model *model, struct model_finding *finding)
+{
+    struct buf list = {0};
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->listed)
+            buf_printf(&list, "%s%s=%s", list.size > 0 ? "," : "",
+                       model->members[i]->name[0] != 0 ? model->members[i]->name : "ITS-NAME",
+                       model->members[i]->peer_url);
+    triage_show(finding, "by the member list, its --initial-cluster must be %s", buf_string(&list));
+    buf_deinit(&list);
 }
 
 void rule_member_failed(struct triage *triage)
@@ -145,7 +93,7 @@ void rule_member_failed(struct triage *triage)
         if (model->members_up == 0 && member->trouble == MODEL_HANGS) continue;
         if (!member->listed && model->member_list.answered != 0) continue; /* it is not to be started */
         bool has_run = report->started != 0;
-        const struct known_end *known = known_end_of(report->last_words);
+        const struct remedy *known = remedy_of(report->last_words);
         struct model_finding *finding =
             triage_add(triage, model->verdict.spare == 0 ? MODEL_ALERT : MODEL_WARNING, member->serial,
                        "%s is down: %s", LABEL(member),
@@ -157,10 +105,11 @@ void rule_member_failed(struct triage *triage)
                     report->last_words);
         SAY(finding, cause, "%s", report->last_words);
         advise_by_resource(model, finding, member);
-        if (known != NULL && known->advice != NULL) SAY(finding, advice, "%s", known->advice);
+        if (known != NULL) SAY(finding, advice, "%s. Then start it", known->advice);
         if (known == NULL && member->name[0] == 0 && finding->resource != RESOURCE(CERTIFICATES)) {
             finding->resource = RESOURCE(SETTINGS);
-            SAY(finding, text, "member %s was added, but does not start", LABEL(member));
+            SAY(finding, text, "the added member %s does not start", LABEL(member));
+            show_initial_cluster(model, finding);
             SAY(finding, advice, TRIAGE_JOIN);
         }
         SAY(finding, check, "%s answers again, and its lag goes to 0", LABEL(member));
@@ -268,9 +217,8 @@ void rule_restarts(struct triage *triage)
         if (!member->is_up) triage_show(finding, "at the moment it does not answer");
         say_last_end(finding, last);
         advise_by_resource(model, finding, member);
-        const struct known_end *known = last == NULL ? NULL : known_end_of(last->error);
-        if (known != NULL && known->advice != NULL && (is_loop || !member->is_up))
-            SAY(finding, advice, "%s", known->advice);
+        const struct remedy *known = last == NULL ? NULL : remedy_of(last->error);
+        if (known != NULL) SAY(finding, advice, "%s", known->advice);
         SAY(finding, check, "it keeps running for ten minutes");
         if (is_loop) triage_explain(triage, i);
     }

@@ -11,8 +11,9 @@
 #include <math.h>
 #include <string.h>
 
-#define REPORT_LATE 1500 /* ms; members tell each other every second */
-#define STARTING    30   /* seconds */
+#define REPORT_LATE   1500 /* ms; members tell each other every second */
+#define LOG_WAIT_LONG 3000 /* ms */
+#define STARTING      30   /* seconds */
 
 /* A connection that this program cannot even try says nothing about the member. */
 void rule_own_limit(struct triage *triage)
@@ -176,14 +177,27 @@ static uint64_t hidden_members(const struct model *model)
     return hidden;
 }
 
-/* The members that the others do not reach, and at whose client URL another member answers. */
+/* Why the first witness that knows a reason cannot connect to the member; "": none does. */
+static const char *peer_error(const struct model *model, const struct model_member *member)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const char *error = link_of(model, model->members[i], member).error;
+        if (model_member_is_witness(model->members[i]) && error[0] != 0) return error;
+    }
+    return "";
+}
+
+/* The members that are down by the word of the others, while their client URLs tell nothing: another member answers
+ * there, or this machine does not get there. */
 static uint64_t masked_members(const struct model *model)
 {
     uint64_t masked = hidden_members(model);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        if (member->listed && !member->is_up && !runs(model, member) && member->advertised.good &&
-            member->advertised_id != member->id)
+        if (!member->listed || member->is_up || runs(model, member)) continue;
+        if ((member->advertised.good && member->advertised_id != member->id) ||
+            (member->trouble == MODEL_UNREACHABLE &&
+             strstr(peer_error(model, member), "connection refused") != NULL))
             masked |= UINT64_C(1) << i;
     }
     return masked;
@@ -242,11 +256,13 @@ void rule_members_unknown(struct triage *triage)
             silent_show(finding, member);
             triage_explain(triage, i);
         }
-        if (!member->is_up || !member->is_learner || !reaches_nobody(member)) continue;
+        if (!member->is_up || !member->is_learner || !(reaches_nobody(member) || member->leader == 0))
+            continue;
         finding->severity = MODEL_ALERT;
-        SAY(finding, text, "only a learner answers, and it reaches none of the voters: %s", member->endpoint);
+        SAY(finding, text, "only a learner answers, and it %s: %s",
+            reaches_nobody(member) ? "reaches none of the voters" : "knows no leader", member->endpoint);
         SAY(finding, brief, "no voter answers");
-        SAY(finding, cause, "the voters are down, or this learner is cut off from them");
+        SAY(finding, cause, "most voters are down, or this learner is cut off from them");
         SAY(finding, advice,
             "check etcd on the voters' hosts, and start it; a learner cannot serve clients by itself");
     }
@@ -328,16 +344,6 @@ static void claim_endpoints(struct triage *triage, struct model_finding *finding
     }
 }
 
-/* Why the first witness that knows a reason cannot connect to the member; "": none does. */
-static const char *peer_error(const struct model *model, const struct model_member *member)
-{
-    for (size_t i = 0; i < model->member_count; i++) {
-        const char *error = link_of(model, model->members[i], member).error;
-        if (model_member_is_witness(model->members[i]) && error[0] != 0) return error;
-    }
-    return "";
-}
-
 /* Whether something at its peer URL answers, but it and the others do not accept each other. */
 static bool is_refusing(const struct model *model, const struct model_member *member)
 {
@@ -350,7 +356,9 @@ static bool needs_only_start(const struct model *model, const struct model_membe
 {
     const char *error = peer_error(model, member);
     if (member->last_report != NULL && member->last_report->last_words[0] != 0) return false;
-    if (member->endpoint[0] != 0) return member->trouble == MODEL_REFUSED;
+    if (member->endpoint[0] != 0)
+        return member->trouble == MODEL_REFUSED ||
+               (member->trouble == MODEL_UNREACHABLE && strstr(error, "connection refused") != NULL);
     return error[0] == 0 || strstr(error, "connection refused") != NULL;
 }
 
@@ -654,6 +662,7 @@ static void compare_client_listeners(struct model_finding *finding, const struct
     if (listeners[0] != 0) triage_show(finding, "its --listen-client-urls are %s", listeners);
     if (listens == MODEL_YES) {
         finding->resource = RESOURCE(LINK);
+        finding->is_guess = true;
         SAY(finding, cause,
             "it listens on that port, so a firewall or the network stops the connections from here, or the "
             "address leads to another host");
@@ -699,20 +708,30 @@ void rule_client_path(struct triage *triage)
     }
 }
 
+static void blame_hung_disk(struct model_finding *finding, const Cetcdpb__Report *last)
+{
+    finding->resource = RESOURCE(DISK);
+    SAY(finding, cause,
+        "it %s while its disk had finished no write for %s; its process may still wait for that disk",
+        last->is_stopping ? "was told to stop" : "fell silent", triage_age(last->log_wait / 1e3).text);
+    SAY(finding, advice,
+        "run dmesg and ps -o stat -C etcd on its host (D: it waits); mend the disk, then start it");
+}
+
 void rule_member_down(struct triage *triage)
 {
     uint64_t which = silent_members(triage, MODEL_REFUSED) | masked_members(triage->model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {
         const Cetcdpb__Report *last = member->last_report;
         struct model_finding *finding = report_silent(triage, member, "is down");
+        SAY(finding, state, "down");
         SAY(finding, cause,
             "its host refuses connections to its client URL: etcd is not running, unless it listens "
             "elsewhere or a firewall rejects them");
         SAY(finding, advice, "check systemctl status etcd and journalctl -u etcd on its host, and start it");
         if (member->trouble != MODEL_REFUSED)
             SAY(finding, cause,
-                "the others do not reach it; it cannot be asked, since another member answers at its client "
-                "URL");
+                "the others do not reach it, and its client URL does not lead to it from here");
         if (last == NULL) continue;
         triage_show(finding, "last heard %s ago, when it used %s of memory, of %s",
                     units_age(triage->model->now - member->reported).text,
@@ -727,6 +746,7 @@ void rule_member_down(struct triage *triage)
                   "has ended without a word"
                 : "it has told the others no error: it was killed (SIGKILL, the OOM killer), it has crashed, "
                   "or its host has restarted");
+        if (last->log_wait >= LOG_WAIT_LONG) blame_hung_disk(finding, last);
         if (strncmp(member->peer_url, "https:", 6) == 0)
             triage_show(finding,
                         "a later start that failed on its peer certificate would show only in its log");
@@ -809,7 +829,8 @@ void rule_member_unreachable(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++)
         if (!triage_is_explained(triage, i) && !model_member_is_witness(model->members[i]))
             tell_local(triage, i);
-    uint64_t which = silent_members(triage, MODEL_UNREACHABLE), hanging = silent_members(triage, MODEL_HANGS);
+    uint64_t which = silent_members(triage, MODEL_UNREACHABLE) & ~masked_members(model),
+             hanging = silent_members(triage, MODEL_HANGS);
     for (size_t i = 0; i < model->member_count; i++)
         if (host_is_silent(model, model->members[i]) == MODEL_YES) which |= hanging & UINT64_C(1) << i;
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {

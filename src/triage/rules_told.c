@@ -1,5 +1,6 @@
 /* What members say in their own words: the warnings and errors that they log, and their answers to questions that
  * they refuse. These rules know no causes, so that nothing is lost for want of a rule. */
+#include "triage/remedies.h"
 #include "triage/rules.h"
 
 #include <inttypes.h>
@@ -40,7 +41,8 @@ static bool is_grave(const Cetcdpb__Condition *condition)
 
 static bool is_of_own_certificate(const Cetcdpb__Condition *condition)
 {
-    return strstr(condition->message, "cannot use the new") != NULL;
+    return strstr(condition->message, "cannot use the new") != NULL ||
+           strstr(condition->message, "cert files") != NULL;
 }
 
 /* A port scanner or a health check causes the same words as a client with wrong settings. */
@@ -88,6 +90,9 @@ static void explain(const struct model *model, struct model_finding *finding,
             "request, or resets connections");
     if (may_be_of_a_stranger(condition) || strstr(condition->message, "rejected connection") != NULL)
         explain_refusal(finding, condition);
+    const struct remedy *remedy = remedy_of(condition->detail);
+    if (remedy != NULL && resource_of(condition) != RESOURCE(LINK))
+        SAY(finding, advice, "%s", remedy->advice);
     if (resource_of(condition) == RESOURCE(DATA))
         SAY(finding, advice,
             "save a snapshot now, from another member if there is one. Then check that its volume is mounted "
@@ -108,7 +113,7 @@ static void report_error(struct triage *triage, const struct model_member *membe
     if (is_grave(condition))
         SAY(finding, check,
             "the member does not say it again; this finding disappears ten minutes after the last time");
-    if (is_of_own_certificate(condition))
+    if (strstr(condition->message, "cannot use the new") != NULL)
         SAY(finding, check, "the log says \"renewed\", and this finding disappears");
     explain(triage->model, finding, condition);
     triage_show(finding, "%" PRIu64 " time%s, last %s ago%s%s", condition->count,
@@ -125,7 +130,7 @@ static bool is_worth_telling(const Cetcdpb__Condition *condition)
 {
     if (condition->is_effect || condition->n_recent == 0) return false;
     /* These do not mend themselves, so they count for as long as the member remembers them. */
-    if (is_grave(condition) || is_of_own_certificate(condition)) return true;
+    if (is_grave(condition) || strstr(condition->message, "cannot use the new") != NULL) return true;
     /* Any stranger or typing error causes one refusal. */
     if (resource_of(condition) == RESOURCE(CLIENTS) || resource_of(condition) == RESOURCE(CERTIFICATES))
         return times_within(condition, REPEATED_WINDOW) >= REPEATED;
@@ -185,9 +190,27 @@ static bool is_said(const struct triage *triage, const struct model_member *memb
     return false;
 }
 
+/* An error that the member has with itself at this moment is a better reason for its trouble than any guess. */
+static void replace_guesses(struct triage *triage)
+{
+    for (struct model_finding *found = triage->found; found < triage->found + triage->count; found++) {
+        const struct model_member *member = model_member_by_serial(triage->model, found->member);
+        if (!found->is_guess || !found->can_explain || member == NULL || member->report == NULL) continue;
+        for (size_t i = 0; i < member->report->n_conditions; i++) {
+            const Cetcdpb__Condition *condition = member->report->conditions[i];
+            Cetcdpb__Resource resource = resource_of(condition);
+            if (!condition->is_effect && times_within(condition, 3) > 0 &&
+                (resource == RESOURCE(DESCRIPTORS) || resource == RESOURCE(MEMORY) ||
+                 (is_of_own_certificate(condition) && found->resource == RESOURCE(CERTIFICATES))))
+                explain(triage->model, found, condition);
+        }
+    }
+}
+
 void rule_errors_reported(struct triage *triage)
 {
     const struct model *model = triage->model;
+    replace_guesses(triage);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         const Cetcdpb__Condition *worst = NULL;

@@ -153,6 +153,13 @@ def disk_hangs(_, victim):
     inject(victim, "delay_exit=100s")
 
 
+@fault("disk", "gone", "ours")
+def stop_waits_for_disk(_, victim):
+    inject(victim, "delay_exit=100s")
+    victim.wait_for_log("request stats", times=2 + victim.log().count("request stats"))
+    victim.process.terminate()
+
+
 @fault("disk", "wrong")
 def disk_fails(_, victim):
     inject(victim, "error=EIO")

@@ -38,6 +38,13 @@ def test_port_taken(cluster):
 
 
 @only_ours
+def test_one_port_in_two_flags(cluster):
+    victim = cluster.followers()[0]
+    victim.stop()
+    ends_and_is_heard(lambda: victim.start_refused(f"--listen-peer-urls={victim.endpoint}"), cluster, "two of its flags name one port")
+
+
+@only_ours
 def test_restored_alone(cluster, sandbox):
     """It ends at its first contact with the others."""
     victim = cluster.followers()[0]

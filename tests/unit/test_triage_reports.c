@@ -400,6 +400,54 @@ static void members_whose_pages_never_come_are_not_blamed_one_by_one(void **stat
     model_free(model);
 }
 
+static void the_members_own_error_outranks_a_guess(void **state)
+{
+    (void)state;
+    Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT, *recent[] = {&once};
+    Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    logged.message = TEXT("failed to accept a connection");
+    logged.detail = TEXT("too many open files in system");
+    logged.recent = recent;
+    logged.count = logged.n_recent = mesh.reports[2].n_conditions = 1;
+    mesh.reports[2].conditions = conditions;
+    told[2].failure = MODEL_HANGS;
+    assert_has(hear_mesh(model, &mesh)->advice, "fs.file-max");
+    model_free(model);
+}
+
+static void the_word_of_the_others_outranks_a_name_that_is_unknown_here(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh.reports[2].member_id = 0;
+    mesh.links[0][2].dial_error = mesh.links[1][2].dial_error =
+        TEXT("dial tcp h3:2380: connect: connection refused");
+    mesh.links[0][2].send_error = mesh.links[1][2].send_error = TEXT("EOF");
+    told[2].failure = MODEL_UNREACHABLE;
+    assert_string_equal(hear_mesh(model, &mesh)->id, "member-down");
+    assert_string_equal(model_member_state(model, model->members[2]), "down");
+    model_free(model);
+}
+
+static void who_cannot_read_its_key_is_at_fault(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh.links[2][1].dial_error = TEXT("open p3.key: no such file or directory");
+    mesh.links[1][2].dial_error = TEXT("remote error: tls: internal error");
+    const struct model_finding *finding = hear_mesh(model, &mesh);
+    assert_has(finding->cause, "m3 cannot read its own");
+    assert_int_equal(finding->member, 3);
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -416,6 +464,9 @@ int main(void)
         cmocka_unit_test(the_alarm_for_space_is_not_disarmed_with_that_for_corruption),
         cmocka_unit_test(a_read_that_is_refused_at_once_is_no_slow_one),
         cmocka_unit_test(members_whose_pages_never_come_are_not_blamed_one_by_one),
+        cmocka_unit_test(the_members_own_error_outranks_a_guess),
+        cmocka_unit_test(the_word_of_the_others_outranks_a_name_that_is_unknown_here),
+        cmocka_unit_test(who_cannot_read_its_key_is_at_fault),
         cmocka_unit_test(commands_that_need_root_ask_for_it),
         cmocka_unit_test(errors_of_a_volume_never_lead_to_a_replacement),
         cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),
