@@ -94,13 +94,12 @@ static const struct error_sign only_metrics = {
     .text = "the port serves metrics, but no gRPC",
     .cause = "it is in --listen-metrics-urls or --listen-client-http-urls, or a proxy forwards only HTTP/1",
     .advice = USE_CLIENT_URL};
-static const struct error_sign only_pages = {
-    .brief = "not a client port",
-    .text = "the port answers HTTP, but not as a member does",
-    .cause =
-        "it is a peer port (usually 2380), a web server, or an HTTP proxy that reaches no member or does "
-        "not forward gRPC",
-    .advice = USE_CLIENT_URL};
+static const struct error_sign only_pages = {.brief = "not a client port",
+                                             .text = "the port answers HTTP, but not as a member does",
+                                             .cause =
+                                                 "it is a peer port (usually 2380), a web server, or an HTTP "
+                                                 "proxy that reaches no member or does not forward gRPC",
+                                             .advice = USE_CLIENT_URL};
 
 bool error_sign_matches(const char *error, const char *signs)
 {

@@ -249,6 +249,13 @@ struct triage_tally triage_tally(Cetcdpb__Occurrence *const *recent, size_t coun
     return tally;
 }
 
+bool triage_has_alert(const struct triage *triage)
+{
+    for (size_t i = 0; i < triage->count; i++)
+        if (triage->found[i].severity == MODEL_ALERT && triage->found[i].can_explain) return true;
+    return false;
+}
+
 /* ---- Commands ---- */
 
 bool triage_is_word(struct bytes text)

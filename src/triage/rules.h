@@ -89,6 +89,8 @@ size_t triage_watchers_grow(const struct model_member *member);
 bool triage_knows_no_leader(const struct model_member *member);
 /* Whether an endpoint answers, but does not tell who the members are. */
 bool triage_lacks_members(const struct model *model);
+/* Whether a critical finding has been made that can explain why clients suffer. */
+bool triage_has_alert(const struct triage *triage);
 /* Whether clients suffer at any member. */
 bool triage_has_symptoms(const struct model *model);
 
@@ -123,11 +125,17 @@ rule_fn rule_calls_refused;
 /* rules_access.c: whether we are let in. */
 rule_fn rule_two_clusters, rule_token_refused, rule_login_needed, rule_login_blocked, rule_login_slow,
     rule_certificate_expired, rule_certificate_refused;
-/* rules_reach.c: which members answer us. */
-rule_fn rule_own_limit, rule_large_answers_lost, rule_local_member, rule_members_unknown, rule_quorum_lost,
-    rule_nothing_reachable, rule_client_url_wrong, rule_no_leader, rule_member_joining, rule_member_unstarted,
-    rule_client_path, rule_member_down, rule_member_hangs, rule_member_unreachable, rule_left_out,
-    rule_endpoint_dead;
+/* rules_local.c: this machine, and the member on it. */
+rule_fn rule_own_limit, rule_large_answers_lost, rule_local_member;
+/* Makes a finding of what the host tells about model->members[index], if that is silent and it tells anything. */
+void triage_tell_local(struct triage *triage, size_t index);
+/* rules_quorum.c: too few members answer us. */
+rule_fn rule_members_unknown, rule_quorum_lost, rule_nothing_reachable, rule_no_leader;
+/* rules_reach.c: one member does not answer us. */
+rule_fn rule_member_joining, rule_member_unstarted, rule_client_path, rule_member_down, rule_member_hangs,
+    rule_member_unreachable;
+/* rules_addresses.c: endpoints and client URLs that lead nowhere. */
+rule_fn rule_client_url_wrong, rule_left_out, rule_endpoint_dead;
 /* rules_links.c: which members reach each other. One analysis serves all of its rows. */
 rule_fn rule_other_cluster, rule_peer_certificate, rule_peer_name, rule_peer_url_wrong, rule_partition,
     rule_link_lossy, rule_link_slow;

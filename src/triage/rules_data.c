@@ -543,8 +543,8 @@ static void warn_of_inodes(struct triage *triage, const struct model_member *mem
     show_fullest(finding, report, "the disk has few inodes left");
     SAY(finding, cause, "many small files on the same disk");
     SAY(finding, advice,
-        "find the files on that disk with du --inodes -x, "
-        "and remove what is not etcd's. When the member cannot create a file, it stops");
+        "find the files on that disk with du --inodes -x, and remove what is not etcd's. When the member "
+        "cannot create a file, it stops");
     triage_command_to(finding, member, "endpoint status -w table");
     SAY(finding, check, "this finding disappears");
 }
@@ -571,8 +571,7 @@ void rule_disk_full(struct triage *triage)
             "other files on the same disk, such as logs or backups, or a disk smaller than the quota");
         SAY(finding, advice,
             "find the largest files on its host with du -x, then remove or move what is not etcd's, or "
-            "enlarge the disk. "
-            "When a write fails, the member stops, and cannot start until there is space");
+            "enlarge the disk. When a write fails, the member stops, and cannot start until there is space");
         triage_command_to(finding, member, "endpoint status -w table");
         SAY(finding, check, "this finding disappears");
     }
@@ -662,8 +661,8 @@ void rule_archive_late(struct triage *triage)
         triage_say_error(finding, "",
                          "a --backup-dir that is slow or does not answer, more changes than it takes");
     SAY(finding, advice,
-        "search the log for \"archive\" and repair the directory; the member then fills in what "
-        "is not compacted by then");
+        "search the log for \"archive\" and repair the directory; the member then fills in what is not "
+        "compacted by then");
     SAY(finding, check, "this finding disappears");
 }
 
@@ -683,8 +682,8 @@ void rule_archive_gap(struct triage *triage)
         SAY(finding, cause,
             "files were removed, or changes were compacted while the member or its directory was down");
         SAY(finding, advice,
-            "`etcdutl snapshot verify` on its --backup-dir names the gap; another member's directory "
-            "may have those moments");
+            "`etcdutl snapshot verify` on its --backup-dir names the gap; another member's directory may "
+            "have those moments");
         SAY(finding, check, "this finding disappears after an hour");
     }
 }

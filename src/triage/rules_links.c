@@ -26,15 +26,14 @@ static const struct {
         {"cluster ids differ",
          "it runs on the data directory of another cluster or member, it was restored with other flags than "
          "the others, or another etcd has its address",
-         "compare its --data-dir, --initial-cluster and --initial-cluster-token with the others', and "
-         "start it on its own directory. Keep the other directory: it may be another cluster's only copy"},
+         "compare its --data-dir, --initial-cluster and --initial-cluster-token with the others', and start "
+         "it on its own directory. Keep the other directory: it may be another cluster's only copy"},
     [CERTIFICATE] = {"TLS fails",
                      "a peer certificate that is not accepted for its dates, names, authority or purpose; "
                      "TLS on only one side",
                      "compare the scheme of --listen-peer-urls and the --peer-* flags on both sides. A "
-                     "--peer-cert-file needs serverAuth "
-                     "and clientAuth: openssl x509 -noout -dates -serial -subject -issuer -ext "
-                     "subjectAltName,extendedKeyUsage -in FILE"},
+                     "--peer-cert-file needs serverAuth and clientAuth: openssl x509 -noout -dates -serial "
+                     "-subject -issuer -ext subjectAltName,extendedKeyUsage -in FILE"},
     [NAME] = {"names do not resolve",
               "the name in a peer URL is not in DNS or /etc/hosts there, or the name server does not answer",
               "run getent hosts NAME on the host that reports the error"},
@@ -47,8 +46,8 @@ static const struct {
          "update; if they agree, look for a firewall: curl PEER-URL/version"},
     [LOSSY] = {"packets or connections are lost",
                "a congested or faulty link, or a firewall that drops some packets or resets connections",
-               "run ping -c 100 and mtr between the hosts, and look for errors in ip -s link. If only "
-               "ping -s 1472 fails, their MTUs differ"},
+               "run ping -c 100 and mtr between the hosts, and look for errors in ip -s link. If only ping "
+               "-s 1472 fails, their MTUs differ"},
     [SLOW] = {"the network is slow", "a congested link, or members that are far apart",
               "run ping between the hosts, and look for other traffic there. If the distance is intended, "
               "--heartbeat-interval should be about one round trip"},
@@ -59,12 +58,11 @@ static const struct {
     const char *parts, *cause, *advice;
 } known_errors[] = {
     {"assign requested address", "its host has no local port left, or no address to connect from",
-     "on its host, compare ss -s with sysctl net.ipv4.ip_local_port_range, and find who holds the "
-     "ports with ss -tanp; then look at ip address"},
+     "on its host, compare ss -s with sysctl net.ipv4.ip_local_port_range, and find who holds the ports with "
+     "ss -tanp; then look at ip address"},
     {ERROR_SIGN_TLS_VERSIONS, "no TLS version or cipher suite suits both sides",
      "compare --tls-min-version, --tls-max-version and --cipher-suites on both sides; openssl s_client "
-     "-connect "
-     "ADDRESS shows what a peer port accepts"},
+     "-connect ADDRESS shows what a peer port accepts"},
 };
 
 /* A member reads its certificate for each connection. */
@@ -288,14 +286,12 @@ static void say_certificate(struct model_finding *finding, struct complaint comp
     } else if (error_sign_matches(error, "unknown authority"))
         SAY(finding, advice,
             "the --peer-trusted-ca-file of %s must hold the issuer of the --peer-cert-file of %s; openssl "
-            "verify "
-            "-CAfile CA FILE checks it. While authorities change, every member needs both",
+            "verify -CAfile CA FILE checks it. While authorities change, every member needs both",
             by.text, about.text);
     else if (error_sign_matches(error, "expired|not yet valid"))
         SAY(finding, advice,
             "compare openssl x509 -noout -dates -in FILE for the --peer-cert-file of %s with the clock of "
-            "%s; renew "
-            "the certificate, or set the clock",
+            "%s; renew the certificate, or set the clock",
             about.text, by.text);
     else if (error_sign_matches(error, "revoked"))
         SAY(finding, advice, "give %s a new --peer-cert-file and key, or correct the --peer-crl-file of %s",
@@ -303,8 +299,7 @@ static void say_certificate(struct model_finding *finding, struct complaint comp
     else if (error_sign_matches(error, "certificate is valid for|wanted to match|SANs|does not match any"))
         SAY(finding, advice,
             "issue the --peer-cert-file of %s anew, with the host of its peer URL and the address that it "
-            "calls from "
-            "in subjectAltName",
+            "calls from in subjectAltName",
             about.text);
     else if (error_sign_matches(error, "certificate authentication failed|allowed"))
         SAY(finding, advice,
@@ -334,8 +329,7 @@ static bool say_why_not_dialed(const struct model *model, struct model_finding *
             called->peer_url, listeners);
         SAY(finding, advice,
             "restart it with --listen-peer-urls that fit its peer URL, or correct that URL with member "
-            "update; or "
-            "mend whatever should forward that address to it");
+            "update; or mend whatever should forward that address to it");
         if (listening_at(called->report->listen_client_urls, called->peer_url) == MODEL_YES)
             SAY(finding, advice,
                 "its --listen-client-urls have that address: restart it with the two flags exchanged, or "
@@ -343,13 +337,11 @@ static bool say_why_not_dialed(const struct model *model, struct model_finding *
     } else if (listens == MODEL_YES && strstr(complaint.error, "connection refused") != NULL) {
         SAY(finding, cause,
             "%s listens on the port of its peer URL, so a firewall rejects the connections, or the address "
-            "%s leads "
-            "to another host",
+            "%s leads to another host",
             LABEL(called), called->peer_url);
         SAY(finding, advice,
             "look at the firewalls on the hosts of %s and %s (nft list ruleset) and between them. If it has "
-            "moved, "
-            "correct its peer URL with member update",
+            "moved, correct its peer URL with member update",
             LABEL(complaint.by), LABEL(called));
     } else {
         return false;

@@ -303,8 +303,7 @@ void rule_leader_flaps(struct triage *triage)
     if (count_restarts(model) == 0) return;
     SAY(finding, cause,
         "one of: calls of move-leader, which a member forgets when it restarts; heartbeats that arrive too "
-        "late "
-        "because of a slow disk, too little CPU or the network");
+        "late because of a slow disk, too little CPU or the network");
     SAY(finding, advice,
         "if the term still grows and nobody runs move-leader, fix the slowest disk, CPU or network first");
 }

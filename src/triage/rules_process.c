@@ -43,13 +43,11 @@ static void advise_by_resource(const struct model *model, struct model_finding *
         advice = "correct the flag or the file that the error names, then start it; its data need no change";
     if (finding->resource == RESOURCE(DATA))
         advice = "check that its volumes are mounted and that --data-dir and --wal-dir are right, and keep a "
-                 "copy of the directory. If "
-                 "the data is lost, replace the member (operator.md)";
+                 "copy of the directory. If the data is lost, replace the member (operator.md)";
     if (finding->resource == RESOURCE(DATA) && model->verdict.reads != MODEL_YES)
-        advice =
-            "check that its volumes are mounted and that --data-dir and --wal-dir are right, and keep a copy "
-            "of the directory; "
-            "etcdutl doctor on it names the way out. It can be replaced only once the others have a quorum";
+        advice = "check that its volumes are mounted and that --data-dir and --wal-dir are right, and keep a "
+                 "copy of the directory; etcdutl doctor on it names the way out. It can be replaced only "
+                 "once the others have a quorum";
     SAY(finding, advice, "%s", advice);
     triage_command_to(finding, member, "endpoint health");
 }
@@ -251,8 +249,7 @@ void rule_descriptors_short(struct triage *triage)
         SAY(finding, cause, "clients that leave connections open, or a low limit");
         SAY(finding, advice,
             "ss -tn on its host shows who holds the connections; close those clients, or restart it with a "
-            "higher "
-            "LimitNOFILE= or ulimit -n");
+            "higher LimitNOFILE= or ulimit -n");
         triage_command_to(finding, member, "endpoint health");
         SAY(finding, check, "a new client gets an answer there");
         triage_explain(triage, i);
@@ -354,8 +351,7 @@ void rule_processor_short(struct triage *triage)
             "machine");
         SAY(finding, advice,
             "on its host, look at nr_throttled in its control group's cpu.stat, and at the load and the "
-            "steal time in "
-            "top%s",
+            "steal time in top%s",
             member->id == model->leader && model->voters_up > 1 ? ". Meanwhile, let another member lead"
                                                                 : "");
         triage_command_to(finding, member, "endpoint health");

@@ -82,8 +82,7 @@ void rule_twins(struct triage *triage)
         "on a copy of one data directory");
     SAY(finding, advice,
         "save a snapshot of each, and send all clients to one. Restore all members from its snapshot, each "
-        "with its own "
-        "--name and --initial-advertise-peer-urls and the same --initial-cluster (operator.md)");
+        "with its own --name and --initial-advertise-peer-urls and the same --initial-cluster (operator.md)");
     SAY(finding, check, "member list shows all members at every endpoint");
 }
 
@@ -330,8 +329,7 @@ static void warn_of_files(struct triage *triage)
         SAY(finding, cause, "it is not renewed, or the renewed files do not reach the member");
         SAY(finding, advice,
             "replace that file and its key; openssl x509 -noout -enddate -in FILE shows the date. If it is "
-            "an "
-            "authority, first let all members and clients trust both the old and the new one");
+            "an authority, first let all members and clients trust both the old and the new one");
         SAY(finding, check, "this finding disappears");
     }
 }

@@ -184,13 +184,11 @@ static void list_candidates(const struct model *model, struct model_finding *fin
     } else if (local_time(suspect) > fmax(EXPERIENCE_SLOW, suspect->experience.read_typical / 4)) {
         SAY(finding, cause,
             "even the status of %s%s is slow, which needs no other member: %sa request that keeps it busy, "
-            "or the "
-            "network between here and it",
+            "or the network between here and it",
             role, name.text, suspect->report == NULL ? "too little CPU or memory, a defragmentation, " : "");
         SAY(finding, advice,
             "run endpoint health on the host of %s: if it is quick there, it is the network. Otherwise top "
-            "shows "
-            "whether etcd is busy or kept waiting, and its log names slow requests",
+            "shows whether etcd is busy or kept waiting, and its log names slow requests",
             name.text);
     } else if (!suspect->experience.reads_are_bad) {
         SAY(finding, cause,
@@ -201,8 +199,7 @@ static void list_candidates(const struct model *model, struct model_finding *fin
     } else {
         SAY(finding, cause,
             "%s%s answers quickly by itself, but waits for the others or for its log: the network between "
-            "members, its "
-            "disk, or entries that take long to apply",
+            "members, its disk, or entries that take long to apply",
             role, name.text);
         SAY(finding, advice,
             "on the host of %s, ping the other members, and run iostat -x 1; its log names slow requests",
