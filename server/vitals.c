@@ -242,6 +242,7 @@ void vitals_measure(struct server *server)
     report.listen_peer_urls = arena_printf(arena, "%.4000s", server->options->listen_peer_urls);
     report.listen_client_urls = arena_printf(arena, "%.4000s", server->options->listen_client_urls);
     report.advertise_client_urls = arena_printf(arena, "%.4000s", server->options->advertise_client_urls);
+    report.advertise_peer_urls = arena_printf(arena, "%.4000s", server->options->initial_advertise_peer_urls);
     report.is_serving = vitals->is_serving;
     report.is_stopping = server->is_stopping;
     report.disk_available = space < 0 ? UINT64_MAX : (uint64_t)space;

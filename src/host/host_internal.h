@@ -114,6 +114,8 @@ bool host_is_attached(const char *address);
 
 /* Who has locked the file, other than the process `but`. NULL: nobody is seen to. */
 const char *host_find_locker(const struct host *host, struct arena *arena, const char *path, int but);
+/* Whether anything listens at the URL in the network of this process, which may have one of its own. */
+bool host_is_listened_at(const struct host *host, struct arena *arena, int pid, const struct host_url *url);
 /* Who listens at the TCP port of this URL: "process 77 (nginx)", or HOST_HIDDEN_PROCESS. NULL: nobody. */
 const char *host_find_listener(const struct host *host, struct arena *arena, const struct host_url *url);
 

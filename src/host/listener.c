@@ -46,6 +46,13 @@ static const char *name_process(const struct host *host, struct arena *arena, lo
     return arena_printf(arena, "process %ld (%s)", pid, name.count > 0 ? word_string(&name, 0) : "?");
 }
 
+bool host_is_listened_at(const struct host *host, struct arena *arena, int pid, const struct host_url *url)
+{
+    return !url->is_socket &&
+           (find_socket(host, arena, arena_printf(arena, "/proc/%d/net/tcp", pid), url) != NULL ||
+            find_socket(host, arena, arena_printf(arena, "/proc/%d/net/tcp6", pid), url) != NULL);
+}
+
 const char *host_find_listener(const struct host *host, struct arena *arena, const struct host_url *url)
 {
     const char *inode = find_socket(host, arena, "/proc/net/tcp", url);

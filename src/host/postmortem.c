@@ -595,6 +595,15 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
                                 "look at dmesg and iostat -x 1. kill -KILL loses nothing that was "
                                 "acknowledged, but a start needs a disk that works",
                                 false};
+    const struct host_url url = host_url_parse(arena, subject->endpoint);
+    if (host_is_listened_at(inquest->host, arena, pid, &url)) {
+        inquest->state = "away";
+        return (struct verdict){
+            arena_printf(arena, "listens as process %d, but connections from here are refused", pid),
+            "a firewall rejects them, or the member has a network of its own; unless it has started just now",
+            arena_printf(arena, "look at nft list ruleset, and at nsenter -n -t %d nft list ruleset", pid),
+            false};
+    }
     return (struct verdict){arena_printf(arena, "does not listen, though its process %d runs", pid),
                             "it is starting or stopping, or its settings have changed since its start",
                             "wait for it, and follow its log", false};

@@ -390,7 +390,7 @@ static void fit_advice(const struct model *model, struct model_finding *finding)
         error_sign_matches(finding->advice,
                            "member update|with member add|member remove|replace the member|or remove it"))
         triage_write(end, room,
-                     ". The member list can be changed only once there is a quorum; operator.md has the ways "
+                     ". The member list can be changed only once there is a quorum; recovery.md has the ways "
                      "without one");
     if (missing.count > 0 && (member == NULL || (member->listed && !member->is_learner)) &&
         error_sign_matches(finding->advice,

@@ -88,6 +88,7 @@ const char *report_limit(const struct model *model, size_t index)
          is_idle = model->members_up > 0 && model->proposal_rate == 0 && !(model->put_rate > 0);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
+        is_idle &= !member->disk_hangs && !member->experience.is_bad;
         has_original |= model_member_is_original(member);
         has_hidden |= member->listed && !member->is_up && member->is_connected && member->name[0] != 0;
     }

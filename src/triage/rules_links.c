@@ -334,10 +334,12 @@ static bool say_why_not_dialed(const struct model *model, struct model_finding *
             SAY(finding, advice,
                 "its --listen-client-urls have that address: restart it with the two flags exchanged, or "
                 "correct its peer URL with member update");
-    } else if (listens == MODEL_YES && strstr(complaint.error, "connection refused") != NULL) {
+    } else if (listens == MODEL_YES && (strstr(complaint.error, "connection refused") != NULL ||
+                                        (link_of(model, complaint.by, called).state == LINK_ONE_WAY &&
+                                         strncmp(complaint.error, "dial ", 5) == 0))) {
         SAY(finding, cause,
-            "%s listens on the port of its peer URL, so a firewall rejects the connections, or the address "
-            "%s leads to another host",
+            "%s listens on the port of its peer URL, so a firewall rejects or drops the connections, or the "
+            "address %s leads to another host",
             LABEL(called), called->peer_url);
         SAY(finding, advice,
             "look at the firewalls on the hosts of %s and %s (nft list ruleset) and between them. If it has "
@@ -403,6 +405,42 @@ static void suspect_name(struct model_finding *finding, const struct model_membe
         words[OTHER_CLUSTER].cause);
     SAY(finding, advice, "run getent hosts with that name on the others' hosts. If the address is right, %s",
         words[OTHER_CLUSTER].advice);
+}
+
+/* The flag counts only at the first start. Returns the URLs that the member wants; NULL: the list has one of them. */
+static const char *new_peer_urls(const struct model_member *member)
+{
+    const char *told = member->report == NULL ? "" : member->report->advertise_peer_urls;
+    bool is_new = told[0] != 0 && strcasestr(told, member->peer_url) == NULL &&
+                  listening_at(member->report->listen_peer_urls, member->peer_url) != MODEL_YES;
+    return is_new && triage_is_word(bytes_from_string(told)) ? told : NULL;
+}
+
+static void say_moved(struct triage *triage, struct model_finding *finding, const struct model_member *member)
+{
+    const struct model *model = triage->model;
+    finding->resource = RESOURCE(SETTINGS);
+    SAY(finding, cause,
+        "%s has moved to %s, but the member list still has %s: a changed flag does not change the list",
+        LABEL(member), new_peer_urls(member), member->peer_url);
+    if (model->verdict.reads != MODEL_NO) {
+        SAY(finding, advice, "put the new URL into the member list, or restart it at the old one");
+        triage_command(triage, finding, "member update %" PRIx64 " --peer-urls=%s", member->id,
+                       new_peer_urls(member));
+        return;
+    }
+    struct buf list = {0};
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *other = model->members[i];
+        if (other->listed)
+            buf_printf(&list, "%s%s=%s", list.size > 0 ? "," : "", LABEL(other),
+                       new_peer_urls(other) != NULL ? new_peer_urls(other) : other->peer_url);
+    }
+    SAY(finding, advice,
+        "there is no quorum to change the list. Stop all members, run etcdutl member update --data-dir DIR "
+        "%s on each, and start them (recovery.md)",
+        buf_string(&list));
+    buf_deinit(&list);
 }
 
 /* The others reach each other at their peer URLs, so those are right. */
@@ -479,6 +517,8 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
             LABEL(member), others.text, words[fault].advice);
     }
     triage_command(triage, finding, "member list -w table");
+    if ((fault == CUT || fault == NOT_DIALED) && new_peer_urls(member) != NULL && !is_dialed)
+        say_moved(triage, finding, member);
     SAY(finding, check, "this finding disappears");
     triage_explain(triage, at);
     return finding;
@@ -505,7 +545,8 @@ static void report_everywhere(struct triage *triage, uint64_t members, enum faul
     memcpy(advice, finding->advice, sizeof(advice));
     finding->member = finding->subject = 0;
     SAY(finding, text, "%s between all of %s", words[fault].everywhere, names.text);
-    SAY(finding, advice, "%s. Do the same for the other members", advice);
+    if (strstr(advice, "all members") == NULL)
+        SAY(finding, advice, "%s. Do the same for the other members", advice);
     triage->explained |= members;
 }
 

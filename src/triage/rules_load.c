@@ -121,18 +121,19 @@ void rule_disk_hangs(struct triage *triage)
         if (waited < WITHOUT_SYNC || triage_is_explained(triage, i)) continue;
         triage_explain(triage, i);
         struct model_finding *finding =
-            triage_add(triage, MODEL_WARNING, member->serial,
-                       "the disk of %s hangs: no write has finished for %s", LABEL(member),
+            triage_add(triage, model->verdict.writes == MODEL_NO ? MODEL_ALERT : MODEL_WARNING,
+                       member->serial, "the disk of %s hangs: no write has finished for %s", LABEL(member),
                        units_age((int64_t)(fmin(waited, 1e9) * 1e9)).text);
         triage_show(finding, "%s applies nothing, so writes sent to it time out", LABEL(member));
         SAY(finding, cause,
             "a volume that is stalled, detached or failing, or network storage that cannot be reached");
         SAY(finding, advice, "run dmesg and iostat -x 1 on its host%s",
-            model->voters < 3
-                ? ""
+            model->voters < 3 ? ""
+            : model->verdict.writes == MODEL_NO
+                ? ". Writes need a majority of the disks; stop no member, since the quorum needs it"
                 : ". If the disk does not recover, stop the member, so that its clients turn to the others");
         triage_command_to(finding, member, "endpoint health");
-        SAY(finding, check, "its lag drops to 0");
+        SAY(finding, check, "this finding disappears");
     }
 }
 

@@ -13,6 +13,7 @@
 /* Times are in seconds. */
 #define RESTARTS_WINDOW 600
 #define RESTARTS_RAPID  120 /* for orderly stops, and for etcd itself, which does not say how a run ended */
+#define FAILURE_NEWS    60  /* for which a run that has ended on an error is a warning */
 #define NEARLY_ALL      0.9 /* of descriptors or memory */
 #define STALLS_WINDOW   10
 #define STALLED_SHARE   0.25
@@ -23,6 +24,7 @@
 enum {
     CRASHES_MANY = 3,
     STOPS_MANY = 4,
+    WORDS_SHOWN = 160,
     PAGE_FAULTS_MANY = 100, /* per second */
     ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
 
@@ -99,11 +101,18 @@ void rule_member_failed(struct triage *triage)
                        : has_run     ? "it has stopped on an error"
                                      : "it does not start");
         finding->resource = resource_of_end(report->last_words);
-        triage_show(finding, "%s ago it told the others: %s", units_age(model->now - member->reported).text,
-                    report->last_words);
+        triage_show(finding, "%s ago it told the others: %.*s%s",
+                    units_age(model->now - member->reported).text, WORDS_SHOWN, report->last_words,
+                    strlen(report->last_words) > WORDS_SHOWN ? "... (the rest follows)" : "");
         SAY(finding, cause, "%s", report->last_words);
         advise_by_resource(model, finding, member);
         if (known != NULL) SAY(finding, advice, "%s. Then start it", known->advice);
+        if (known == NULL && finding->resource == RESOURCE(DATA) &&
+            strstr(report->last_words, "etcdutl ") != NULL) {
+            char advice[sizeof(finding->advice)];
+            memcpy(advice, finding->advice, sizeof(advice));
+            SAY(finding, advice, "follow its message above. Otherwise %s", advice);
+        }
         if (known == NULL && member->name[0] == 0 && finding->resource != RESOURCE(CERTIFICATES)) {
             finding->resource = RESOURCE(SETTINGS);
             SAY(finding, text, "the added member %s does not start", LABEL(member));
@@ -206,8 +215,9 @@ void rule_restarts(struct triage *triage)
         if (!restarts.are_many && !(member->is_up && (restarts.crashes >= 2 || has_reason))) continue;
         bool is_loop = triage_keeps_restarting(model, member);
         struct model_finding *finding =
-            triage_add(triage, is_loop ? MODEL_WARNING : MODEL_NOTE, member->serial,
-                       "%s %s: %zu time%s in %s", LABEL(member),
+            triage_add(triage,
+                       is_loop || (has_reason && restarts.uptime < FAILURE_NEWS) ? MODEL_WARNING : MODEL_NOTE,
+                       member->serial, "%s %s: %zu time%s in %s", LABEL(member),
                        is_loop ? "keeps restarting" : "has restarted", restarts.count,
                        restarts.count == 1 ? "" : "s", triage_age(restarts.span).text);
         if (!isnan(restarts.uptime))

@@ -247,7 +247,8 @@ void rule_nothing_reachable(struct triage *triage)
     const char *error = error_sign_words(model->members[__builtin_ctzll(which)]);
     if (which == silent_members(triage, MODEL_REFUSED)) {
         SAY(finding, cause,
-            "etcd is not running there, or it listens on another address (--listen-client-urls)");
+            "etcd is not running there, it listens on another address (--listen-client-urls), or a firewall "
+            "rejects this machine");
     } else if ((which & silent_members(triage, MODEL_HANGS)) != 0) {
         SAY(finding, cause,
             "where connections are taken, a process is there: it has started and waits for a majority of the "
@@ -263,7 +264,7 @@ void rule_nothing_reachable(struct triage *triage)
     }
     SAY(finding, advice,
         "compare --endpoints with the members' --listen-client-urls, then check etcd on a member's host: "
-        "systemctl status etcd");
+        "systemctl status etcd, or etcdctl diagnose without --endpoints");
     if ((which & silent_members(triage, MODEL_HANGS)) != 0)
         SAY(finding, advice,
             "%srun etcdctl diagnose without --endpoints on a member's host, where it reads the member's log",

@@ -123,6 +123,18 @@ def test_one_member_is_left_out_of_a_restore(cluster, sandbox):
     assert (finding["member"], "from their snapshot" in finding["advice"]) == (old.name, True)
 
 
+@only_ours
+def test_a_member_has_moved(cluster, sandbox):
+    victim = cluster.followers()[0]
+    victim.stop()
+    victim.peer_port, victim.initial_cluster = sandbox.port(), ""
+    victim.spawn()
+    comes(cluster, says="has moved")
+    command = first_is("peer-url-wrong", cluster)["next"]
+    wait_for("the list is changed", lambda: cluster.others(victim)[0].ctl(*command.split(), status=None).returncode == 0)
+    goes("peer-url-wrong", cluster)
+
+
 def test_left_out(cluster, release):
     forced, *others = cluster
     for member in cluster:

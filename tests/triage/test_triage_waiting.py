@@ -1,5 +1,6 @@
 """A member that waits for a quorum tells a diagnosis why, and stays silent for every other client, as etcd does."""
 import http.client
+import re
 import socket
 from pathlib import Path
 
@@ -7,6 +8,7 @@ import pytest
 from diagnosis import faults, look
 from harness import users
 from harness.client import grpc
+from harness.programs import OURS, run
 from harness.waiting import LIMIT, wait_for
 
 
@@ -104,3 +106,18 @@ def test_a_removed_member_that_waits_leads_to_the_others(sandbox):
     cluster.cut(removed)
     cluster.remove(removed, member_id=member_id)
     first_finding([removed.spawn()], says="was removed from the cluster, but still runs")
+
+
+@pytest.mark.soak
+def test_the_advice_for_a_cluster_that_has_moved_brings_it_back(sandbox):
+    cluster = sandbox.cluster(3).start()
+    cluster.stop()
+    for member in cluster:
+        member.peer_port, member.initial_cluster = sandbox.port(), ""
+        member.spawn()
+    _, finding = first_finding(cluster, says=cluster.initial_cluster())
+    words = re.search("run etcdutl (.*) on each", finding["advice"])[1].split()
+    cluster.stop()
+    for member in cluster:
+        run(OURS.etcdutl, *(member.data if word == "DIR" else word for word in words))
+    cluster.start()

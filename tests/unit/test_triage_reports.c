@@ -83,6 +83,7 @@ static void flags_and_network_are_told_apart(void **state)
     } cases[] = {
         {"http://127.0.0.1:2379", "dial tcp h3:2379: connect: connection refused", "", "m3 does not listen"},
         {"http://0.0.0.0:2379", "dial tcp h3:2379: connect: connection refused", "", "a firewall rejects"},
+        {"http://0.0.0.0:2379", "dial tcp h3:2379: connect: no route to host", "", "a firewall rejects"},
         {"https://0.0.0.0:2379", "EOF", "", "m3 does not listen"},
         {"http://0.0.0.0:2379", "answered with status 403", "squid:3128", "through the proxy squid:3128"},
         /* Its port has been forwarded until now. */
@@ -448,6 +449,20 @@ static void who_cannot_read_its_key_is_at_fault(void **state)
     model_free(model);
 }
 
+static void members_are_not_stopped_if_most_disks_hang(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[1].log_wait = told[2].log_wait = 10;
+    refresh(model);
+    assert_int_equal(model->finding_count, 2);
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(model->findings[i].severity, MODEL_ALERT);
+        assert_has(model->findings[i].advice, "stop no member");
+    }
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -467,6 +482,7 @@ int main(void)
         cmocka_unit_test(the_members_own_error_outranks_a_guess),
         cmocka_unit_test(the_word_of_the_others_outranks_a_name_that_is_unknown_here),
         cmocka_unit_test(who_cannot_read_its_key_is_at_fault),
+        cmocka_unit_test(members_are_not_stopped_if_most_disks_hang),
         cmocka_unit_test(commands_that_need_root_ask_for_it),
         cmocka_unit_test(errors_of_a_volume_never_lead_to_a_replacement),
         cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),
