@@ -27,7 +27,7 @@ static const struct remedy remedies[] = {
     {"no space", "its disk is full", "look at df on its host; free space or enlarge the disk"},
     {"input/output error", "its disk fails",
      "look at dmesg on its host for the reason; mend the disk or the way to it"},
-    {"stale file", "its network file system has lost its files",
+    {"stale file", "its files on a network file system have gone stale",
      "mount the volume again, and check that the data directory is there"},
     {"not permitted", "the system forbids it an operation",
      "look at lsattr for a file that the error names, and at the audit log for SELinux, AppArmor and "
@@ -43,16 +43,16 @@ static const struct remedy remedies[] = {
      "find that process with ss -ltnp on its host, and stop it"},
     {"assign requested address", "its host lacks the address that it listens on",
      "compare ip address on its host with --listen-peer-urls and --listen-client-urls"},
-    {"bind: permission denied", "it may not listen at its address",
+    {"bind: permission denied", "it is not allowed to listen at its address",
      "use a port above 1023, or give it CAP_NET_BIND_SERVICE; for a unix socket, let it write to the "
      "directory"},
-    {"permission denied", "it may not use a file",
+    {"permission denied", "it is not allowed to use a file",
      "give the file that the error names to the user that runs etcd (chown)"},
     {"read-only file", "its disk is read-only",
      "look at dmesg on its host for the reason; mend the disk, and mount it for writing"},
     {"start thread", "it cannot start its threads",
      "raise its limit on threads (TasksMax=, ulimit -u, the pod's limit of PIDs) or on memory"},
-    {"file too large", "a file of it may not grow",
+    {"file too large", "its files are not allowed to grow",
      "raise its limit on the size of files (LimitFSIZE=, ulimit -f)"},
 };
 

@@ -154,6 +154,8 @@ void triage_quote_log(const struct model *model, struct model_finding *finding);
 /* rules_data.c: space, history, and whether all members have the same data. */
 rule_fn rule_corrupt, rule_hashes_differ, rule_no_space, rule_alarm_left, rule_quota_high, rule_disk_full,
     rule_fragmented, rule_no_compaction, rule_backup_late, rule_archive_late, rule_archive_gap;
+/* Whether every voter that answers is above its quota. The alarm comes only with the next write, which it refuses. */
+bool triage_is_over_quota(const struct model *model);
 /* rules_load.c: disks, speed, and the clients that cause load. */
 rule_fn rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_leader_flaps, rule_clock_off,
     rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers, rule_watch_leak,

@@ -1,8 +1,10 @@
 /* Rules about endpoints that are no member's, and client URLs that do not lead to their member. */
 #include "triage/error_signs.h"
+#include "triage/listening.h"
 #include "triage/silent.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 /* The silent endpoints from the command line that are no member's, as a bit mask. */
@@ -72,6 +74,24 @@ static bool give_to_silent(struct triage *triage, const struct model_member *row
     return false;
 }
 
+/* A removed member calls the others once more, which refuse it and log its address. */
+static void blame_removal(const struct model *model, struct model_finding *finding,
+                          const struct model_member *row)
+{
+    for (size_t i = 0; i < model->member_count; i++) {
+        const char *refusal =
+            triage_logged(model->members[i], "refused a request from a remote peer", INFINITY);
+        char caller[MODEL_TEXT];
+        if (refusal == NULL || strstr(refusal, "removed member") == NULL) continue;
+        triage_write(caller, sizeof(caller), "%.*s", (int)strcspn(refusal, " ") - 1, refusal);
+        if (!listening_same_host(caller, row->endpoint)) continue;
+        triage_show(finding, "%s has refused a removed member that called from that host",
+                    LABEL(model->members[i]));
+        SAY(finding, cause, "the member there was removed from the cluster");
+        return;
+    }
+}
+
 void rule_endpoint_dead(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -97,6 +117,7 @@ void rule_endpoint_dead(struct triage *triage)
                                : "a member that is down, or a mistyped address");
             SAY(finding, advice, "check etcd on that host");
         }
+        blame_removal(model, finding, member);
         if (silent_say_cause(finding, member))
             SAY(finding, text, "%s: %s", error_sign_of(member)->text, member->endpoint);
         for (size_t k = 0; k < model->member_count; k++) {

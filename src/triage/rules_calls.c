@@ -24,6 +24,7 @@ static const struct {
      "the lease has expired or was revoked: let the client get a new one, and keep it alive"},
     {"not supported for learner", "take the learner out of the client's endpoints, or promote it"},
     {"--max-client-bytes-per-second", "let the client read less, or raise that limit on all members"},
+    {"space exceeded", "make room in the member's quota, or raise --quota-backend-bytes"},
     {"too many requests", "slow the clients down, and check the member's disk"},
 };
 
@@ -92,7 +93,7 @@ void rule_calls_refused(struct triage *triage)
         const struct experience *experience = &member->experience;
         const char *candidates = candidates_of(experience->failed_code);
         if (!experience->calls_fail || candidates == NULL || experience->reads_are_bad ||
-            model->alarm_count > 0)
+            model->alarm_count > 0 || triage_is_over_quota(model))
             continue;
         struct model_finding *finding =
             triage_add(triage, MODEL_WARNING, member->serial, "%s refuses %s of its clients' calls",

@@ -397,13 +397,30 @@ void rule_alarm_left(struct triage *triage)
     triage->space_is_said = true;
 }
 
+bool triage_is_over_quota(const struct model *model)
+{
+    bool is_over = false;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->is_up || member->is_learner) continue;
+        if (!(member->quota_used >= 1)) return false;
+        is_over = true;
+    }
+    return is_over;
+}
+
 void rule_no_space(struct triage *triage)
 {
     const struct model *model = triage->model;
     const struct model_member *raised_by = NULL, *most = fullest_member(model);
-    if (triage->space_is_said || !has_alarm(model, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &raised_by)) return;
+    bool is_raised = has_alarm(model, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &raised_by);
+    if (triage->space_is_said || !(is_raised || triage_is_over_quota(model))) return;
     struct model_finding *finding =
-        triage_add(triage, MODEL_ALERT, 0, "the quota is used up: writes are refused (alarm NOSPACE)");
+        triage_add(triage, MODEL_ALERT, 0, "the quota is used up: writes are refused%s",
+                   is_raised ? " (alarm NOSPACE)" : "");
+    if (!is_raised)
+        triage_show(finding, "no alarm is active, but the next write raises it; to disarm it does not help "
+                             "before there is room");
     if (most != NULL) advise_space(triage, finding, most, share_with_room(most));
     SAY(finding, check, "there is room in the quota again; then run alarm disarm");
     triage->space_is_said = true;
@@ -562,7 +579,8 @@ void rule_disk_full(struct triage *triage)
         }
         struct model_finding *finding =
             triage_add(triage, space < SPACE_LAST ? MODEL_ALERT : MODEL_WARNING, member->serial,
-                       "the disk of %s is nearly full: %s are left", LABEL(member), units_bytes(space).text);
+                       "the disk of %s is %sfull: %s are left", LABEL(member), space > 0 ? "nearly " : "",
+                       units_bytes(space).text);
         show_fullest(finding, member->report, "the disk is nearly full");
         if (member->has_metrics)
             triage_show(finding, "the database has %s, the log up to 64M times --max-wals",

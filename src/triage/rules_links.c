@@ -104,6 +104,12 @@ static bool hangs_up_for_tls(struct link link, const struct model_member *to)
            triage_logged(to, PEER_REJECTED, CONNECTING) != NULL;
 }
 
+/* Whether the connection was accepted before this error. */
+static bool is_taken(const char *error)
+{
+    return error_sign_matches(error, "EOF|reset by peer|malformed|TLS handshake|" FAILURE_PEER_STATUS);
+}
+
 /* A member may listen elsewhere than at its peer URL if that is forwarded, as into a container. So this counts only
  * if its address answers, or if nobody has come in since its start. */
 static bool listens_elsewhere(const struct model_member *member, const char *error)
@@ -113,8 +119,7 @@ static bool listens_elsewhere(const struct model_member *member, const char *err
     bool was_reached = false;
     for (size_t i = 0; i < report->n_links; i++)
         was_reached |= strcmp(report->links[i]->send_error, FAILURE_PEER_NEVER) != 0;
-    return !was_reached ||
-           error_sign_matches(error, "connection refused|EOF|TLS handshake|" FAILURE_PEER_STATUS);
+    return !was_reached || is_taken(error) || strstr(error, "connection refused") != NULL;
 }
 
 /* That a member which does not run is not reached says nothing about the link. A refusal shows that it runs. */
@@ -197,6 +202,23 @@ static void show_link(const struct model *model, struct model_finding *finding,
                     "%s to %s: %s of packets lost, round trip %s, at least %zu connections broken lately",
                     LABEL(from), LABEL(to), units_percent(link.loss).text,
                     units_seconds(link.round_trip).text, link.breaks);
+}
+
+/* Why a connection that was open has ended, if that tells more than the usual errors do. */
+static void show_logged(struct model_finding *finding, const struct model_member *by,
+                        const struct model_member *about)
+{
+    for (size_t i = 0; by->report != NULL && i < by->report->n_conditions; i++) {
+        const Cetcdpb__Condition *condition = by->report->conditions[i];
+        if (condition->peer != about->id || condition->detail[0] == 0 ||
+            triage_tally(condition->recent, condition->n_recent, 10, 0).count == 0 ||
+            error_sign_matches(condition->detail,
+                               "EOF|nothing was heard|was closed|reset by peer|broken pipe|dial "))
+            continue;
+        triage_show(finding, "%s logged about %s: %s: %s", LABEL(by), LABEL(about), condition->message,
+                    condition->detail);
+        return;
+    }
 }
 
 static void say_what(struct model_finding *finding, enum fault fault, const struct model_member *member,
@@ -323,6 +345,17 @@ static bool say_why_not_dialed(const struct model *model, struct model_finding *
             LABEL(complaint.by), proxy, complaint.error);
         SAY(finding, advice,
             "restart it without HTTP_PROXY and HTTPS_PROXY, or with the members' hosts in NO_PROXY");
+    } else if (listens_elsewhere(called, complaint.error) && is_taken(complaint.error) &&
+               listening_at(called->report->listen_client_urls, called->peer_url) != MODEL_YES &&
+               listening_at(listeners, strstr(called->peer_url, "//") == NULL
+                                           ? ""
+                                           : strstr(called->peer_url, "//") + 2) == MODEL_NO) {
+        SAY(finding, cause,
+            "%s listens at %s, and what answers at its peer URL does not pass the connections on: %s",
+            LABEL(called), listeners, complaint.error);
+        SAY(finding, advice,
+            "find that program with ss -ltnp on its host. If it should forward to the member, read its log "
+            "and mend it; otherwise correct the peer URL with member update");
     } else if (listens_elsewhere(called, complaint.error)) {
         finding->resource = RESOURCE(SETTINGS);
         SAY(finding, cause, "%s does not listen at its peer URL %s, but at %s", LABEL(called),
@@ -372,6 +405,13 @@ static void say_why(const struct model *model, struct model_finding *finding, en
         SAY(finding, advice,
             "compare the peer URL in the member list with --listen-peer-urls, and correct it with member "
             "update; if a proxy is between them, read its log");
+    } else if (is_blocked && is_taken(error)) {
+        triage_say_error(finding, error,
+                         "a proxy or firewall that takes the connections and then ends or alters them, "
+                         "another program at that address, TLS on only one side");
+        SAY(finding, advice,
+            "run curl -v PEER-URL/version on the hosts of the others, and look at what lies between the "
+            "members");
     } else if (is_blocked && strstr(error, "connection refused") != NULL) {
         if (fault == NOT_DIALED) finding->resource = RESOURCE(SETTINGS);
         SAY(finding, cause,
@@ -496,6 +536,7 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
         is_told |= model->members[i]->report != NULL;
         show_link(model, finding, model->members[i], member);
         show_link(model, finding, member, model->members[i]);
+        if (others.count == 1) show_logged(finding, model->members[i], member);
     }
     say_what(finding, fault, member, others.text, is_dialed);
     say_why(model, finding, fault, best_complaint(model, member, links));

@@ -220,8 +220,18 @@ static size_t count_recent(const struct model *model, const int64_t ring[MODEL_E
     return recent;
 }
 
+/* The most leader changes that another member has counted since its start; NAN: none tells. */
+static double changes_elsewhere(const struct model *model, const struct model_member *member)
+{
+    double most = NAN;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i] != member && model->members[i]->has_metrics)
+            most = fmax(most, model_scrape(model->members[i], 0)->leader_changes);
+    return most;
+}
+
 /* The number of recent leader changes: those seen here, or those that a member has counted since its start if
- * that was recent. */
+ * that was recent. A member also counts when it finds the same leader again, so another must have as many. */
 static double count_elections(const struct model *model, double *minutes)
 {
     size_t seen = count_recent(model, model->elections, model->election_count);
@@ -232,7 +242,8 @@ static double count_elections(const struct model *model, double *minutes)
         if (!member->has_metrics || !member->is_up) continue;
         const struct scrape *scrape = model_scrape(member, 0);
         double uptime = (double)model->wall / 1e9 - scrape->started;
-        double changes = scrape->leader_changes - 1; /* the first one is the member's own start */
+        /* The first one is the member's own start. */
+        double changes = fmin(scrape->leader_changes, changes_elsewhere(model, member)) - 1;
         if (!(uptime > 0) || !(uptime < ELECTIONS_WINDOW) || !(changes > most)) continue;
         most = changes;
         if (changes > (double)seen) *minutes = uptime / 60;
@@ -279,7 +290,7 @@ void rule_leader_flaps(struct triage *triage)
     triage_command(triage, finding, "endpoint status --cluster -w table");
     SAY(finding, check, "the term stays the same for ten minutes");
     double moves = count_moves(model);
-    if (moves > 0) triage_show(finding, "move-leader was called %s times", units_count(moves).text);
+    if (moves > 0) triage_show(finding, "calls of move-leader: %s", units_count(moves).text);
     if (2 * moves > count - count_restarts(model)) {
         finding->resource = RESOURCE(CLIENTS);
         SAY(finding, cause, "a script, a controller or a person keeps running move-leader");

@@ -24,7 +24,6 @@
 enum {
     CRASHES_MANY = 3,
     STOPS_MANY = 4,
-    WORDS_SHOWN = 160,
     PAGE_FAULTS_MANY = 100, /* per second */
     ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
 
@@ -101,9 +100,9 @@ void rule_member_failed(struct triage *triage)
                        : has_run     ? "it has stopped on an error"
                                      : "it does not start");
         finding->resource = resource_of_end(report->last_words);
-        triage_show(finding, "%s ago it told the others: %.*s%s",
-                    units_age(model->now - member->reported).text, WORDS_SHOWN, report->last_words,
-                    strlen(report->last_words) > WORDS_SHOWN ? "... (the rest follows)" : "");
+        triage_show(finding, "%s ago it told the others why it %s",
+                    units_age(model->now - member->reported).text, has_run ? "stops" : "cannot start");
+        SAY(finding, state, "down");
         SAY(finding, cause, "%s", report->last_words);
         advise_by_resource(model, finding, member);
         if (known != NULL) SAY(finding, advice, "%s. Then start it", known->advice);

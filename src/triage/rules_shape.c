@@ -172,7 +172,10 @@ void rule_even_voters(struct triage *triage)
                    model->voters - 1);
     triage_show(finding, "%zu must agree, %zu may fail", quorum, model->voters - quorum);
     triage_say_error(finding, "", "a change of members that is not complete, a cluster that was founded so");
-    SAY(finding, advice, "add one, or remove one: an odd number tolerates as many failures at a lower cost");
+    SAY(finding, advice, "%s",
+        model->voters == 2
+            ? "add a third: with two, the failure of either stops all writes"
+            : "add one, or remove one: an odd number tolerates as many failures at a lower cost");
     triage_command(triage, finding, "member list -w table");
     SAY(finding, check, "the number of voters is odd");
 }

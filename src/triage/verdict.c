@@ -239,7 +239,7 @@ void verdict_derive(struct model *model)
     bool has_quorum = model->leader != 0 && model->voters - dead >= quorum;
     verdict->writes = verdict->reads =
         has_quorum && (unread == 0 || unread < model->voters_up) ? MODEL_YES : MODEL_NO;
-    if (model->alarm_count > 0 || model->voters < quorum + dead + hung ||
+    if (model->alarm_count > 0 || triage_is_over_quota(model) || model->voters < quorum + dead + hung ||
         (leader != NULL && leader->experience.writes_are_stuck))
         verdict->writes = MODEL_NO;
     if (model->member_list.answered != 0) verdict->spare = count_spare(model, dependable);

@@ -134,6 +134,11 @@ static struct error *write_and_sync(struct wal *wal)
     if (wal->options.no_sync) return NULL;
     uint64_t start = now(wal);
     struct error *error = fs_file_sync_data(tail_of(wal)->file);
+    if (error != NULL && error->system != 0) { /* its text has the name under which the file was created */
+        struct error *named = error_system(error->system, "wal: sync %s: fdatasync", tail_of(wal)->path);
+        error_free(error);
+        return named;
+    }
     if (error != NULL) return error_wrap(error, "wal: sync %s", tail_of(wal)->path);
     uint64_t took = now(wal) - start;
     if (took > SLOW_SYNC_NANOSECONDS)

@@ -43,13 +43,13 @@ def faults(report, but=BUSY):
 
 
 def first_is(rule, members, *flags, health=None, says="", **settings):
-    """Returns the finding. `says` must be in its text or its evidence. One look must do, unless the machine stalls meanwhile:
+    """Returns the finding. `says` must be in its text, cause or evidence. One look must do, unless the machine stalls meanwhile:
     then members rightly seem to hang, or lose their leader."""
     def first():
         with Overload(threading.Event()) as overload:
             report = look(members, *flags, **settings)
         found = report["findings"] if rule in DISKS else faults(report, set(BUSY) - {rule})
-        if found and found[0]["id"] == rule and health in (None, report["health"]) and says in " ".join([found[0]["text"], *found[0]["evidence"]]):
+        if found and found[0]["id"] == rule and health in (None, report["health"]) and says in " ".join([found[0]["text"], found[0]["cause"], *found[0]["evidence"]]):
             return found[0]
         print(report["health"], json.dumps(report["findings"], indent=1))
         assert overload.since(0), wanted

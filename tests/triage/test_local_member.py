@@ -431,7 +431,7 @@ ENDS = {
     "its data are damaged": [f"{stamp()[:10]} {stamp()[11:19]}.1 C | etcdmain: walpb: crc mismatch"],
     "it was told to stop": [record("info", "received signal; shutting down"), record("info", "closed etcd server")],
     "its disk had no inodes left": [record("fatal", "failed", error="no space left on device: the file system of /d has no free inodes")],
-    "it may not listen on its port": [record("fatal", "failed", error="listen tcp :443: bind: permission denied")],
+    "it is not allowed to listen on its port": [record("fatal", "failed", error="listen tcp :443: bind: permission denied")],
     "its settings are wrong": [record("fatal", "an earlier run", error="crc mismatch"), record("warn", "failed to verify flags")],
     "systemd cannot start it": ["etcd.service: Failed to load environment files: No such file or directory"],
     "systemd stopped it because it was not ready in time": ["etcd.service: start operation timed out. Terminating.",

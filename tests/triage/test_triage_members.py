@@ -134,7 +134,7 @@ def test_version_held_back(sandbox):
 def test_leader_flapping(cluster):
     for _ in range(6):
         cluster.move_leader(cluster.followers()[0])
-    finding = first_is("leader-flaps", cluster, health="DEGRADED", says="move-leader was called")
+    finding = first_is("leader-flaps", cluster, health="DEGRADED", says="calls of move-leader")
     assert "heartbeat" not in finding["cause"] + finding["advice"]
     for member in cluster:  # resets the counters; otherwise this would take ten quiet minutes
         member.kill()

@@ -376,11 +376,11 @@ static void heavy_loads_and_other_problems_are_found(void **state)
     finds(model, "behind", "m2 is 20k entries behind");
     model = new_cluster();
     told[0].started = -290;
-    told[0].leader_changes = 8;
+    told[0].leader_changes = told[2].leader_changes = 8;
     finds(model, "leader-flaps", "7 times in 5 min");
     model = new_cluster();
     told[0].started = -290;
-    told[0].leader_changes = 8;
+    told[0].leader_changes = told[2].leader_changes = 8;
     told[0].leader_moves = 6;
     refresh(model);
     assert_non_null(strstr(model->findings[0].cause, "keeps running move-leader"));
@@ -544,7 +544,7 @@ static void a_port_that_may_not_be_used_is_no_file(void **state)
     struct model *model = new_cluster();
     hear(model, &report);
     told[1].failure = MODEL_REFUSED;
-    finds(model, "member-failed", "may not listen");
+    finds(model, "member-failed", "not allowed to listen");
 }
 
 static void a_full_disk_does_not_hide_the_error_of_another(void **state)

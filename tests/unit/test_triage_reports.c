@@ -86,6 +86,8 @@ static void flags_and_network_are_told_apart(void **state)
         {"http://0.0.0.0:2379", "dial tcp h3:2379: connect: no route to host", "", "a firewall rejects"},
         {"https://0.0.0.0:2379", "EOF", "", "m3 does not listen"},
         {"http://0.0.0.0:2379", "answered with status 403", "squid:3128", "through the proxy squid:3128"},
+        {"http://0.0.0.0:2379", "EOF", "", "ends or alters them"},
+        {"http://0.0.0.0:1", "EOF", "", "does not pass the connections on"},
         /* Its port has been forwarded until now. */
         {"http://0.0.0.0:1", "dial tcp h3:2379: i/o timeout", "", "candidates: a firewall"},
     };
@@ -463,6 +465,27 @@ static void members_are_not_stopped_if_most_disks_hang(void **state)
     model_free(model);
 }
 
+static void one_member_that_keeps_finding_the_leader_is_no_election(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].started = -60;
+    told[2].leader_changes = 10;
+    refresh(model);
+    assert_int_equal(model->finding_count, 0);
+    model_free(model);
+}
+
+static void above_the_quota_nobody_can_write_even_without_an_alarm(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].size = told[i].in_use = 101;
+    refresh(model);
+    assert_int_equal(model->verdict.health, MODEL_CRITICAL);
+    finds(model, "no-space", "writes are refused");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -483,6 +506,8 @@ int main(void)
         cmocka_unit_test(the_word_of_the_others_outranks_a_name_that_is_unknown_here),
         cmocka_unit_test(who_cannot_read_its_key_is_at_fault),
         cmocka_unit_test(members_are_not_stopped_if_most_disks_hang),
+        cmocka_unit_test(one_member_that_keeps_finding_the_leader_is_no_election),
+        cmocka_unit_test(above_the_quota_nobody_can_write_even_without_an_alarm),
         cmocka_unit_test(commands_that_need_root_ask_for_it),
         cmocka_unit_test(errors_of_a_volume_never_lead_to_a_replacement),
         cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),

@@ -275,7 +275,7 @@ static void a_restart_may_hide_who_has_moved_the_leader(void **state)
     (void)state;
     struct model *model = new_cluster();
     told[0].started = -290;
-    told[0].leader_changes = 9;
+    told[0].leader_changes = told[2].leader_changes = 9;
     refresh(model);
     assert_null(strstr(finding_of(model, "leader-flaps")->cause, "move-leader"));
     told[1].started = -20;
