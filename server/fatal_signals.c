@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { WAIT_STEPS = 100, WAIT_STEP_MS = 5 };
+enum { WAIT_STEPS = 100, WAIT_STEP_MS = 5, END_SECONDS = 1 };
 
 static const int numbers[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGHUP, SIGXCPU};
 
@@ -42,7 +42,17 @@ static void tell(uv_async_t *async)
     if (!state.is_own) end_by(number);
 }
 
-/* A signal from outside may interrupt the control loop itself, so only a thread that has failed waits here. */
+static void restore_defaults(void);
+
+static void on_alarm(int number)
+{
+    (void)number;
+    end_by(state.number);
+}
+
+/* A signal from outside may interrupt the control loop itself, so only a thread that has failed waits here. That
+ * thread then fails again, without a handler. Only so does the kernel log the fault, and dump the core of a
+ * container's first process. */
 static void on_signal(int number, siginfo_t *info, void *context)
 {
     int none = 0, cause = errno; /* base/memory.c aborts with ENOMEM */
@@ -51,12 +61,24 @@ static void on_signal(int number, siginfo_t *info, void *context)
     if (atomic_compare_exchange_strong(&state.number, &none, number)) {
         state.is_own = is_own;
         state.lacks_memory = is_own && number == SIGABRT && cause == ENOMEM;
+        sigaction(SIGALRM, &(const struct sigaction){.sa_handler = on_alarm}, NULL);
+        alarm(END_SECONDS);
         uv_async_send(&state.async);
-        errno = cause;
-        if (!is_own) return;
     }
-    for (int step = 0; step < WAIT_STEPS && !state.is_told; step++) poll(NULL, 0, WAIT_STEP_MS);
-    end_by(number);
+    if (is_own) {
+        for (int step = 0; step < WAIT_STEPS && !state.is_told; step++) poll(NULL, 0, WAIT_STEP_MS);
+        restore_defaults();
+    }
+    errno = cause;
+}
+
+static void restore_defaults(void)
+{
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        struct sigaction old;
+        if (sigaction(numbers[i], NULL, &old) == 0 && old.sa_sigaction == on_signal)
+            (void)signal(numbers[i], SIG_DFL);
+    }
 }
 
 void fatal_signals_catch(struct server *server)
@@ -74,11 +96,7 @@ void fatal_signals_catch(struct server *server)
 
 void fatal_signals_release(void)
 {
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
-        struct sigaction old;
-        if (sigaction(numbers[i], NULL, &old) == 0 && old.sa_sigaction == on_signal)
-            (void)signal(numbers[i], SIG_DFL);
-    }
+    restore_defaults();
     if (state.number != 0) end_by(state.number);
     uv_close((uv_handle_t *)&state.async, NULL);
 }

@@ -2,7 +2,7 @@
  * its next run first (vitals_fail). It then ends by that signal, as it would have, so a core dump shows the fault.
  *
  * The control loop does the telling, since a handler can do next to nothing. If that loop is the one that has crashed,
- * or waits for a lock of the thread that has, the member ends without a word after half a second.
+ * or hangs, the member ends without a word within a second.
  */
 #ifndef SERVER_FATAL_SIGNALS_H
 #define SERVER_FATAL_SIGNALS_H

@@ -10,7 +10,8 @@ from diagnosis import comes, ends_and_is_heard, faults, first_is, goes, look
 from harness import users
 from harness.certificates import Authority, Security
 from harness.client import put_op, refusal
-from harness.programs import ETCD35, OPTIMIZED, OURS, run
+from harness.member import stopped_thread
+from harness.programs import ETCD35, OPTIMIZED, OURS, need_root, run
 from harness.waiting import wait_for
 
 ROOT = "--user=root:secret"
@@ -89,6 +90,27 @@ def test_a_fatal_signal_is_told_and_still_ends_the_member(cluster, number, says)
         victim.process.send_signal(number)
         assert victim.ended() == -number
     ends_and_is_heard(end, cluster, says)
+
+
+@only_ours
+def test_a_fatal_signal_ends_a_member_whose_main_thread_hangs(member):
+    with stopped_thread(member, "etcd"):
+        member.process.send_signal(signal.SIGHUP)
+        wait_for("its other threads have ended", lambda: len(os.listdir(f"/proc/{member.pid}/task")) == 1)
+    assert member.ended() == -signal.SIGHUP
+
+
+@pytest.mark.soak
+def test_the_first_process_of_a_container_ends_by_its_fault(sandbox):
+    """An exit status would leave no core dump."""
+    need_root("make a namespace")
+    member = sandbox.member(wrapper=["prlimit", "--core=0", "unshare", "--pid", "--kill-child"],
+                            env={"ASAN_OPTIONS": "handle_sigbus=0"}).start()
+    member.client.fill((b"%d" % number, bytes(9000)) for number in range(100))
+    member.ctl("defrag")
+    os.truncate(member.db, 8192)
+    refusal(member.client.everything)
+    assert member.ended() == -signal.SIGBUS
 
 
 @pytest.mark.soak
