@@ -6,6 +6,7 @@
 #include "server/process/descriptors.h"
 #include "server/startup.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -203,6 +204,8 @@ static void on_early(struct loop *loop, struct loop_timer *timer)
 
 void ports_answer_early(struct server *server)
 {
+    atomic_store(&server->room_to_hold,
+                 (long)(server->connection_limit < LONG_MAX ? server->connection_limit : LONG_MAX));
     server->early.run = on_early;
     loop_timer_set(server->control, &server->early, clock_monotonic() + START_USUAL);
 }
@@ -211,6 +214,7 @@ static void open_ports(struct loop *loop, struct loop_task *task)
 {
     struct io *io = CONTAINER(task, struct io, open);
     (void)loop;
+    io->early_router = io->client_router; /* a proxy may use an early connection again, for other clients */
     for (size_t i = TRAFFIC_GRPC_HTTP; i < TRAFFIC_KINDS; i++)
         for (size_t j = 0; j < PROTECTIONS; j++) port_open(&io->ports[i][j]);
 }

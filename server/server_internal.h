@@ -125,6 +125,8 @@ struct server {
     struct loop_task published, removed, told_removed;
     struct loop_timer removal;
     struct loop_timer early; /* see ports_answer_early */
+    atomic_long
+        room_to_hold; /* for all addresses together, so that descriptors remain for the other members */
     bool accepts_clients;
     struct initial_check {
         bool under_way, is_published; /* control loop: clients have to wait for the check */

@@ -57,6 +57,7 @@ static void sniffer_free(struct sniffer *sniffer)
         TAILQ_REMOVE(&sniffer->port->handshakes, sniffer, handshake);
         sniffer->port->handshake_count--;
     }
+    if (sniffer->is_held) atomic_fetch_add(sniffer->port->room, 1);
     buf_deinit(&sniffer->held);
     free(sniffer);
 }
@@ -175,6 +176,7 @@ static void release(struct sniffer *sniffer)
     struct buf held = sniffer->held;
     sniffer->held = (struct buf){0};
     sniffer->is_held = false;
+    atomic_fetch_add(sniffer->port->room, 1);
     transport_set_handler(sniffer->transport, &sniffer_handler, sniffer);
     if (held.size >= HELD_MAX) transport_read_start(sniffer->transport);
     if (sniffer->port->security != NULL && !sniffer->port->plain_too)
@@ -205,6 +207,7 @@ void port_accept(struct port *port, struct transport *transport)
     sniffer->timer.run = on_timeout;
     LIST_INSERT_HEAD(&port->sniffers, sniffer, link);
     sniffer->is_held = port->early_router != NULL;
+    bool lacks_room = sniffer->is_held && atomic_fetch_sub(port->room, 1) <= 0;
     if (port->security != NULL && !port->plain_too && !sniffer->is_held) {
         encrypt(sniffer);
     } else {
@@ -213,6 +216,7 @@ void port_accept(struct port *port, struct transport *transport)
         transport_set_handler(transport, sniffer->is_held ? &held_handler : &sniffer_handler, sniffer);
     }
     transport_start(sniffer->transport);
+    if (lacks_room) transport_close(transport, NULL);
 }
 
 /* A release may end other connections, those with the oldest handshakes. So the held ones get a list of their own. */

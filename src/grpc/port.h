@@ -9,7 +9,7 @@
  * oldest, so that silent clients cannot lock out others.
  *
  * A port with an early_router is not open yet. It holds connections without a word until port_open, except for those of
- * net/early.h, which go to that router.
+ * net/early.h, which go to that router. It closes those for which there is no room.
  */
 #ifndef GRPC_PORT_H
 #define GRPC_PORT_H
@@ -19,6 +19,8 @@
 #include "http/http1.h"
 #include "net/transport.h"
 
+#include <stdatomic.h>
+
 enum { PORT_HANDSHAKES_MAX = 1024 };
 
 /* Borrowed until one turn of the loop after port_close. The servers and the router must belong to the
@@ -27,7 +29,8 @@ struct port {
     struct grpc_server *grpc;  /* NULL: no gRPC on this port */
     struct http1_server *http; /* NULL: no HTTP/1 */
     const struct http_router *router;
-    const struct http_router *early_router;    /* NULL: the port is open */
+    const struct http_router *early_router; /* NULL: the port is open */
+    atomic_long *room; /* with early_router: how many more may be held; ports can share it */
     const struct transport_security *security; /* NULL: plain text only */
     bool plain_too;              /* with security: also accept plain text, recognized by the first byte */
     int64_t first_bytes_timeout; /* ns to recognize the protocol; 0: 5 minutes. TLS has its own limit */

@@ -1,6 +1,8 @@
 """A member that waits for a quorum tells a diagnosis why, and stays silent for every other client, as etcd does."""
+import contextlib
 import http.client
 import re
+import selectors
 import socket
 from pathlib import Path
 
@@ -49,13 +51,14 @@ def test_it_names_the_members_that_are_down_and_holds_its_clients(sandbox, certi
 
     silent = socket.create_connection((waiting.host, waiting.port), timeout=LIMIT)
     call = waiting.connect().later("status_")
-    cluster[1].start()
-    assert call.exception() is None or call.code() == grpc.StatusCode.UNAVAILABLE  # it gives a connection 20 s
+    cluster[1].spawn()  # the time for the handshake runs from the moment when the first member serves
     late = http.client.HTTPConnection(waiting.host)
     late.sock = security.context(protocols=()).wrap_socket(silent, server_hostname=waiting.host) if secure else silent
     late.request("GET", "/version")
     assert late.getresponse().status == 200
     late.close()
+    assert call.exception() is None or call.code() == grpc.StatusCode.UNAVAILABLE  # it gives a connection 20 s
+    cluster[1].wait_until_ready()
 
 
 def test_a_large_request_that_was_held_arrives_whole_and_one_that_was_given_up_is_closed(sandbox):
@@ -76,6 +79,37 @@ def test_a_large_request_that_was_held_arrives_whole_and_one_that_was_given_up_i
     assert held.getresponse().status == 200
     held.close()
     assert waiting.client.get(b"k").kvs[0].value == b"x" * 30_000
+
+
+def test_an_early_connection_becomes_an_ordinary_one(sandbox):
+    waiting, other = sandbox.cluster(2)
+    wait_for("it listens", waiting.spawn().listens)
+    connection = http.client.HTTPConnection(waiting.host, waiting.port, timeout=LIMIT)
+    sandbox.defer(connection.close)
+
+    def status(**headers):
+        connection.request("GET", "/version", headers=headers)
+        answer = connection.getresponse()
+        answer.read()
+        return answer.status
+    assert (status(Accept="application/cetcd-early"), status()) == (503, 503)
+    other.start()
+    waiting.wait_until_ready()
+    wait_for("it serves this connection, too", lambda: status() == 200)
+
+
+def test_clients_of_several_addresses_leave_descriptors_for_the_other_members(sandbox):
+    waiting, other = sandbox.cluster(2)
+    ports = waiting.port, sandbox.port()
+    waiting.wrapper = ["prlimit", "--nofile=300"]  # 150 connections for each address
+    waiting.spawn(f"--listen-client-urls={waiting.endpoint},http://{waiting.host}:{ports[1]}")
+    for port in ports:
+        wait_for("it listens", lambda port=port: waiting.listens(port))
+    with contextlib.ExitStack() as stack, selectors.DefaultSelector() as closed:
+        for port in ports * 150:
+            closed.register(stack.enter_context(socket.create_connection((waiting.host, port))), selectors.EVENT_READ)
+        wait_for("it has closed half of them", lambda: len(closed.select(0)) >= 150)
+        other.start()
 
 
 def test_with_authentication_it_tells_only_that_it_waits(sandbox):
