@@ -20,6 +20,7 @@ enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3 };
 
 #define BATCH_TIME (2 * MILLISECOND)
 #define RETRY_TIME SECOND
+#define STUCK_TIME (5 * SECOND)
 
 struct audit_file {
     const struct logger *logger;
@@ -34,6 +35,8 @@ struct audit_file {
     uint64_t lost; /* lines since the last batch that are not in `waiting` */
     bool is_full;  /* it takes no more lines, so that the gap is at its end */
     bool is_idle, is_closing;
+    int64_t
+        stuck_at; /* monotonic; when to say that the batch which is being written is stuck; 0: there is none */
 
     /* The writing thread's own. */
     struct buf batch;
@@ -126,7 +129,9 @@ static void *run(void *context)
     pthread_setname_np(pthread_self(), "etcd-audit");
     for (;;) {
         pthread_mutex_lock(&file->lock);
+        file->stuck_at = 0;
         wait_for_lines(file);
+        file->stuck_at = clock_monotonic() + STUCK_TIME;
         struct buf lines = file->waiting;
         uint64_t lost = file->lost;
         bool is_last = file->is_closing;
@@ -158,7 +163,12 @@ static void offer(struct audit_file *file, struct bytes line)
     }
     bool wakes = file->is_idle;
     file->is_idle = false;
+    bool is_stuck = file->stuck_at != 0 && clock_monotonic() >= file->stuck_at;
+    if (is_stuck) file->stuck_at = clock_monotonic() + MINUTE / 2;
     pthread_mutex_unlock(&file->lock);
+    if (is_stuck)
+        log_warn(file->logger,
+                 "the audit log takes no lines; they wait in memory, and are dropped when that is full");
     if (wakes) pthread_cond_signal(&file->wake);
 }
 

@@ -29,7 +29,7 @@ struct condition {
     int line;
     uint64_t peer;
     const struct warning *warning;
-    char message[128], detail[200];
+    char message[128], detail[400];
     struct occurrences occurrences;
 };
 

@@ -288,8 +288,9 @@ static void client_input(struct http1_client *client, struct bytes input)
         llhttp_resume(&client->parser);
         response_complete(client, more);
     } else if (code != HPE_OK) {
-        protocol_failed(client, code == HPE_INVALID_EOF_STATE ? "unexpected EOF"
-                                                              : llhttp_get_error_reason(&client->parser));
+        protocol_failed(client, code == HPE_INVALID_EOF_STATE  ? "unexpected EOF"
+                                : code == HPE_INVALID_CONSTANT ? "malformed HTTP response"
+                                                               : llhttp_get_error_reason(&client->parser));
     }
 }
 

@@ -628,7 +628,9 @@ static void fail_metrics(struct collector *collector, const struct question *que
 {
     take_failure(collector, question, failure);
     /* gRPC would hide this behind its deadline. */
-    if (failure_is_of_connection(failure.trouble)) cancel_status(collector, question->serial, failure);
+    const struct model_member *member = model_member_by_serial(collector->model, question->serial);
+    if (failure_is_of_connection(failure.trouble) && member != NULL && member->metrics_endpoint[0] == 0)
+        cancel_status(collector, question->serial, failure);
 }
 
 static struct scraper *find_scraper(const struct collector *collector, uint64_t serial)
@@ -773,15 +775,20 @@ static void on_metrics_response(struct http1_client_request *request, int status
     }
 }
 
+static const char *metrics_endpoint(const struct model_member *member)
+{
+    return member->metrics_endpoint[0] != 0 ? member->metrics_endpoint : member->endpoint;
+}
+
 static struct scraper *scraper_of(struct collector *collector, const struct model_member *member,
                                   const struct endpoint *endpoint)
 {
     struct scraper *scraper = find_scraper(collector, member->serial);
-    if (scraper != NULL && strcmp(scraper->endpoint, member->endpoint) == 0) return scraper;
+    if (scraper != NULL && strcmp(scraper->endpoint, metrics_endpoint(member)) == 0) return scraper;
     if (scraper != NULL) scraper_free(scraper);
     scraper = mem_zalloc(1, sizeof(*scraper));
     scraper->serial = member->serial;
-    scraper->endpoint = mem_strdup(member->endpoint);
+    scraper->endpoint = mem_strdup(metrics_endpoint(member));
     scraper->begun = clock_monotonic();
     struct http1_client_config config = {.address = endpoint->address,
                                          .security = client_http1_security(collector->client, endpoint->tls),
@@ -797,7 +804,7 @@ bool collector_get(struct collector *collector, const struct model_member *membe
                    const struct http1_client_handler *handler, void *context)
 {
     struct endpoint endpoint;
-    if (!endpoint_parse(member->endpoint, &endpoint)) return false;
+    if (!endpoint_parse(metrics_endpoint(member), &endpoint)) return false;
     const struct http_header accept = {BYTES_LITERAL("Accept"),
                                        BYTES_LITERAL("text/plain, */*, " EARLY_TYPE)};
     struct http1_client_options options = {.method = "GET",

@@ -294,13 +294,15 @@ void triage_command(struct triage *triage, struct model_finding *finding, const 
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         has_way |= member->from_user && member->is_up;
-        has_trap |= member->is_foreign || (member->from_user && member->is_up && member->is_isolated);
+        has_trap |= member->is_foreign || member->metrics_endpoint[0] != 0 ||
+                    (member->from_user && member->is_up && member->is_isolated);
     }
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(command, sizeof(command), format, arguments);
     va_end(arguments);
     bool is_about_login = command[0] == '-';
+    has_trap |= strncmp(command, "snapshot", strlen("snapshot")) == 0; /* it takes one endpoint */
     if (model->members_up == 0 && model_has_witness(model)) return;
     if (!is_about_login && model->verdict.reads == MODEL_NO)
         triage_command_to_all(model, finding, "endpoint status -w table");
@@ -532,6 +534,8 @@ static unsigned patience_with(const struct model *model, const struct model_memb
     /* The others take a moment to notice that a member has ended, and a disk to count as hanging. */
     bool is_unclear = member->trouble == MODEL_HANGS ? member->metrics.good && !member->disk_hangs
                                                      : member->down_since != 0 && member->is_connected;
+    /* It may be a port for another row's metrics. */
+    if (!member->has_id && member->metrics.good && model->members_up > 0) return PATIENCE_SOME;
     if (member->experience.is_doubtful || is_unclear || is_filling(model, member) || is_connecting ||
         may_restart || triage_watchers_grow(member) > 0)
         return PATIENCE_MOST;

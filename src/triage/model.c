@@ -461,10 +461,25 @@ static void take_start(struct model *model, struct model_member *member, double 
     if (member->start_count < MODEL_STARTS_MAX) member->start_count++;
 }
 
+/* With --listen-client-http-urls a member's client port has no metrics. If the user has also given the port that has
+ * them, and that takes no calls, its row goes, and the member's metrics are read there. Returns whether it has. */
+static bool adopt_metrics_port(struct model *model, struct model_member *row, uint64_t server_id)
+{
+    struct model_member *member = server_id == 0 ? NULL : model_find(model, server_id);
+    if (member == NULL || row->has_id || !row->from_user || row->status.failures == 0 ||
+        row->status.trouble != MODEL_OTHER_TROUBLE || !member->status.good || member->metrics.failures == 0 ||
+        member->metrics.answered != 0)
+        return false;
+    set_text(member->metrics_endpoint, sizeof(member->metrics_endpoint), row->endpoint);
+    member->metrics = (struct model_fetch){.asked = false};
+    remove_member(model, row);
+    return true;
+}
+
 void model_apply_metrics(struct model *model, uint64_t serial, const struct scrape *scrape)
 {
     struct model_member *member = model_member_by_serial(model, serial);
-    if (member == NULL) return;
+    if (member == NULL || adopt_metrics_port(model, member, scrape->server_id)) return;
     /* Behind a load balancer, the page may be that of any member. */
     if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) return;
     answered(&member->metrics, scrape->at);

@@ -100,7 +100,9 @@ struct model_member {
     bool has_id;
     uint64_t id;
     char name[64];
-    char endpoint[MODEL_TEXT];   /* the address we ask; "": not known yet */
+    char endpoint[MODEL_TEXT]; /* the address we ask; "": not known yet */
+    char metrics_endpoint
+        [MODEL_TEXT];            /* a given one that serves its metrics, if `endpoint` does not; "": none */
     char client_url[MODEL_TEXT]; /* the first advertised client URL; "": none */
     char peer_url[MODEL_TEXT];
     bool from_user; /* the endpoint was given on the command line */

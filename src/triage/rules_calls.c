@@ -85,25 +85,41 @@ void triage_say_refusal(const struct model *model, struct model_finding *finding
 }
 
 /* The code itself tells that the requests are the reason, unless space is. */
+static bool refuses_calls(const struct model *model, const struct model_member *member)
+{
+    const struct experience *experience = &member->experience;
+    return experience->calls_fail && candidates_of(experience->failed_code) != NULL &&
+           !experience->reads_are_bad && model->alarm_count == 0 && !triage_is_over_quota(model);
+}
+
+/* A client that spreads its calls makes all members refuse alike, so those with the same code share a finding. */
 void rule_calls_refused(struct triage *triage)
 {
     const struct model *model = triage->model;
+    uint64_t told = 0;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
-        const struct experience *experience = &member->experience;
-        const char *candidates = candidates_of(experience->failed_code);
-        if (!experience->calls_fail || candidates == NULL || experience->reads_are_bad ||
-            model->alarm_count > 0 || triage_is_over_quota(model))
-            continue;
+        enum grpc_code code = member->experience.failed_code;
+        const Cetcdpb__Refusal *refusal = NULL;
+        struct triage_names names = {.count = 0};
+        if ((told >> i & 1) != 0 || !refuses_calls(model, member)) continue;
+        for (size_t k = i; k < model->member_count; k++) {
+            if (!refuses_calls(model, model->members[k]) || model->members[k]->experience.failed_code != code)
+                continue;
+            triage_name(&names, model->members[k]);
+            refusal = commonest(refusal, model->members[k], NULL, code);
+            told |= UINT64_C(1) << k;
+        }
         struct model_finding *finding =
             triage_add(triage, MODEL_WARNING, member->serial, "%s refuses %s of its clients' calls",
-                       LABEL(member), units_percent(experience->failed_share).text);
-        triage_say_error(finding, "", candidates);
-        SAY(finding, advice, "find the client by the error %s in its own log",
-            grpc_code_name(experience->failed_code));
+                       LABEL(member), units_percent(member->experience.failed_share).text);
+        if (names.count > 1) SAY(finding, text, "%s refuse many of their clients' calls", names.text);
+        triage_say_error(finding, "", candidates_of(code));
+        SAY(finding, advice, "find the client by the error %s in its own log", grpc_code_name(code));
         triage_command_to(finding, member, "endpoint status -w table");
         triage_blame(triage, finding, MEASURE_ERRORS);
-        say_refusal(finding, commonest(NULL, member, NULL, experience->failed_code));
+        if (names.count > 1) finding->member = 0;
+        say_refusal(finding, refusal);
         SAY(finding, check, "this finding disappears");
     }
 }

@@ -573,6 +573,7 @@ void rule_disk_full(struct triage *triage)
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         double space = disk_space(member);
+        bool makes_backups = member->has_metrics && !isnan(model_scrape(member, 0)->backup_interval);
         if (!(space < SPACE_LOW)) {
             warn_of_inodes(triage, member);
             continue;
@@ -586,10 +587,14 @@ void rule_disk_full(struct triage *triage)
             triage_show(finding, "the database has %s, the log up to 64M times --max-wals",
                         units_bytes(model_scrape(member, 0)->db_size).text);
         SAY(finding, cause,
-            "other files on the same disk, such as logs or backups, or a disk smaller than the quota");
+            "other files on the same disk, such as logs or %sbackups, or a disk smaller than the quota",
+            makes_backups ? "its own " : "");
         SAY(finding, advice,
             "find the largest files on its host with du -x, then remove or move what is not etcd's, or "
-            "enlarge the disk. When a write fails, the member stops, and cannot start until there is space");
+            "enlarge the disk. %sWhen a write fails, the member stops, and cannot start until there is space",
+            makes_backups
+                ? "If --backup-dir is on it, move that, or lower --backup-keep and --archive-retention. "
+                : "");
         triage_command_to(finding, member, "endpoint status -w table");
         SAY(finding, check, "this finding disappears");
     }
@@ -679,8 +684,8 @@ void rule_archive_late(struct triage *triage)
         triage_say_error(finding, "",
                          "a --backup-dir that is slow or does not answer, more changes than it takes");
     SAY(finding, advice,
-        "search the log for \"archive\" and repair the directory; the member then fills in what is not "
-        "compacted by then");
+        "search the log for \"archive\" and repair the directory or make room in it; the member then fills "
+        "in what is not compacted by then");
     SAY(finding, check, "this finding disappears");
 }
 

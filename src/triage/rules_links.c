@@ -527,6 +527,8 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
     struct model_finding *finding = triage_add(triage, severity, member->serial, "%s", "");
     if (!member->is_up && member->endpoint[0] != 0 && !model_member_waits(member))
         triage_show(finding, "clients do not reach %s either: %s", LABEL(member), error_sign_words(member));
+    if (model->verdict.reads == MODEL_NO && fault <= CUT)
+        triage_show(finding, "no members that reach each other are a majority, so there is no quorum");
     if (member->is_up && member->leader == 0)
         triage_show(finding, "%s knows no leader, in term %" PRIu64, LABEL(member), member->term);
     for (size_t i = 0; i < model->member_count; i++) {

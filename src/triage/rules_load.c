@@ -122,13 +122,15 @@ void rule_disk_hangs(struct triage *triage)
         triage_explain(triage, i);
         struct model_finding *finding =
             triage_add(triage, model->verdict.writes == MODEL_NO ? MODEL_ALERT : MODEL_WARNING,
-                       member->serial, "the disk of %s hangs: no write has finished for %s", LABEL(member),
+                       member->serial, "the disk of %s%s hangs: no write has finished for %s",
+                       member->is_learner ? "the learner " : "", LABEL(member),
                        units_age((int64_t)(fmin(waited, 1e9) * 1e9)).text);
-        triage_show(finding, "%s applies nothing, so writes sent to it time out", LABEL(member));
+        triage_show(finding, "%s applies nothing, so %s", LABEL(member),
+                    member->is_learner ? "it falls behind" : "writes sent to it time out");
         SAY(finding, cause,
             "a volume that is stalled, detached or failing, or network storage that cannot be reached");
         SAY(finding, advice, "run dmesg and iostat -x 1 on its host%s",
-            model->voters < 3 ? ""
+            model->voters < 3 || member->is_learner ? ""
             : model->verdict.writes == MODEL_NO
                 ? ". Writes need a majority of the disks; stop no member, since the quorum needs it"
                 : ". If the disk does not recover, stop the member, so that its clients turn to the others");

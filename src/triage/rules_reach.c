@@ -226,7 +226,9 @@ void rule_member_down(struct triage *triage)
         SAY(finding, cause,
             "its host refuses connections to its client URL: etcd is not running, unless it listens "
             "elsewhere or a firewall rejects them");
-        SAY(finding, advice, "check systemctl status etcd and journalctl -u etcd on its host, and start it");
+        SAY(finding, advice,
+            "check systemctl status etcd and journalctl -u etcd on its host, and start it. If it runs, look "
+            "at its address (arping -D) and the firewall");
         if (member->trouble != MODEL_REFUSED)
             SAY(finding, cause,
                 "the others do not reach it, and its client URL does not lead to it from here");
@@ -235,6 +237,9 @@ void rule_member_down(struct triage *triage)
                     units_age(triage->model->now - member->reported).text,
                     units_bytes((double)last->memory_used).text,
                     units_bytes((double)last->memory_limit).text);
+        if (last->is_stopping)
+            SAY(finding, advice,
+                "check systemctl status etcd and journalctl -u etcd on its host, and start it");
         if (!last->is_stopping && triage_lacks_memory(last)) finding->resource = RESOURCE(MEMORY);
         SAY(finding, cause, "%s",
             finding->resource == RESOURCE(MEMORY)
@@ -242,7 +247,8 @@ void rule_member_down(struct triage *triage)
             : last->is_stopping ? "it was stopped in an orderly way, by a signal; since then it was not "
                                   "started, or a start has ended without a word"
                                 : "it has told the others no error: it was killed (SIGKILL, the OOM killer), "
-                                  "it has crashed, or its host has restarted");
+                                  "it has crashed, or its host has restarted; unless another host has taken "
+                                  "its address, or a firewall rejects all");
         if (last->log_wait >= LOG_WAIT_LONG) blame_hung_disk(finding, last);
         if (strncmp(member->peer_url, "https:", 6) == 0)
             triage_show(finding,

@@ -393,8 +393,9 @@ void rule_metrics_unread(struct triage *triage)
     if (first->peer_url[0] != 0 && model_same_endpoint(first->endpoint, first->peer_url))
         SAY(finding, cause, "the endpoint is its peer port, not its client port");
     SAY(finding, advice,
-        "use the members' own client URLs: without metrics, disks, peer connections and rates cannot be "
-        "judged");
+        "use the members' own client URLs. If these are, give each member's --listen-client-http-urls or "
+        "--listen-metrics-urls as a further endpoint. Without metrics, disks, peer connections and rates "
+        "cannot be judged");
     SAY(finding, check, "the columns of the overview have no \"?\"");
     if (strstr(first->metrics.why, "status 421") != NULL) {
         SAY(finding, cause, "the name in the endpoint is not in the member's --host-whitelist");

@@ -4,6 +4,7 @@ import resource
 import signal
 import socket
 import time
+import types
 
 import pytest
 from diagnosis import comes, ends_and_is_heard, faults, first_is, goes, look
@@ -155,6 +156,27 @@ def test_a_member_has_moved(cluster, sandbox):
     command = first_is("peer-url-wrong", cluster)["next"]
     wait_for("the list is changed", lambda: cluster.others(victim)[0].ctl(*command.split(), status=None).returncode == 0)
     goes("peer-url-wrong", cluster)
+
+
+@pytest.mark.soak
+def test_an_audit_log_that_nobody_reads(sandbox):
+    os.mkfifo(sandbox.path("audit"))
+    reader = os.open(sandbox.path("audit"), os.O_RDONLY | os.O_NONBLOCK)
+    sandbox.defer(os.close, reader)
+    member = sandbox.member(f"--audit-log-path={sandbox.path('audit')}").start()
+
+    def is_told():
+        member.client.fill((b"key", b"") for _ in range(200))
+        return "audit log takes no lines" in str(look([member])["findings"])
+    wait_for("it is a finding", is_told)
+
+
+@pytest.mark.soak
+def test_metrics_on_a_port_of_their_own(sandbox, release):
+    port = sandbox.port()
+    member = sandbox.member(f"--listen-client-http-urls=http://127.0.0.1:{port}", release=release).start()
+    assert "as a further endpoint" in first_is("metrics-unread", [member])["advice"]
+    assert faults(look([member, types.SimpleNamespace(endpoint=f"http://127.0.0.1:{port}")])) == []
 
 
 def test_left_out(cluster, release):

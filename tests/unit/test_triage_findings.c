@@ -86,6 +86,8 @@ static void the_error_at_an_endpoint_decides_the_finding_and_the_top_line(void *
          "no valid", false},
         {MODEL_UNREACHABLE, "dial tcp: lookup h: no such host", NULL, "unknown name", "does not resolve",
          false},
+        {MODEL_UNREACHABLE, "dial tcp h:1: connect: network is unreachable", NULL, "no route",
+         "this machine has no route", false},
         {MODEL_REFUSED, "connection refused", NULL, "nothing answers", "at any endpoint", false},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
