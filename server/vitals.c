@@ -243,6 +243,7 @@ void vitals_measure(struct server *server)
     report.listen_client_urls = arena_printf(arena, "%.4000s", server->options->listen_client_urls);
     report.advertise_client_urls = arena_printf(arena, "%.4000s", server->options->advertise_client_urls);
     report.advertise_peer_urls = arena_printf(arena, "%.4000s", server->options->initial_advertise_peer_urls);
+    report.has_authentication = metric_gauge_read(&server->metrics.node->auth_enabled) != 0;
     report.is_serving = vitals->is_serving;
     report.is_stopping = server->is_stopping;
     report.disk_available = space < 0 ? UINT64_MAX : (uint64_t)space;

@@ -34,6 +34,9 @@ static void tell(struct http_exchange *exchange, const struct node_request *list
             waiting.n_others += waiting.others[waiting.n_others] != NULL;
         }
     }
+    /* This member may have missed that it was enabled. */
+    for (size_t i = 0; i < waiting.n_others; i++)
+        if (waiting.others[i]->has_authentication) cetcdpb__waiting__init(&waiting);
     respond(exchange, &waiting);
 }
 

@@ -58,7 +58,7 @@ struct scraper {
     uint64_t serial;
     char *endpoint;
     struct http1_client *http;
-    bool is_plain, is_spent;
+    bool is_plain;
     struct http1_client
         *probe;    /* to the same port, with TLS if `http` has none and the reverse; NULL: none was needed */
     int64_t begun; /* monotonic */
@@ -708,7 +708,7 @@ static void refuse_page(struct collector *collector, const struct question *ques
     fail_metrics(collector, question, (struct model_failure){MODEL_OTHER_TROUBLE, why});
 }
 
-/* That connection would tell the same for ever, so the next round opens a new one. */
+/* Its status would only wait for the deadline. */
 static void take_waiting(struct collector *collector, const struct question *question, struct bytes body)
 {
     const struct model_failure failure = {MODEL_HANGS, FAILURE_WAITS};
@@ -716,7 +716,6 @@ static void take_waiting(struct collector *collector, const struct question *que
     const Cetcdpb__Waiting *waiting =
         (const void *)message_unpack(&cetcdpb__waiting__descriptor, body, arena, NULL);
     struct question told = {.kind = ANSWER_STATUS, .serial = question->serial, .started = question->started};
-    find_scraper(collector, question->serial)->is_spent = true;
     if (waiting != NULL && (waiting->report == NULL || !waiting->report->is_serving)) {
         take_failure(collector, question, failure);
         take_failure(collector, &told, failure);
@@ -857,7 +856,7 @@ static bool waits_for_renewal(const struct collector *collector, const struct sc
     const struct model_member *member = model_member_by_serial(collector->model, scraper->serial);
     bool is_astray =
         member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
-    return (is_astray || scraper->is_spent || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
+    return (is_astray || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
            !is_asked(collector, ANSWER_METRICS, scraper->serial);
 }
 

@@ -123,6 +123,20 @@ def test_with_authentication_it_tells_only_that_it_waits(sandbox):
     assert (answer.status, answer.text) == (503, "")
 
 
+@pytest.mark.soak
+def test_it_learns_of_authentication_from_the_others(sandbox):
+    cluster = sandbox.cluster(5, "--bcrypt-cost=4").start()
+    stale, informed = cluster[0], cluster[1]
+    stale.stop()
+    cluster.leader()
+    users.enable(informed, "secret").must("KV/Put", {1: b"a", 2: b"b"})
+    for member in cluster.others(stale):
+        member.stop()
+    stale.spawn()
+    informed.spawn()
+    first_finding([stale], says="no quorum since the start")
+
+
 def test_founders_with_different_tokens(sandbox):
     cluster = sandbox.cluster(3)
     cluster[0].spawn()
