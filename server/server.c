@@ -18,7 +18,9 @@
 #include <unistd.h>
 
 #define LEASE_CHECKPOINT_INTERVAL (300 * SECOND)
-/* While another process has locked the database: time between attempts, and between log lines. */
+/* While another process has locked the database: times between attempts, until it is told, and between log lines. */
+#define LOCK_USUAL         (2 * SECOND)
+#define LOCK_POLL_SLOWLY   (500 * MILLISECOND)
 #define LOCK_POLL_INTERVAL (50 * MILLISECOND)
 #define LOCK_TELL_INTERVAL (10 * SECOND)
 
@@ -311,21 +313,24 @@ static void connect_metrics(struct server *server)
 
 /* ---- start ---- */
 
-/* Like etcd, waits without a limit until another process releases the database. */
+/* Like etcd, waits without a limit until another process releases the database or the log. */
 static struct error *wait_for_member(struct server *server, const struct member_options *options)
 {
-    int64_t began = clock_monotonic(), told = began;
+    int64_t began = clock_monotonic(), tell_at = began + LOCK_USUAL;
+    bool is_told = false;
     for (;;) {
         struct error *error = member_open(options, &server->member);
         if (!error_is(error, ERROR_LOCKED)) return error;
         int64_t now = clock_monotonic();
-        if (now - told >= LOCK_TELL_INTERVAL) {
-            told = now;
+        if (now >= tell_at) {
             log_info(server->logger, "db file is flocked by another process, or taking too long",
                      LOG_STRING("error", error->text), LOG_DURATION("took", now - began));
+            if (!is_told) vitals_tell_wait(server->options, server->security.dial, error);
+            is_told = true;
+            tell_at = now + LOCK_TELL_INTERVAL;
         }
         error_free(error);
-        const struct timespec pause = {.tv_nsec = LOCK_POLL_INTERVAL};
+        const struct timespec pause = {.tv_nsec = is_told ? LOCK_POLL_SLOWLY : LOCK_POLL_INTERVAL};
         nanosleep(&pause, NULL);
     }
 }

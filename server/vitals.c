@@ -338,3 +338,11 @@ void vitals_fail_to_start(const struct options *options, const struct tls *dial,
     conditions_set_last_words(error->text);
     tell_others(options, dial, 0, true);
 }
+
+void vitals_tell_wait(const struct options *options, const struct tls *dial, const struct error *error)
+{
+    struct error *words = error_new(ERROR_LOCKED, "it waits for a lock: %s", error->text);
+    vitals_fail_to_start(options, dial, words);
+    conditions_set_last_words("");
+    error_free(words);
+}

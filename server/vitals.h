@@ -43,5 +43,7 @@ void vitals_stop(struct server *server);
 void vitals_fail(struct server *server, const struct error *error);
 /* Tells the other members why this one does not start. Without `dial`, only those with plain peer URLs. */
 void vitals_fail_to_start(const struct options *options, const struct tls *dial, const struct error *error);
+/* The same for a start that waits for a lock, and may yet go on. */
+void vitals_tell_wait(const struct options *options, const struct tls *dial, const struct error *error);
 
 #endif

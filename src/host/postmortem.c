@@ -521,6 +521,14 @@ static struct verdict judge_waiting(const struct inquest *inquest, const struct 
                             "start the others, or mend the way to their peer ports", false};
 }
 
+/* The line in which the member says that it waits for a lock, if only further attempts follow; otherwise NULL. */
+static const struct member_log_line *last_lock(const struct member_log *log)
+{
+    size_t end = log->count;
+    while (end > 0 && strstr(log->lines[end - 1].message, "opened backend db") != NULL) end--;
+    return end > 0 && strstr(log->lines[end - 1].message, "is flocked") != NULL ? &log->lines[end - 1] : NULL;
+}
+
 /* When the run at the end of the log was told to stop; 0: it was not. */
 static int64_t stopping_since(const struct member_log *log)
 {
@@ -561,10 +569,15 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
     const struct member_log *log = &inquest->log;
     const char *database = arena_printf(arena, "%s/member/snap/db", inquest->member->settings[HOST_DATA_DIR]);
     const char *rival = host_find_locker(inquest->host, arena, database, pid);
-    bool is_locked_out =
-        rival != NULL || (log->count > 0 && strstr(log->lines[log->count - 1].message, "is flocked") != NULL);
+    const struct member_log_line *lock = last_lock(log);
+    bool is_locked_out = rival != NULL || lock != NULL;
     if (waits == NULL && subject->is_mute && subject->is_late && is_locked_out) {
         inquest->state = "waits";
+        if (rival == NULL && strstr(lock->error, ".wal") != NULL)
+            return (struct verdict){"runs on this host, but waits for its log", lock->error,
+                                    "fuser -v on that file names the process. If it is another member, give "
+                                    "this one a --wal-dir of its own",
+                                    false};
         return (struct verdict){
             "runs on this host, but waits for its data directory",
             rival != NULL ? arena_printf(arena, "%s has locked its database", rival)

@@ -82,6 +82,12 @@ static const struct error_sign of_others[] = {
      "a firewall or a security policy on this machine, or the permissions of a unix socket; that says "
      "nothing about the members",
      "look at nft list ruleset and the audit log here, or at the socket's owner", false},
+    {"connect: cannot assign requested address", "no local port",
+     "this machine has no local port left, or no address to connect from",
+     "a program here holds all ports, or the address is gone; that says nothing about the members",
+     "compare ss -s with sysctl net.ipv4.ip_local_port_range, and find who holds the ports with ss -tanp; "
+     "then look at ip address",
+     false},
     {"lookup ", "unknown name", "the name does not resolve",
      "it is mistyped, it is known only inside another network, or the name server does not answer",
      "run getent hosts with the name, or give an address", false},

@@ -62,3 +62,8 @@ bool listening_same_host(const char *a, const char *b)
     const struct place one = place_of(bytes_from_string(a)), other = place_of(bytes_from_string(b));
     return one.host.size > 0 && bytes_equal(one.host, other.host);
 }
+
+bool listening_is_loopback(const char *url)
+{
+    return is_loopback(place_of(bytes_from_string(url)).host);
+}

@@ -9,5 +9,6 @@
 enum model_answer listening_at(const char *listeners, const char *url);
 /* Whether both are addresses of the network, and name their host alike. */
 bool listening_same_host(const char *a, const char *b);
+bool listening_is_loopback(const char *url);
 
 #endif

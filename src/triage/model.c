@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "client/endpoint.h"
 #include "triage/failure.h"
+#include "triage/listening.h"
 #include "triage/model_internal.h"
 
 #include <assert.h>
@@ -564,6 +565,30 @@ static void place_socket(const struct model *model, const Etcdserverpb__MemberLi
     }
 }
 
+/* The position among its member's client URLs of an endpoint that the user has given; SIZE_MAX: it is none of them. */
+static size_t given_position(const struct model *model, const Etcdserverpb__Member *listed)
+{
+    const struct model_member *member = model_find(model, listed->id);
+    for (size_t i = 0; member != NULL && member->from_user && i < listed->n_clienturls; i++)
+        if (model_same_endpoint(member->endpoint, listed->clienturls[i])) return i;
+    return SIZE_MAX;
+}
+
+/* Members list their URLs alike, so the position that the user has chosen for one is right for all. But an address of
+ * loopback leads to another member only if that has no other. */
+static const char *choose_url(const struct model *model, const Etcdserverpb__MemberListResponse *list,
+                              const Etcdserverpb__Member *listed)
+{
+    size_t at = given_position(model, listed), count = listed->n_clienturls;
+    if (at != SIZE_MAX) return listed->clienturls[at];
+    for (size_t i = 0; i < list->n_members && at >= count; i++) at = given_position(model, list->members[i]);
+    if (at >= count) at = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!listening_is_loopback(listed->clienturls[(at + i) % count]))
+            return listed->clienturls[(at + i) % count];
+    return count > 0 ? listed->clienturls[at] : "";
+}
+
 static void take_listed(struct model *model, const Etcdserverpb__MemberListResponse *list,
                         const Etcdserverpb__Member *listed, bool is_first_list)
 {
@@ -581,7 +606,7 @@ static void take_listed(struct model *model, const Etcdserverpb__MemberListRespo
     set_text(member->name, sizeof(member->name), listed->name);
     make_harmless(member->name);
     if (listed->n_peerurls > 0) set_text(member->peer_url, sizeof(member->peer_url), listed->peerurls[0]);
-    const char *url = listed->n_clienturls > 0 ? listed->clienturls[0] : "";
+    const char *url = choose_url(model, list, listed);
     if (strncmp(member->client_url, url, sizeof(member->client_url) - 1) != 0)
         member->advertised = (struct model_fetch){.asked = false};
     set_text(member->client_url, sizeof(member->client_url), url);
@@ -683,8 +708,10 @@ static bool is_twin_of(const struct model_member *member, const Etcdserverpb__Me
     if (listed->n_clienturls == 0 || member->client_url[0] == 0) return false;
     set_text(name, sizeof(name), listed->name);
     make_harmless(name);
-    return strcmp(name, member->name) != 0 ||
-           strncmp(listed->clienturls[0], member->client_url, sizeof(member->client_url) - 1) != 0;
+    bool has_url = false;
+    for (size_t i = 0; i < listed->n_clienturls; i++)
+        has_url |= strncmp(listed->clienturls[i], member->client_url, sizeof(member->client_url) - 1) == 0;
+    return strcmp(name, member->name) != 0 || !has_url;
 }
 
 static struct model_alias *find_alias(struct model *model, uint64_t serial)

@@ -103,7 +103,7 @@ struct model_member {
     char endpoint[MODEL_TEXT]; /* the address we ask; "": not known yet */
     char metrics_endpoint
         [MODEL_TEXT];            /* a given one that serves its metrics, if `endpoint` does not; "": none */
-    char client_url[MODEL_TEXT]; /* the first advertised client URL; "": none */
+    char client_url[MODEL_TEXT]; /* the advertised one that suits us best; "": none */
     char peer_url[MODEL_TEXT];
     bool from_user; /* the endpoint was given on the command line */
     bool was_ours;  /* the endpoint has led to this cluster earlier */

@@ -19,6 +19,9 @@ static const struct remedy remedies[] = {
      "run it as a service or with nohup, and send it no SIGHUP from a reload or logrotate: etcd reloads "
      "nothing on it"},
     {"a signal has ended", "a signal has ended it", "find who has sent it, such as a watchdog"},
+    {"it waits for a lock", "another process has locked one of its files",
+     "fuser -v on that file names the process. If it is another member, give this one a --data-dir and "
+     "--wal-dir of its own; otherwise stop it"},
     {"no free inodes", "its disk has no inodes left",
      "look at df -i on its host; remove files there that are not etcd's, however small"},
     {"disk quota exceeded", "its user's quota on the file system is used up",

@@ -212,8 +212,10 @@ static void say_member(const struct model *model, const struct model_member *mem
                    grpc_code_name(member->experience.failed_code));
     for (size_t i = 0; i < model->member_count; i++) {
         enum link_state state = link_of(model, member, model->members[i]).state;
-        /* That is not the network's doing. */
-        if (model->members[i]->trouble == MODEL_REFUSED && !model->members[i]->is_connected) continue;
+        /* Of a member that is silent to all, "cut" would wrongly point to the network. */
+        if (!model->members[i]->is_up && !model->members[i]->is_connected &&
+            !model_member_waits(model->members[i]))
+            continue;
         if (state <= LINK_WHOLE) continue;
         buf_append_string(out, "  link to ");
         say_text(out, model_member_label(model->members[i]).text);

@@ -132,7 +132,8 @@ void rule_disk_hangs(struct triage *triage)
         SAY(finding, advice, "run dmesg and iostat -x 1 on its host%s",
             model->voters < 3 || member->is_learner ? ""
             : model->verdict.writes == MODEL_NO
-                ? ". Writes need a majority of the disks; stop no member, since the quorum needs it"
+                ? ". Writes need a majority of the disks; bring back any member that is down, and stop no "
+                  "member, since the quorum needs it"
                 : ". If the disk does not recover, stop the member, so that its clients turn to the others");
         triage_command_to(finding, member, "endpoint health");
         SAY(finding, check, "this finding disappears");

@@ -93,6 +93,8 @@ void rule_member_failed(struct triage *triage)
         if (!member->listed && model->member_list.answered != 0) continue; /* it is not to be started */
         bool has_run = report->started != 0;
         const struct remedy *known = remedy_of(report->last_words);
+        bool is_locked_out = known != NULL && member->trouble == MODEL_HANGS &&
+                             strstr(report->last_words, "it waits for a lock") != NULL;
         struct model_finding *finding =
             triage_add(triage, model->verdict.spare == 0 ? MODEL_ALERT : MODEL_WARNING, member->serial,
                        "%s is down: %s", LABEL(member),
@@ -105,7 +107,13 @@ void rule_member_failed(struct triage *triage)
         SAY(finding, state, "down");
         SAY(finding, cause, "%s", report->last_words);
         advise_by_resource(model, finding, member);
-        if (known != NULL) SAY(finding, advice, "%s. Then start it", known->advice);
+        if (known != NULL)
+            SAY(finding, advice, "%s%s", known->advice, is_locked_out ? "" : ". Then start it");
+        if (is_locked_out) {
+            SAY(finding, text, "%s does not serve: %s", LABEL(member), known->text);
+            SAY(finding, state, "waits");
+            finding->resource = RESOURCE(PROCESS);
+        }
         if (known == NULL && finding->resource == RESOURCE(DATA) &&
             strstr(report->last_words, "etcdutl ") != NULL) {
             char advice[sizeof(finding->advice)];

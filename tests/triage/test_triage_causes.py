@@ -179,6 +179,25 @@ def test_metrics_on_a_port_of_their_own(sandbox, release):
     assert faults(look([member, types.SimpleNamespace(endpoint=f"http://127.0.0.1:{port}")])) == []
 
 
+@pytest.mark.soak
+@only_ours
+def test_a_member_waits_for_the_log_of_another(cluster):
+    victim, other = cluster.followers()
+    victim.stop()
+    victim.spawn(f"--wal-dir={other.data}/member/wal")
+    comes(cluster, says="has locked")
+    assert first_is("member-failed", cluster, says=f"{other.data}/member/wal")["member"] == victim.name
+    victim.kill()
+
+
+@only_ours
+def test_all_members_are_asked_at_the_kind_of_url_that_was_given(sandbox, release):
+    cluster = sandbox.cluster(3)
+    for member in cluster:
+        member.flags.append(f"--advertise-client-urls=http://127.0.0.1:1,{member.endpoint}")
+    assert [member["up"] for member in look([cluster.start()[0]])["members"]] == [True] * 3
+
+
 def test_left_out(cluster, release):
     forced, *others = cluster
     for member in cluster:
