@@ -32,8 +32,11 @@ static const struct error_sign of_tls[] = {
      "the member's --trusted-ca-file lacks the issuer of --cert, which may be for another cluster or service",
      "give a --cert and --key from that authority; openssl verify -CAfile CA FILE checks one" OR_LOCAL,
      false},
-    {"tls: bad certificate|tls: unsupported certificate|tls: revoked certificate|tls: unknown certificate",
-     "certificate refused", "this client's certificate is missing or refused",
+    {"remote error: tls: revoked", "certificate refused", "this client's certificate is refused as revoked",
+     "it is in the member's --client-crl-file, or the member cannot read that file",
+     "get a new --cert and --key; the member's log says if the file is at fault", false},
+    {"tls: bad certificate|tls: unsupported certificate|tls: unknown certificate", "certificate refused",
+     "this client's certificate is missing or refused",
      "one of: no --cert was given; it has expired, is revoked, is from another authority or is not made for "
      "clients (clientAuth); its name is not allowed",
      "the member's log says which, at \"rejected connection\"; or run openssl verify -purpose sslclient "

@@ -394,6 +394,8 @@ static void fit_advice(const struct model *model, struct model_finding *finding)
         triage_write(end, room,
                      ". The member list can be changed only once there is a quorum; recovery.md has the ways "
                      "without one");
+    else if (model->verdict.reads == MODEL_NO && error_sign_matches(finding->advice, "compact |disarm it"))
+        triage_write(end, room, ". That needs a quorum first");
     if (missing.count > 0 && (member == NULL || (member->listed && !member->is_learner)) &&
         error_sign_matches(finding->advice,
                            "restart|stop the member|member remove|replace the member|upgrade ") &&

@@ -122,8 +122,8 @@ void rule_token_refused(struct triage *triage)
     silent_show_all(triage, which, finding);
     if (which == 0) triage_show(finding, "%s", other->why);
     SAY(finding, cause,
-        "the members differ in --auth-token or in the keys that it names, or a clock is wrong; or the token "
-        "was given with --auth-jwt-token, and has expired");
+        "the members differ in --auth-token or in the keys that it names, or a clock is wrong, or tokens "
+        "live for only a second or so; or the token was given with --auth-jwt-token, and has expired");
     SAY(finding, advice,
         "with --user, compare --auth-token, the files of its keys and the time on all members, and correct "
         "the one that differs; with --auth-jwt-token, get a new token");
@@ -250,12 +250,28 @@ static uint64_t closed_members(const struct triage *triage, enum model_trouble t
     return found;
 }
 
+/* An alert tells little. The member's log has the reason, and the others pass that on. */
+static void say_members_reason(struct model_finding *finding, const struct model_member *member)
+{
+    const char *reason = triage_logged(member, "rejected connection on client", 5);
+    if (reason == NULL || strstr(error_sign_words(member), "remote error") == NULL ||
+        strstr(reason, "remote error") != NULL)
+        return;
+    SAY(finding, cause, "%s logs why it refuses the caller at %s", LABEL(member), reason);
+    if (!error_sign_matches(reason, " crl|: open |: read ")) return;
+    SAY(finding, text, "%s refuses new clients: it cannot use one of its own files for TLS", LABEL(member));
+    SAY(finding, advice, "put back its %s; no restart is needed. This client's certificate is not at fault",
+        strstr(reason, " crl") != NULL ? "--client-crl-file" : "file that the error names");
+}
+
 static void report_tls_failures(struct triage *triage, enum model_trouble trouble)
 {
     uint64_t closed = closed_members(triage, trouble), left = silent_members(triage, trouble) | closed;
     while (left != 0) {
         uint64_t alike = silent_take_alike(triage->model, &left);
         struct model_finding *finding = silent_report_alike(triage, alike);
+        if (__builtin_popcountll(alike) == 1)
+            say_members_reason(finding, triage->model->members[__builtin_ctzll(alike)]);
         if ((closed & alike) != 0)
             triage_show(finding, "clients that are connected go on, but no new ones get in");
         if (!error_sign_of(triage->model->members[__builtin_ctzll(alike)])->is_our_check) continue;

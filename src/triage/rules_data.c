@@ -263,7 +263,8 @@ static void show_largest(const struct model *model, struct model_finding *findin
         triage_show(finding, "etcdctl du shows which prefixes take the space");
         return;
     }
-    for (size_t i = 0; i < MODEL_SHARES; i++)
+    bool is_one_key = usage_size(&usage->key.usage) > total - total / 20;
+    for (size_t i = 0; i < MODEL_SHARES && !is_one_key; i++)
         if (i == 0 || usage_size(&usage->prefixes[i].usage) > total / 10)
             show_share(finding, "", &usage->prefixes[i], &usage->total);
     if (usage_size(&usage->key.usage) > total / 4)

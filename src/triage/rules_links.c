@@ -60,6 +60,9 @@ static const struct {
     {"assign requested address", "its host has no local port left, or no address to connect from",
      "on its host, compare ss -s with sysctl net.ipv4.ip_local_port_range, and find who holds the ports with "
      "ss -tanp; then look at ip address"},
+    {"connect: permission denied|connect: operation not permitted",
+     "its own host forbids its connections: a firewall, SELinux, AppArmor or IPAddressDeny=",
+     "on its host, look at nft list ruleset, at the audit log and at its unit"},
     {ERROR_SIGN_TLS_VERSIONS, "no TLS version or cipher suite suits both sides",
      "compare --tls-min-version, --tls-max-version and --cipher-suites on both sides; openssl s_client "
      "-connect ADDRESS shows what a peer port accepts"},

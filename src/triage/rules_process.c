@@ -3,6 +3,7 @@
 #include "triage/links.h"
 #include "triage/remedies.h"
 #include "triage/rules.h"
+#include "triage/silent.h"
 #include "triage/units.h"
 
 #include <inttypes.h>
@@ -79,6 +80,20 @@ static void show_initial_cluster(const struct model *model, struct model_finding
     buf_deinit(&list);
 }
 
+static bool waits_for_lock(const struct model_member *member)
+{
+    return member->trouble == MODEL_HANGS &&
+           strstr(member->last_report->last_words, "it waits for a lock") != NULL;
+}
+
+/* Last words explain ports that refuse connections. If these take them or are silent, something else has happened since. */
+static bool are_outdated(const struct model *model, const struct model_member *member)
+{
+    return (member->trouble == MODEL_HANGS || member->trouble == MODEL_UNREACHABLE) &&
+           !(waits_for_lock(member) && model->members_up > 0) &&
+           strstr(silent_peer_error(model, member), "connection refused") == NULL;
+}
+
 void rule_member_failed(struct triage *triage)
 {
     const struct model *model = triage->model;
@@ -88,13 +103,11 @@ void rule_member_failed(struct triage *triage)
         if (member->is_up || member->is_foreign || report == NULL || report->last_words[0] == 0 ||
             model_member_waits(member))
             continue;
-        /* It listens again, and nobody is there to pass on what it says now. */
-        if (model->members_up == 0 && member->trouble == MODEL_HANGS) continue;
+        if (are_outdated(model, member)) continue;
         if (!member->listed && model->member_list.answered != 0) continue; /* it is not to be started */
         bool has_run = report->started != 0;
         const struct remedy *known = remedy_of(report->last_words);
-        bool is_locked_out = known != NULL && member->trouble == MODEL_HANGS &&
-                             strstr(report->last_words, "it waits for a lock") != NULL;
+        bool is_locked_out = known != NULL && waits_for_lock(member);
         struct model_finding *finding =
             triage_add(triage, model->verdict.spare == 0 ? MODEL_ALERT : MODEL_WARNING, member->serial,
                        "%s is down: %s", LABEL(member),

@@ -143,6 +143,9 @@ static struct model_finding *report_silent(struct triage *triage, const struct m
         triage_add(triage, at_risk ? MODEL_ALERT : MODEL_WARNING, member->serial, "%s %s%s", LABEL(member),
                    what, at_risk && !is_lost ? TRIAGE_LAST_SPARE : "");
     silent_show(finding, member);
+    if (member->last_report != NULL && member->last_report->last_words[0] != 0)
+        triage_show(finding, "an earlier run has ended %s ago: %s",
+                    units_age(model->now - member->reported).text, member->last_report->last_words);
     if (leader == member && !member->is_up && model->verdict.reads == MODEL_NO)
         triage_show(finding,
                     "the others still take it for the leader, until their --election-timeout has passed");
@@ -282,6 +285,11 @@ void rule_member_hangs(struct triage *triage)
             SAY(finding, advice,
                 "run endpoint health on its own host: if it is quick there, it is the network. Otherwise top "
                 "shows a busy process, and iostat -x 1 a stuck disk; its log says the rest");
+        } else if (member->last_report != NULL && member->last_report->last_words[0] != 0) {
+            triage_say_error(finding, "",
+                             "it was started again and is stuck in that start, as on a disk that hangs; "
+                             "another program has its ports");
+            SAY(finding, advice, "on its host, ss -ltnp names the process; read the end of its log");
         } else if (member->last_report != NULL && member->last_report->is_stopping) {
             finding->resource = RESOURCE(PROCESS);
             triage_show(finding, "%s ago it told the others that it stops",

@@ -486,6 +486,43 @@ static void above_the_quota_nobody_can_write_even_without_an_alarm(void **state)
     finds(model, "no-space", "writes are refused");
 }
 
+static void last_words_explain_only_a_port_that_refuses(void **state)
+{
+    (void)state;
+    static const enum model_trouble troubles[] = {MODEL_REFUSED, MODEL_HANGS, MODEL_UNREACHABLE};
+    for (size_t i = 0; i < 3; i++) {
+        struct model *model = new_cluster();
+        struct mesh mesh;
+        mesh_init(&mesh);
+        mesh.reports[2].last_words = TEXT("bind: address already in use");
+        mesh.links[0][2].silence = mesh.links[1][2].silence = 60000;
+        told[2].failure = troubles[i];
+        assert_int_equal(strstr(hear_mesh(model, &mesh)->text, "another process has its port") != NULL,
+                         i == 0);
+        model_free(model);
+    }
+}
+
+static void a_members_broken_list_of_revocations_is_not_our_fault(void **state)
+{
+    (void)state;
+    Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT, *recent[] = {&once};
+    Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    logged.message = TEXT("rejected connection on client endpoint");
+    logged.detail = TEXT("10.0.0.1:4711: x509: malformed crl");
+    logged.resource = CETCDPB__RESOURCE__CLIENTS;
+    logged.recent = recent;
+    logged.count = logged.n_recent = mesh.reports[2].n_conditions = 1;
+    mesh.reports[2].conditions = conditions;
+    told[2].failure = MODEL_TLS;
+    told[2].why = "remote error: tls: revoked certificate";
+    assert_has(hear_mesh(model, &mesh)->advice, "put back its --client-crl-file");
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -508,6 +545,8 @@ int main(void)
         cmocka_unit_test(members_are_not_stopped_if_most_disks_hang),
         cmocka_unit_test(one_member_that_keeps_finding_the_leader_is_no_election),
         cmocka_unit_test(above_the_quota_nobody_can_write_even_without_an_alarm),
+        cmocka_unit_test(last_words_explain_only_a_port_that_refuses),
+        cmocka_unit_test(a_members_broken_list_of_revocations_is_not_our_fault),
         cmocka_unit_test(commands_that_need_root_ask_for_it),
         cmocka_unit_test(errors_of_a_volume_never_lead_to_a_replacement),
         cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),
