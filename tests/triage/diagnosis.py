@@ -80,7 +80,8 @@ def goes(rule, members, *flags):
 
 def run_next(finding, member):
     """As a user would, by pressing its key and confirming."""
-    member.ctl(*shlex.split(finding["next"]))
+    program, endpoints, *rest = member.ctl_command(*shlex.split(finding["next"]))
+    run(program, *([] if finding["next"].startswith("--endpoints") else [endpoints]), *rest)
 
 
 class Overload(threading.Thread):
