@@ -271,6 +271,28 @@ static void a_task_names_what_keeps_it_from_being_done(void **state)
     leave(&pupil);
 }
 
+static void a_pupil_is_not_left_to_step_in_vain(void **state)
+{
+    (void)state;
+    static const char *const ways[][3] = {
+        {LESSONS "01-election.lesson", ":page 6\n5r:cut S1 S2\n", "h"},
+        {LESSONS "04-commit.lesson", ":page 5\nh3k", "r"},
+        {LESSONS "06-old-terms.lesson", ":page 3\n3k", "r"},
+        {LESSONS "06-old-terms.lesson", ":page 3\n3c", ":heal S1 S3\n"},
+        {LESSONS "07-partition.lesson", ":page 5\nh1k", "r"},
+    };
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
+        struct pupil pupil = {.seed = 0};
+        sit_down(&pupil, ways[i][0]);
+        type(&pupil, ways[i][1]);
+        if (!sees(&pupil, "which asks that")) fail_msg("%s", buf_string(&pupil.text));
+        type(&pupil, ways[i][2]);
+        type(&pupil, ":run 5s\n");
+        assert_int_equal(controller_lesson(pupil.controller), CONTROLLER_WAITS_FOR_ENTER);
+        leave(&pupil);
+    }
+}
+
 static void the_actions_that_are_named_include_the_cause_and_none_that_was_undone(void **state)
 {
     (void)state;
@@ -395,6 +417,15 @@ static void a_sentence_is_not_said_beside_its_way(void **state)
          "1k5c2c3c:until not leading\n", "The leader is down"},
         {LESSONS "03-replication.lesson", "1p>\n2\n", "until the client has its answer",
          ":drop all\n:get OK serializable\n:until answered OK\n", "The client has its OK"},
+        {LESSONS "06-old-terms.lesson", "1", "S5 has three", ":crash S3\n", "S5 has three"},
+        {LESSONS "06-old-terms.lesson", ":page 3\n", "It reaches only S3", "3k", "It reaches only S3"},
+        {LESSONS "06-old-terms.lesson", ":page 3\n", "It reaches only S3", "h", "It reaches only S3"},
+        {LESSONS "06-old-terms.lesson", ":page 4\n", "S1 reaches S2", ":crash S2\n", "S1 reaches S2"},
+        {LESSONS "06-old-terms.lesson", ":page 4\n", "S1 reaches S2", ":cut S2\n", "S1 reaches S2"},
+        {LESSONS "10-membership.lesson", ":page 3\n\n", "S4 has the same keys", "4c1p:run 500ms\n",
+         "S4 has the same keys"},
+        {LESSONS "10-membership.lesson", ":page 3\n\n", "S4 has the same keys", "4k1p:run 500ms\n",
+         "S4 has the same keys"},
         {LESSONS "07-partition.lesson", "ww\n2\n\nww\n", "Which value does x have",
          ":put x=9 leader\n:until told x=9\n", "Which value does x have"},
         {LESSONS "23-commit-with-three.lesson", "", "Its client waits", ":run 10s\n", "Its client waits"},
@@ -421,6 +452,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(who_steps_too_far_is_told_so_and_led_back),
         cmocka_unit_test(figure_8_has_the_logs_of_the_paper),
         cmocka_unit_test(a_task_names_what_keeps_it_from_being_done),
+        cmocka_unit_test(a_pupil_is_not_left_to_step_in_vain),
         cmocka_unit_test(the_actions_that_are_named_include_the_cause_and_none_that_was_undone),
         cmocka_unit_test(a_digit_that_is_no_choice_selects_a_member),
         cmocka_unit_test(a_task_that_is_lost_says_so),
