@@ -555,6 +555,46 @@ static void the_screen_says_why_time_stands_still(void **state)
     session_free(session);
 }
 
+static void a_setting_at_the_beginning_undoes_no_action_in_silence(void **state)
+{
+    static const char *const files[] = {"reset\ntimeout S2\npre-vote off\n",
+                                        "reset\nfreeze S2\ncheck-quorum\n",
+                                        "reset\nput x=1 S2\ncheck-quorum off\n"};
+    (void)state;
+    struct session *session = BEGIN("seed 1");
+    struct error *slip;
+    for (size_t i = 0; i < COUNT(files); i++) {
+        must(session_read_with_slip(session, files[i], &slip));
+        must_say(slip, files[i], "undoes what was done to S2");
+    }
+    must(session_read_with_slip(session, "reset\ncut S1\ncrash S2\npre-vote off\n", &slip));
+    assert_null(slip);
+    must(session_read_with_slip(session, "members 1\npre-vote off\n", &slip));
+    assert_null(slip);
+    session_free(session);
+}
+
+static void a_request_is_not_called_a_timeout(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("timeout S1", "until settled", "put S1", "crash S1", "restart S1");
+    struct error *slip;
+    must(session_read_with_slip(session, "until not waits\n", &slip));
+    assert_null(slip);
+    session_free(session);
+}
+
+static void a_link_that_is_faster_than_usual_is_not_called_slow(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("slow 10ms S1");
+    struct controller *controller = controller_new(session, glyphs_get(false));
+    assert_false(shows(controller, "slow links"));
+    must(controller_do(controller, "heal"));
+    controller_free(controller);
+    session_free(session);
+}
+
 static void a_question_needs_no_answer_line(void **state)
 {
     (void)state;
@@ -987,6 +1027,9 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_lesson_may_be_laid_out_in_other_ways),
         cmocka_unit_test(paragraphs_and_lists_keep_their_lines),
         cmocka_unit_test(a_slip_in_a_lesson_is_named_with_its_line),
+        cmocka_unit_test(a_setting_at_the_beginning_undoes_no_action_in_silence),
+        cmocka_unit_test(a_request_is_not_called_a_timeout),
+        cmocka_unit_test(a_link_that_is_faster_than_usual_is_not_called_slow),
         cmocka_unit_test(a_question_needs_no_answer_line),
         cmocka_unit_test(a_solution_that_is_not_saved_is_never_lost_at_the_first_try),
         cmocka_unit_test(a_run_that_is_not_saved_survives_the_first_command_that_starts_again),

@@ -93,9 +93,10 @@ struct lab_member {
     bool is_fenced; /* down for good, because it does not share the past of the others */
     /* in the newest applied configuration; neither: the member is not part of the cluster */
     bool is_learner, is_voter;
-    bool is_outside;  /* a member that runs has applied its removal, of which it may know nothing itself */
-    bool is_leaving;  /* a client waits for its removal */
-    bool is_prompted; /* it has not yet acted on a request or on the command `timeout` */
+    bool is_outside;    /* a member that runs has applied its removal, of which it may know nothing itself */
+    bool is_leaving;    /* a client waits for its removal */
+    bool is_prompted;   /* it has not yet acted on a request or on the command `timeout` */
+    bool is_timing_out; /* the latter */
     enum raft_role role;
     uint64_t term;
     int vote, leader;                      /* a member, or LAB_NOBODY */
@@ -183,7 +184,7 @@ struct lab_frame {
     size_t members;
     struct lab_member member[LAB_MEMBERS_MAX];
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* from, to */
-    bool has_slow_link;
+    bool has_slow_link, has_fast_link;          /* `slow` may also set less than the usual time */
     bool pre_vote, check_quorum;
     bool holds_timers;                         /* elections begin only on command */
     bool has_old_commands, has_old_conditions; /* see stage_options */

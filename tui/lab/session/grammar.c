@@ -176,8 +176,8 @@ static struct error *check_damage(const struct lab_frame *frame)
 {
     bool is_cut = false;
     TRY(condition_test("cut", frame, &is_cut));
-    return is_cut || frame->has_slow_link || frame->is_live ? NULL
-                                                            : lab_error(ERROR_EXISTS, SAY_NOTHING_TO_HEAL);
+    bool is_changed = is_cut || frame->has_slow_link || frame->has_fast_link;
+    return is_changed || frame->is_live ? NULL : lab_error(ERROR_EXISTS, SAY_NOTHING_TO_HEAL);
 }
 
 /* A frame has only the first keys of each member, and the last calls. */
@@ -262,6 +262,21 @@ static struct error *check_member(const struct lab_command *command, const char 
     return objection == SAY_NOTHING ? NULL : lab_error(ERROR_INVALID, objection, lab_name((int)number));
 }
 
+static bool is_setting(const struct lab_command *command)
+{
+    return is_called(command, "pre-vote") || is_called(command, "check-quorum");
+}
+
+/* Before the first event, a setting reaches all members by starting them again. */
+static struct error *check_setting(const struct lab_frame *frame)
+{
+    if (frame->event > 0 || frame->is_live) return NULL;
+    for (size_t i = 0; i < frame->members; i++)
+        if (frame->member[i].life == LAB_FROZEN || frame->member[i].is_prompted)
+            return lab_error(ERROR_INVALID, SAY_SETTING_UNDOES, lab_name((int)i));
+    return NULL;
+}
+
 /* A member that is being added is not in the frame yet. */
 static size_t count_members(const struct lab_frame *frame)
 {
@@ -283,6 +298,7 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     TRY(check_words(command, &words));
     if (is_called(command, "until")) return grammar_check_condition(words.rest, count_members(frame));
     if (frame == NULL) return NULL;
+    if (is_setting(command)) return check_setting(frame);
     if (words.count == 0) return is_called(command, "heal") ? check_damage(frame) : NULL;
     if (is_called(command, "drop") && frame->message_count == 0 && !frame->is_live)
         return lab_error(ERROR_EXISTS, SAY_NO_MESSAGE_UNDER_WAY);
@@ -305,7 +321,7 @@ struct error *grammar_check_time(const char *line, uint64_t before, const struct
     for (size_t i = 0; i < frame->members; i++) {
         if (frame->member[i].life != LAB_UP) continue;
         if (!waits) return lab_error(ERROR_INVALID, SAY_RUN_TOO_SHORT);
-        if (frame->member[i].is_prompted)
+        if (frame->member[i].is_timing_out)
             return lab_error(ERROR_INVALID, SAY_TIMEOUT_PENDING, lab_name((int)i));
     }
     return NULL;
@@ -317,7 +333,7 @@ struct error *grammar_check_settings(const struct journal *journal)
         const struct lab_command *command = NULL;
         TRY(lab_command_find(journal->actions[i].line, &command));
         if (is_called(command, "restart") || is_called(command, "wipe") || is_called(command, "add")) break;
-        if (is_called(command, "pre-vote") || is_called(command, "check-quorum"))
+        if (is_setting(command))
             return lab_error(ERROR_INVALID, SAY_SETTING_UNUSED, journal->actions[i].line);
     }
     return NULL;

@@ -251,7 +251,8 @@ static void observe_members(const struct stage *stage, struct lab_frame *frame)
         shown->vote = shown->leader = shown->transfer_to = LAB_NOBODY;
         if (raft == NULL) continue;
         observe_roles(stage, raft, shown);
-        shown->is_prompted = stage->is_asked[i] || hooks_is_timing_out(raft);
+        shown->is_timing_out = hooks_is_timing_out(raft);
+        shown->is_prompted = stage->is_asked[i] || shown->is_timing_out;
         observe_keys(sim_cluster_member(stage->cluster, i), shown);
         if (shown->last > last) last = shown->last;
     }
@@ -284,7 +285,8 @@ static void observe_links(const struct stage *stage, struct lab_frame *frame)
         for (size_t to = 0; to < LAB_MEMBERS_MAX; to++) {
             if (from == to) continue;
             frame->cut[from][to] = sim_network_link(network, from, to)->cut;
-            frame->has_slow_link |= sim_network_link(network, from, to)->delay != STAGE_USUAL_DELAY;
+            frame->has_slow_link |= sim_network_link(network, from, to)->delay > STAGE_USUAL_DELAY;
+            frame->has_fast_link |= sim_network_link(network, from, to)->delay < STAGE_USUAL_DELAY;
         }
 }
 
