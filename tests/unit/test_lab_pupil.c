@@ -330,6 +330,7 @@ static void a_task_that_is_lost_says_so(void **state)
     (void)state;
     static const char *const ways[][3] = {
         {LESSONS "05-survival.lesson", "1cpk", "because S1 does not believe that it leads, and"},
+        {LESSONS "06-old-terms.lesson", ":page 3\n:step 200\n", "because S3 has entry 3."},
         {LESSONS "21-choose-leader.lesson", "1\n5t:run 1s\nt:run 1s\nt", "no further action"},
         {LESSONS "22-split-five.lesson", "2\n1t:until leader\n", "because a member believes that it leads."},
         {LESSONS "25-silent-commit.lesson", "2\n1pk", "no member has x=1 in its log"},

@@ -739,6 +739,11 @@ static void say_text(const struct part *part, struct buf *out)
     size_t size = strlen(text);
     if (strpbrk(part->condition->arguments, "arp") != NULL) {
         if (size > 0) lab_say(out, SAY_IN_BRACKETS, text);
+    } else if (part->condition->test == has_entry) {
+        char *rest;
+        uint64_t index = strtoull(text, &rest, 10), term = strtoull(rest, NULL, 10);
+        buf_append_string(out, LAB_NUMBER(index));
+        if (term != 0) lab_say(out, SAY_OF_TERM, LAB_NUMBER(term));
     } else if (size > 1 && text[size - 1] == '=') {
         char key[CONDITION_MAX];
         snprintf(key, sizeof(key), "%.*s", (int)size - 1, text);
