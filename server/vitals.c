@@ -20,6 +20,7 @@
 #define PULSE            (100 * MILLISECOND)
 #define STALL_LEAST      (50 * MILLISECOND)
 #define MEASURE_INTERVAL SECOND
+#define GROUP_INTERVAL   (3 * SECOND)
 #define WARN_INTERVAL    (30 * SECOND)
 #define SPACE_LOW        (4 * WAL_SEGMENT_SIZE)
 #define INODES_LOW       10000 /* if that is also less than a twentieth of all */
@@ -204,6 +205,20 @@ static void consider_limit(Cetcdpb__Report *report, unsigned resource, const cha
     report->memory_limit = limit.rlim_cur;
 }
 
+/* Limits can change while the member runs. */
+static void read_control_group(struct vitals *vitals, int64_t now)
+{
+    if (vitals->group_read_at != 0 && now - vitals->group_read_at < GROUP_INTERVAL) return;
+    uint64_t group = cgroup_memory(""), host = uv_get_total_memory(), throttled = cgroup_throttled("");
+    uint64_t passed = (uint64_t)((now - vitals->group_read_at) / MICROSECOND);
+    uint64_t more =
+        vitals->group_read_at == 0 || throttled < vitals->throttled ? 0 : throttled - vitals->throttled;
+    vitals->memory_limit = group < host ? group : host;
+    vitals->throttled_percent = more >= passed ? 100 : (uint32_t)(100 * more / passed);
+    vitals->throttled = throttled;
+    vitals->group_read_at = now;
+}
+
 static void report_memory(struct vitals *vitals, Cetcdpb__Report *report, int64_t now)
 {
     struct rusage usage = {.ru_majflt = 0};
@@ -253,6 +268,8 @@ void vitals_measure(struct server *server)
     report.log_wait = conditions_milliseconds(metric_gauge_read(&server->metrics.node->log_waits));
     runs_report(&vitals->runs, &report, arena);
     report_settings(server->options, &report, arena);
+    read_control_group(vitals, now);
+    report.throttled_percent = vitals->throttled_percent;
     report_memory(vitals, &report, now);
     report_descriptors(server, &report);
     conditions_set_vitals(&report);
@@ -280,8 +297,6 @@ static void on_pulse(struct loop *loop, struct loop_timer *timer)
 void vitals_start(struct server *server)
 {
     struct vitals *vitals = &server->vitals;
-    uint64_t group = cgroup_memory(""), host = uv_get_total_memory();
-    vitals->memory_limit = group < host ? group : host;
     vitals->folder = inode_of(server->member.directory.snap);
     runs_begin(&vitals->runs, server->member.directory.member, server->metrics.started_at / SECOND,
                read_named_number("/proc/vmstat", "oom_kill "));

@@ -15,7 +15,9 @@ struct vitals {
     struct loop_timer pulse; /* how late it is shows how long the process did not run */
     int64_t pulse_due, measured_at, warned_at;
     long page_faults;
-    uint64_t memory_limit;
+    int64_t group_read_at;
+    uint64_t memory_limit, throttled; /* as base/cgroup.h gave them then */
+    uint32_t throttled_percent;
     struct runs runs;
     ino_t folder;        /* of the database, at the start; 0: not known */
     ino_t database;      /* the last file at its path that this process had open */

@@ -6,6 +6,7 @@
 #include "accounting/ledger.h"
 #include "accounting/slow_log.h"
 #include "server/accounting/accounting.h"
+#include "server/conditions/tcp_counters.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -19,6 +20,7 @@ struct connection {
     struct transport_watcher watcher;
     struct transport *transport; /* NULL: closed */
     LIST_ENTRY(connection) link;
+    struct tcp_counters counters; /* as last read */
 
     /* Under accounting.users. It also keeps the two threads' fields in different cache lines. */
     uint8_t user[CALLER_TEXT_MAX];

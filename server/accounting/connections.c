@@ -2,6 +2,7 @@
 #include "server/accounting/accounting_internal.h"
 
 #include "base/container.h"
+#include "server/conditions/conditions.h"
 #include "server/engine/engine.h"
 
 #include <assert.h>
@@ -10,7 +11,8 @@
 
 enum {
     BATCH_NOTES = 256,
-    BATCHES_MAX = 64, /* that wait for the node; beyond that, calls that have not asked it are not noted */
+    BATCHES_MAX = 64,  /* that wait for the node; beyond that, calls that have not asked it are not noted */
+    SAMPLED_MAX = 128, /* connections whose counters a loop reads in a second */
     NOTE_TEXT_MAX = 256,
     NOTE_REQUEST_MAX = 4096,
 };
@@ -33,7 +35,9 @@ struct accounting_loop {
     struct engine *engine;
     LIST_HEAD(, connection) connections; /* the open ones */
     struct batch *batch;                 /* NULL: there are no notes */
-    struct loop_timer flush;
+    struct loop_timer flush, sample;
+    struct connection *next_sampled; /* NULL: the first */
+    bool is_sampling;
     bool is_closed;
     atomic_uint batches_posted;
     struct loop_task kill;
@@ -103,6 +107,8 @@ static void on_closed(struct transport_watcher *watcher)
 {
     struct connection *connection = CONTAINER(watcher, struct connection, watcher);
     connection->transport = NULL;
+    if (connection->loop->next_sampled == connection)
+        connection->loop->next_sampled = LIST_NEXT(connection, link);
     LIST_REMOVE(connection, link);
     grpc_caller_unref(&connection->shared);
 }
@@ -137,6 +143,29 @@ static struct accounting_loop *find_loop(const struct accounting *accounting, co
     return loop;
 }
 
+static void keep_sampling(struct accounting_loop *loop)
+{
+    if (loop->is_sampling || loop->is_closed || LIST_EMPTY(&loop->connections)) return;
+    loop->is_sampling = true;
+    loop_timer_set(loop->loop, &loop->sample, loop_now(loop->loop) + SECOND);
+}
+
+static void on_sample_time(struct loop *event_loop, struct loop_timer *timer)
+{
+    struct accounting_loop *loop = CONTAINER(timer, struct accounting_loop, sample);
+    struct connection *connection =
+        loop->next_sampled != NULL ? loop->next_sampled : LIST_FIRST(&loop->connections);
+    (void)event_loop;
+    for (size_t i = 0; i < SAMPLED_MAX && connection != NULL; i++, connection = LIST_NEXT(connection, link)) {
+        const struct tcp_counters before = connection->counters;
+        if (tcp_counters_read(transport_socket(connection->transport), &connection->counters))
+            conditions_add_client_packets(connection->names->names.host, &before, &connection->counters);
+    }
+    loop->next_sampled = connection;
+    loop->is_sampling = false;
+    keep_sampling(loop);
+}
+
 static struct connection *connection_new(struct accounting *accounting, struct transport *transport)
 {
     struct connection *connection = mem_zalloc(1, sizeof(*connection));
@@ -146,6 +175,7 @@ static struct connection *connection_new(struct accounting *accounting, struct t
     connection->loop = find_loop(accounting, transport_loop(transport));
     connection->names = names_of(accounting, transport);
     LIST_INSERT_HEAD(&connection->loop->connections, connection, link);
+    keep_sampling(connection->loop);
     transport_set_watcher(transport, &connection->watcher);
     return connection;
 }
@@ -176,6 +206,7 @@ void accounting_add_loop(struct accounting *accounting, struct loop *event_loop,
     loop->loop = event_loop;
     loop->engine = engine;
     loop->flush.run = on_flush_time;
+    loop->sample.run = on_sample_time;
     loop->kill.run = close_killed;
     loop->next = accounting->loops;
     accounting->loops = loop;
@@ -185,6 +216,7 @@ void accounting_close_loop(struct accounting *accounting, struct loop *event_loo
 {
     struct accounting_loop *loop = find_loop(accounting, event_loop);
     if (loop->batch != NULL) flush(loop);
+    loop_timer_clear(event_loop, &loop->sample);
     loop->is_closed = true;
 }
 

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "net/loop.h"
+#include "server/conditions/client_links.h"
 
 #include <math.h>
 #include <pthread.h>
@@ -17,8 +18,8 @@
 enum { HEARD_MAX = 16, REFUSALS_MAX = 8 };
 
 struct occurrences {
-    struct {
-        int64_t at, took;
+    struct occurrence {
+        int64_t at, took, span;
     } ring[CONDITIONS_RECENT_MAX];
     uint64_t count;
 };
@@ -53,7 +54,8 @@ static struct {
     struct logger logger;
     int64_t opened;
     struct condition conditions[CONDITIONS_MAX];
-    struct occurrences stalls;
+    struct occurrences stalls, slow_calls;
+    struct client_links client_links;
     struct refusal refusals[REFUSALS_MAX];
     struct kept vitals, links, heard[HEARD_MAX];
     char *listeners;
@@ -69,8 +71,7 @@ uint32_t conditions_milliseconds(int64_t nanoseconds)
 static void occur(struct occurrences *occurrences, int64_t took)
 {
     size_t at = occurrences->count++ % CONDITIONS_RECENT_MAX;
-    occurrences->ring[at].at = clock_monotonic();
-    occurrences->ring[at].took = took;
+    occurrences->ring[at] = (struct occurrence){.at = clock_monotonic(), .took = took};
 }
 
 static int64_t last_time(const struct occurrences *occurrences)
@@ -242,7 +243,8 @@ void conditions_close(void)
     for (size_t i = 0; i < HEARD_MAX; i++) keep(&state.heard[i], NULL);
     free(state.listeners);
     state.listeners = NULL;
-    state.stalls.count = 0;
+    state.stalls.count = state.slow_calls.count = 0;
+    memset(&state.client_links, 0, sizeof(state.client_links));
     state.last_words[0] = 0;
     memset(state.refusals, 0, sizeof(state.refusals));
     memset(state.conditions, 0, sizeof(state.conditions));
@@ -253,6 +255,26 @@ void conditions_add_stall(int64_t took)
 {
     pthread_mutex_lock(&state.mutex);
     occur(&state.stalls, took);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+void conditions_add_slow_call(int64_t took)
+{
+    struct occurrences *calls = &state.slow_calls;
+    pthread_mutex_lock(&state.mutex);
+    if (calls->count == 0 || clock_monotonic() - took > last_time(calls) + SECOND) occur(calls, took);
+    struct occurrence *last = &calls->ring[(calls->count - 1) % CONDITIONS_RECENT_MAX];
+    int64_t now = clock_monotonic(), span = last->span + now - last->at;
+    *last = (struct occurrence){now, took > last->took ? took : last->took, took > span ? took : span};
+    pthread_mutex_unlock(&state.mutex);
+}
+
+void conditions_add_client_packets(struct bytes host, const struct tcp_counters *before,
+                                   const struct tcp_counters *after)
+{
+    if (after->packets == before->packets && after->received == before->received) return;
+    pthread_mutex_lock(&state.mutex);
+    client_links_add(&state.client_links, host, before, after, clock_monotonic());
     pthread_mutex_unlock(&state.mutex);
 }
 
@@ -337,6 +359,7 @@ static Cetcdpb__Occurrence **list_occurrences(const struct occurrences *occurren
         list[*count] = (Cetcdpb__Occurrence *)message_new(&cetcdpb__occurrence__descriptor, arena);
         list[*count]->age = conditions_milliseconds(now - occurrences->ring[at].at);
         list[*count]->took = conditions_milliseconds(occurrences->ring[at].took);
+        list[*count]->span = conditions_milliseconds(occurrences->ring[at].span);
     }
     return list;
 }
@@ -388,6 +411,8 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
     report->uptime = (uint64_t)((now - state.opened) / MILLISECOND);
     report->last_words = arena_string(arena, bytes_from_string(state.last_words));
     report->stalls = list_occurrences(&state.stalls, now, arena, &report->n_stalls);
+    report->slow_calls = list_occurrences(&state.slow_calls, now, arena, &report->n_slow_calls);
+    client_links_report(&state.client_links, now, report, arena);
     list_conditions(report, now, arena);
     list_refusals(report, now, arena);
     pthread_mutex_unlock(&state.mutex);

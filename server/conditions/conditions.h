@@ -13,6 +13,8 @@
 
 #include "conditions.pb-c.h"
 
+struct tcp_counters;
+
 enum {
     CONDITIONS_MAX = 32,           /* a new one replaces the one that has been quiet for longest */
     CONDITIONS_RECENT_MAX = 16,    /* occurrences that are kept of each */
@@ -26,6 +28,11 @@ void conditions_close(void);
 
 /* The process should have run during the last `took` nanoseconds, and did not. */
 void conditions_add_stall(int64_t took);
+/* A read or write of a client has ended after this long. */
+void conditions_add_slow_call(int64_t took);
+/* Two readings of a connection with a client on this host. */
+void conditions_add_client_packets(struct bytes host, const struct tcp_counters *before,
+                                   const struct tcp_counters *after);
 /* A call of a client has ended with this error. `method` and `error` must be static strings. */
 void conditions_add_refusal(const char *method, unsigned code, const char *error);
 /* Sets the fields of the report that no other function here sets. Copied. */

@@ -11,6 +11,12 @@ bool tcp_counters_read(int socket, struct tcp_counters *counters)
     if (getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
     *counters = (struct tcp_counters){.packets = info.tcpi_data_segs_out,
                                       .packets_lost = info.tcpi_total_retrans,
+                                      .duplicates = info.tcpi_dsack_dups,
+                                      .received = info.tcpi_data_segs_in,
+                                      .received_early = info.tcpi_rcv_ooopack,
+                                      .silence_ms = info.tcpi_last_ack_recv < info.tcpi_last_data_recv
+                                                        ? info.tcpi_last_ack_recv
+                                                        : info.tcpi_last_data_recv,
                                       .round_trip_us = info.tcpi_rtt,
                                       .is_retransmitting = info.tcpi_retransmits > 0};
     return true;

@@ -2,9 +2,11 @@
 
 #include "api/describe.h"
 #include "api/message.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/metrics_writer.h"
 #include "base/wire.h"
+#include "server/conditions/conditions.h"
 #include "server/engine/rpc.h"
 #include "server/services/service.h"
 
@@ -182,6 +184,18 @@ static void count_duration(struct durations *durations, int64_t took)
     metric_add(&durations->sum, took > 0 ? (uint64_t)took : 0);
 }
 
+/* Locks, compactions and large answers take long as a matter of course. */
+static bool should_be_quick(struct grpc_call *call)
+{
+    enum { ANSWER_LARGE = 2 * 1024 * 1024 };
+    enum api_method_id method = service_method_of(call)->id;
+    uint64_t received, sent;
+    grpc_call_traffic(call, &received, &sent);
+    return sent < ANSWER_LARGE &&
+           (method == API_METHOD_RANGE || method == API_METHOD_PUT || method == API_METHOD_DELETE_RANGE ||
+            method == API_METHOD_TXN || method == API_METHOD_LEASE_GRANT);
+}
+
 void call_observer_end(struct call_observer *observer, struct grpc_call *call)
 {
     const struct call_observer_config *config = &observer->config;
@@ -189,6 +203,7 @@ void call_observer_end(struct call_observer *observer, struct grpc_call *call)
     bool is_debug = log_wants(config->logger, LOG_DEBUG);
     int64_t took = clock_monotonic() - grpc_call_started(call);
     if (config->extensive) count_duration(&observer->durations[grpc_call_method_index(call)], took);
+    if (took >= SECOND / 2 && should_be_quick(call)) conditions_add_slow_call(took);
     if (is_unary && (took > config->slow || is_debug))
         log_stats(observer, call, took, took > config->slow ? LOG_WARN : LOG_DEBUG);
 }

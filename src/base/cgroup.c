@@ -23,11 +23,17 @@ static FILE *open_in(const char *folder, const char *name)
     return file;
 }
 
-/* One kind of limit. `read` returns that of a group, or UINT64_MAX. */
+/* One kind of number. `read` returns that of a group; of a limit, UINT64_MAX if there is none. */
 struct controller {
     const char *name;
     uint64_t (*read)(const char *folder, bool is_version_2);
+    bool is_summed; /* over the groups; otherwise the least counts */
 };
+
+static uint64_t combine(const struct controller *controller, uint64_t a, uint64_t b)
+{
+    return controller->is_summed ? a + b : a < b ? a : b;
+}
 
 /* Whether a list with commas has the controller's name. */
 static bool lists(const char *list, const struct controller *controller)
@@ -49,16 +55,37 @@ static void read_numbers(const char *folder, const char *name, long long *number
     (void)fclose(file);
 }
 
-static uint64_t quota_in(const char *folder, bool is_version_2)
+/* The time that is allowed, and the period in which it is. Returns whether there is a quota. */
+static bool read_quota(const char *folder, bool is_version_2, long long time[2])
 {
-    long long time[2] = {0, 0}; /* allowed, and the period in which it is */
+    time[0] = time[1] = 0;
     if (is_version_2) {
         read_numbers(folder, "cpu.max", time, 2);
     } else {
         read_numbers(folder, "cpu.cfs_quota_us", &time[0], 1);
         read_numbers(folder, "cpu.cfs_period_us", &time[1], 1);
     }
-    return time[0] <= 0 || time[1] <= 0 ? UINT64_MAX : (uint64_t)((time[0] - 1) / time[1] + 1);
+    return time[0] > 0 && time[1] > 0;
+}
+
+static uint64_t quota_in(const char *folder, bool is_version_2)
+{
+    long long time[2];
+    return read_quota(folder, is_version_2, time) ? (uint64_t)((time[0] - 1) / time[1] + 1) : UINT64_MAX;
+}
+
+static uint64_t throttled_in(const char *folder, bool is_version_2)
+{
+    static const char name[] = "nr_throttled ";
+    char line[64];
+    long long time[2];
+    uint64_t periods = 0;
+    FILE *file = read_quota(folder, is_version_2, time) ? open_in(folder, "cpu.stat") : NULL;
+    if (file == NULL) return 0;
+    while (fgets(line, sizeof(line), file) != NULL)
+        if (strncmp(line, name, strlen(name)) == 0) periods = strtoull(line + strlen(name), NULL, 10);
+    (void)fclose(file);
+    return periods * (uint64_t)time[1];
 }
 
 static uint64_t memory_in(const char *folder, bool is_version_2)
@@ -87,27 +114,26 @@ static char *own_group(const char *root, const struct controller *controller, bo
     return group;
 }
 
-/* The smallest quota from the process's group up to the top of the mount. */
-static uint64_t quota_under(const char *root, const struct controller *controller, const struct mount *mount)
+/* Combines `result` with the numbers from the process's group up to the top of the mount. */
+static uint64_t read_under(const char *root, const struct controller *controller, const struct mount *mount,
+                           uint64_t result)
 {
     bool is_version_2 = strcmp(mount->type, "cgroup2") == 0;
     if (!is_version_2 && (strcmp(mount->type, "cgroup") != 0 || !lists(mount->options, controller)))
-        return UINT64_MAX;
+        return result;
     char *group = own_group(root, controller, is_version_2);
     size_t top = strcmp(mount->top, "/") == 0 ? 0 : strlen(mount->top);
-    uint64_t least = UINT64_MAX;
     if (group != NULL && strncmp(group, mount->top, top) == 0 && (group[top] == '/' || group[top] == '\0')) {
         char *folder = mem_printf("%s%s%s", root, mount->point, group + top);
         char *below = folder + strlen(root) + strlen(mount->point);
         for (char *end = below + strlen(below); end != NULL; end = strrchr(below, '/')) {
             *end = '\0';
-            uint64_t quota = controller->read(folder, is_version_2);
-            if (quota < least) least = quota;
+            result = combine(controller, result, controller->read(folder, is_version_2));
         }
         free(folder);
     }
     free(group);
-    return least;
+    return result;
 }
 
 /* Spaces and backslashes in a path are written as \040 and \134. */
@@ -144,29 +170,33 @@ static bool parse_mount(char *line, struct mount *mount)
     return true;
 }
 
-static uint64_t least_quota(const char *root, const struct controller *controller)
+static uint64_t read_groups(const char *root, const struct controller *controller)
 {
-    uint64_t least = UINT64_MAX;
+    uint64_t result = controller->is_summed ? 0 : UINT64_MAX;
     char *line = NULL;
     size_t size = 0;
     FILE *file = open_in(root, "proc/self/mountinfo");
-    if (file == NULL) return least;
+    if (file == NULL) return result;
     while (getline(&line, &size, file) > 0) {
         struct mount mount;
-        uint64_t quota = parse_mount(line, &mount) ? quota_under(root, controller, &mount) : UINT64_MAX;
-        if (quota < least) least = quota;
+        if (parse_mount(line, &mount)) result = read_under(root, controller, &mount, result);
     }
     free(line);
     (void)fclose(file);
-    return least;
+    return result;
 }
 
 uint64_t cgroup_processors(const char *root)
 {
-    return least_quota(root, &(const struct controller){"cpu", quota_in});
+    return read_groups(root, &(const struct controller){"cpu", quota_in, false});
 }
 
 uint64_t cgroup_memory(const char *root)
 {
-    return least_quota(root, &(const struct controller){"memory", memory_in});
+    return read_groups(root, &(const struct controller){"memory", memory_in, false});
+}
+
+uint64_t cgroup_throttled(const char *root)
+{
+    return read_groups(root, &(const struct controller){"cpu", throttled_in, true});
 }

@@ -13,5 +13,7 @@
 uint64_t cgroup_processors(const char *root);
 /* The smallest limit of memory among those groups, in bytes, or UINT64_MAX. */
 uint64_t cgroup_memory(const char *root);
+/* The length of all periods so far in which one of those groups has used up its quota, in microseconds. */
+uint64_t cgroup_throttled(const char *root);
 
 #endif

@@ -192,6 +192,12 @@ void experience_derive(struct experience *experience, const struct scrape *const
     experience->is_doubtful &= !experience->is_bad;
 }
 
+bool experience_has_waits(const struct experience *experience)
+{
+    return (experience->reads_are_bad && experience->read_worst > EXPERIENCE_SLOW) ||
+           experience->writes_are_slow || experience->writes_are_stuck;
+}
+
 /* ---- Words ---- */
 
 static void describe_reads(struct buf *out, const struct experience *experience, const char *member)

@@ -51,6 +51,8 @@ void experience_derive(struct experience *experience, const struct scrape *const
                        int64_t now, int64_t interval);
 /* Whether the last read began at this time or later, and has succeeded. */
 bool experience_has_read_since(const struct experience *experience, int64_t since);
+/* Whether calls take too long, and are not only refused. */
+bool experience_has_waits(const struct experience *experience);
 /* Appends what is bad, such as "reads at m3 take up to 2.0s and 30% fail". */
 void experience_describe(struct buf *out, const struct experience *experience, const char *member);
 

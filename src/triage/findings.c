@@ -17,92 +17,97 @@
 
 enum { EPISODES_MANY = 3, PATIENCE_SOME = 3, PATIENCE_LOAD = 5, PATIENCE_MOST = 8 };
 
+/* What a fault can do to the calls of clients. One that delays them can also make them fail. */
+enum effect { UNFELT, REFUSES, DELAYS };
+
 /* Sorted by importance within one severity. A cause must come before the rules that would report its effects: a
  * process without CPU also has a slow disk and silent links. The columns are the id, the function, the resource
- * unless the function knows better, and whether such a fault can make clients suffer. */
+ * unless the function knows better, and the effect. */
 static const struct {
     const char *id;
     rule_fn *look;
     Cetcdpb__Resource resource;
-    bool can_explain;
+    enum effect effect;
 } rules[] = {
-    {"two-clusters", rule_two_clusters, RESOURCE(SETTINGS), false},
-    {"twins", rule_twins, RESOURCE(DATA), false},
-    {"same-name", rule_same_name, RESOURCE(SETTINGS), false},
-    {"two-leaders", rule_two_leaders, RESOURCE(DATA), true},
-    {"member-removed", rule_member_removed, RESOURCE(SETTINGS), true},
-    {"own-limit", rule_own_limit, RESOURCE(UNSPECIFIED), false},
-    {"large-answers-lost", rule_large_answers_lost, RESOURCE(LINK), true},
-    {"local-member", rule_local_member, RESOURCE(PROCESS), true},
-    {"token-refused", rule_token_refused, RESOURCE(SETTINGS), true},
-    {"login-needed", rule_login_needed, RESOURCE(UNSPECIFIED), false},
-    {"login-blocked", rule_login_blocked, RESOURCE(UNSPECIFIED), true},
-    {"login-slow", rule_login_slow, RESOURCE(UNSPECIFIED), false},
-    {"certificate-expired", rule_certificate_expired, RESOURCE(CERTIFICATES), false},
-    {"certificate-refused", rule_certificate_refused, RESOURCE(CERTIFICATES), false},
-    {"members-unknown", rule_members_unknown, RESOURCE(UNSPECIFIED), false},
-    {"quorum-lost", rule_quorum_lost, RESOURCE(PROCESS), true},
-    {"nothing-reachable", rule_nothing_reachable, RESOURCE(UNSPECIFIED), false},
-    {"corrupt", rule_corrupt, RESOURCE(DATA), true},
-    {"hashes-differ", rule_hashes_differ, RESOURCE(DATA), false},
-    {"alarm-left", rule_alarm_left, RESOURCE(CLIENTS), true},
-    {"no-space", rule_no_space, RESOURCE(CLIENTS), true},
-    {"member-failed", rule_member_failed, RESOURCE(UNSPECIFIED), true},
-    {"restarts", rule_restarts, RESOURCE(PROCESS), true},
-    {"descriptors-short", rule_descriptors_short, RESOURCE(DESCRIPTORS), true},
-    {"memory-short", rule_memory_short, RESOURCE(MEMORY), true},
-    {"processor-short", rule_processor_short, RESOURCE(PROCESSOR), true},
-    {"disk-hangs", rule_disk_hangs, RESOURCE(DISK), true},
-    {"member-joining", rule_member_joining, RESOURCE(UNSPECIFIED), true},
-    {"other-cluster", rule_other_cluster, RESOURCE(DATA), true},
-    {"peer-certificate", rule_peer_certificate, RESOURCE(CERTIFICATES), true},
-    {"peer-name", rule_peer_name, RESOURCE(NAMES), true},
-    {"partition", rule_partition, RESOURCE(LINK), true},
-    {"peer-url-wrong", rule_peer_url_wrong, RESOURCE(LINK), true},
-    {"link-lossy", rule_link_lossy, RESOURCE(LINK), true},
-    {"link-slow", rule_link_slow, RESOURCE(LINK), true},
-    {"client-url-wrong", rule_client_url_wrong, RESOURCE(SETTINGS), false},
-    {"member-unstarted", rule_member_unstarted, RESOURCE(PROCESS), false},
-    {"client-path", rule_client_path, RESOURCE(LINK), true},
-    {"member-unreachable", rule_member_unreachable, RESOURCE(LINK), true},
-    {"member-hangs", rule_member_hangs, RESOURCE(UNSPECIFIED), true},
-    {"member-down", rule_member_down, RESOURCE(PROCESS), true},
-    {"timers-short", rule_timers_short, RESOURCE(SETTINGS), true},
-    {"no-leader", rule_no_leader, RESOURCE(UNSPECIFIED), true},
-    {"left-out", rule_left_out, RESOURCE(SETTINGS), false},
-    {"endpoint-dead", rule_endpoint_dead, RESOURCE(SETTINGS), false},
-    {"settings-differ", rule_settings_differ, RESOURCE(SETTINGS), true},
-    {"syncs-off", rule_syncs_off, RESOURCE(SETTINGS), false},
-    {"disk-full", rule_disk_full, RESOURCE(DISK), false},
-    {"quota-high", rule_quota_high, RESOURCE(CLIENTS), false},
-    {"disks-slow", rule_disks_slow, RESOURCE(DISK), true},
-    {"disk-slow", rule_disk_slow, RESOURCE(DISK), true},
-    {"hot-key", rule_hot_key, RESOURCE(CLIENTS), true},
-    {"reads-everything", rule_reads_everything, RESOURCE(CLIENTS), true},
-    {"slow-watchers", rule_slow_watchers, RESOURCE(CLIENTS), false},
-    {"watch-leak", rule_watch_leak, RESOURCE(CLIENTS), false},
-    {"lease-storm", rule_lease_storm, RESOURCE(CLIENTS), true},
-    {"slow-requests", rule_slow_requests, RESOURCE(CLIENTS), true},
-    {"calls-refused", rule_calls_refused, RESOURCE(CLIENTS), true},
-    {"client-fails", rule_client_fails, RESOURCE(CLIENTS), false},
-    {"leader-flaps", rule_leader_flaps, RESOURCE(UNSPECIFIED), false},
-    {"behind", rule_behind, RESOURCE(UNSPECIFIED), true},
-    {"certificate-expires", rule_certificate_expires, RESOURCE(CERTIFICATES), false},
-    {"clock-off", rule_clock_off, RESOURCE(CLOCK), false},
-    {"no-compaction", rule_no_compaction, RESOURCE(SETTINGS), false},
-    {"learner-ready", rule_learner_ready, RESOURCE(UNSPECIFIED), false},
-    {"even-voters", rule_even_voters, RESOURCE(UNSPECIFIED), false},
-    {"versions-mixed", rule_versions_mixed, RESOURCE(UNSPECIFIED), false},
-    {"version-held-back", rule_version_held_back, RESOURCE(UNSPECIFIED), false},
-    {"backup-late", rule_backup_late, RESOURCE(UNSPECIFIED), false},
-    {"archive-late", rule_archive_late, RESOURCE(UNSPECIFIED), false},
-    {"archive-gap", rule_archive_gap, RESOURCE(UNSPECIFIED), false},
-    {"errors-reported", rule_errors_reported, RESOURCE(UNSPECIFIED), false},
-    {"fragmented", rule_fragmented, RESOURCE(UNSPECIFIED), false},
-    {"metrics-unread", rule_metrics_unread, RESOURCE(UNSPECIFIED), false},
-    {"members-dropped", rule_members_dropped, RESOURCE(UNSPECIFIED), false},
-    {"unexplained", rule_unexplained, RESOURCE(UNSPECIFIED), false},
-    {"probe-refused", rule_probe_refused, RESOURCE(UNSPECIFIED), false},
+    {"two-clusters", rule_two_clusters, RESOURCE(SETTINGS), UNFELT},
+    {"twins", rule_twins, RESOURCE(DATA), UNFELT},
+    {"same-name", rule_same_name, RESOURCE(SETTINGS), UNFELT},
+    {"two-leaders", rule_two_leaders, RESOURCE(DATA), DELAYS},
+    {"member-removed", rule_member_removed, RESOURCE(SETTINGS), DELAYS},
+    {"own-limit", rule_own_limit, RESOURCE(UNSPECIFIED), UNFELT},
+    {"large-answers-lost", rule_large_answers_lost, RESOURCE(LINK), DELAYS},
+    {"local-member", rule_local_member, RESOURCE(PROCESS), DELAYS},
+    {"token-refused", rule_token_refused, RESOURCE(SETTINGS), REFUSES},
+    {"login-needed", rule_login_needed, RESOURCE(UNSPECIFIED), UNFELT},
+    {"login-blocked", rule_login_blocked, RESOURCE(UNSPECIFIED), DELAYS},
+    {"login-slow", rule_login_slow, RESOURCE(UNSPECIFIED), UNFELT},
+    {"certificate-expired", rule_certificate_expired, RESOURCE(CERTIFICATES), UNFELT},
+    {"certificate-refused", rule_certificate_refused, RESOURCE(CERTIFICATES), UNFELT},
+    {"members-unknown", rule_members_unknown, RESOURCE(UNSPECIFIED), UNFELT},
+    {"quorum-lost", rule_quorum_lost, RESOURCE(PROCESS), DELAYS},
+    {"nothing-reachable", rule_nothing_reachable, RESOURCE(UNSPECIFIED), UNFELT},
+    {"corrupt", rule_corrupt, RESOURCE(DATA), DELAYS},
+    {"hashes-differ", rule_hashes_differ, RESOURCE(DATA), UNFELT},
+    {"alarm-left", rule_alarm_left, RESOURCE(CLIENTS), REFUSES},
+    {"no-space", rule_no_space, RESOURCE(CLIENTS), REFUSES},
+    {"member-failed", rule_member_failed, RESOURCE(UNSPECIFIED), DELAYS},
+    {"restarts", rule_restarts, RESOURCE(PROCESS), DELAYS},
+    {"descriptors-short", rule_descriptors_short, RESOURCE(DESCRIPTORS), DELAYS},
+    {"memory-short", rule_memory_short, RESOURCE(MEMORY), DELAYS},
+    {"processor-short", rule_processor_short, RESOURCE(PROCESSOR), DELAYS},
+    {"disk-hangs", rule_disk_hangs, RESOURCE(DISK), DELAYS},
+    {"member-joining", rule_member_joining, RESOURCE(UNSPECIFIED), DELAYS},
+    {"other-cluster", rule_other_cluster, RESOURCE(DATA), DELAYS},
+    {"peer-certificate", rule_peer_certificate, RESOURCE(CERTIFICATES), DELAYS},
+    {"peer-name", rule_peer_name, RESOURCE(NAMES), DELAYS},
+    {"partition", rule_partition, RESOURCE(LINK), DELAYS},
+    {"peer-url-wrong", rule_peer_url_wrong, RESOURCE(LINK), DELAYS},
+    {"link-lossy", rule_link_lossy, RESOURCE(LINK), DELAYS},
+    {"link-slow", rule_link_slow, RESOURCE(LINK), DELAYS},
+    {"client-url-wrong", rule_client_url_wrong, RESOURCE(SETTINGS), UNFELT},
+    {"member-unstarted", rule_member_unstarted, RESOURCE(PROCESS), UNFELT},
+    {"client-path", rule_client_path, RESOURCE(LINK), DELAYS},
+    {"member-unreachable", rule_member_unreachable, RESOURCE(LINK), DELAYS},
+    {"member-hangs", rule_member_hangs, RESOURCE(UNSPECIFIED), DELAYS},
+    {"member-down", rule_member_down, RESOURCE(PROCESS), DELAYS},
+    {"client-link", rule_client_link, RESOURCE(LINK), DELAYS},
+    {"timers-short", rule_timers_short, RESOURCE(SETTINGS), DELAYS},
+    {"no-leader", rule_no_leader, RESOURCE(UNSPECIFIED), DELAYS},
+    {"left-out", rule_left_out, RESOURCE(SETTINGS), UNFELT},
+    {"endpoint-dead", rule_endpoint_dead, RESOURCE(SETTINGS), UNFELT},
+    {"settings-differ", rule_settings_differ, RESOURCE(SETTINGS), DELAYS},
+    {"syncs-off", rule_syncs_off, RESOURCE(SETTINGS), UNFELT},
+    {"disk-full", rule_disk_full, RESOURCE(DISK), UNFELT},
+    {"quota-high", rule_quota_high, RESOURCE(CLIENTS), UNFELT},
+    {"disks-slow", rule_disks_slow, RESOURCE(DISK), DELAYS},
+    {"disk-slow", rule_disk_slow, RESOURCE(DISK), DELAYS},
+    {"hot-key", rule_hot_key, RESOURCE(CLIENTS), DELAYS},
+    {"reads-everything", rule_reads_everything, RESOURCE(CLIENTS), DELAYS},
+    {"slow-watchers", rule_slow_watchers, RESOURCE(CLIENTS), UNFELT},
+    {"watch-leak", rule_watch_leak, RESOURCE(CLIENTS), UNFELT},
+    {"lease-storm", rule_lease_storm, RESOURCE(CLIENTS), DELAYS},
+    {"slow-requests", rule_slow_requests, RESOURCE(CLIENTS), DELAYS},
+    {"calls-refused", rule_calls_refused, RESOURCE(CLIENTS), REFUSES},
+    {"client-fails", rule_client_fails, RESOURCE(CLIENTS), UNFELT},
+    {"leader-flaps", rule_leader_flaps, RESOURCE(UNSPECIFIED), UNFELT},
+    {"behind", rule_behind, RESOURCE(UNSPECIFIED), DELAYS},
+    {"certificate-expires", rule_certificate_expires, RESOURCE(CERTIFICATES), UNFELT},
+    {"clock-off", rule_clock_off, RESOURCE(CLOCK), UNFELT},
+    {"no-compaction", rule_no_compaction, RESOURCE(SETTINGS), UNFELT},
+    {"learner-ready", rule_learner_ready, RESOURCE(UNSPECIFIED), UNFELT},
+    {"even-voters", rule_even_voters, RESOURCE(UNSPECIFIED), UNFELT},
+    {"versions-mixed", rule_versions_mixed, RESOURCE(UNSPECIFIED), UNFELT},
+    {"version-held-back", rule_version_held_back, RESOURCE(UNSPECIFIED), UNFELT},
+    {"backup-late", rule_backup_late, RESOURCE(UNSPECIFIED), UNFELT},
+    {"archive-late", rule_archive_late, RESOURCE(UNSPECIFIED), UNFELT},
+    {"archive-gap", rule_archive_gap, RESOURCE(UNSPECIFIED), UNFELT},
+    {"errors-reported", rule_errors_reported, RESOURCE(UNSPECIFIED), UNFELT},
+    {"fragmented", rule_fragmented, RESOURCE(UNSPECIFIED), UNFELT},
+    {"metrics-unread", rule_metrics_unread, RESOURCE(UNSPECIFIED), UNFELT},
+    {"members-dropped", rule_members_dropped, RESOURCE(UNSPECIFIED), UNFELT},
+    {"unexplained", rule_unexplained, RESOURCE(UNSPECIFIED), UNFELT},
+    {"slow-spells", rule_slow_spells, RESOURCE(UNSPECIFIED), UNFELT},
+    {"probe-refused", rule_probe_refused, RESOURCE(UNSPECIFIED), UNFELT},
 };
 
 enum { RULES = sizeof(rules) / sizeof(rules[0]) };
@@ -157,6 +162,7 @@ struct model_finding *triage_add(struct triage *triage, enum model_severity seve
                                .severity = severity,
                                .resource = triage->resource,
                                .can_explain = triage->can_explain,
+                               .only_refuses = triage->only_refuses,
                                .member = model_member_by_serial(triage->model, subject) != NULL ? subject : 0,
                                .subject = subject,
                                .since = triage->model->wall};
@@ -186,6 +192,14 @@ void triage_name(struct triage_names *names, const struct model_member *member)
     size_t used = strlen(names->text);
     snprintf(names->text + used, sizeof(names->text) - used, "%s%s", names->count++ > 0 ? ", " : "",
              model_member_label(member).text);
+}
+
+struct triage_names triage_names_of(const struct model *model, uint64_t which)
+{
+    struct triage_names names = {.count = 0};
+    for (size_t i = 0; i < model->member_count; i++)
+        if ((which >> i & 1) != 0) triage_name(&names, model->members[i]);
+    return names;
 }
 
 Cetcdpb__Resource triage_resource_of(const char *error)
@@ -491,7 +505,8 @@ void findings_evaluate(struct model *model)
     for (size_t i = 0; i < RULES; i++) {
         triage.id = rules[i].id;
         triage.resource = rules[i].resource;
-        triage.can_explain = rules[i].can_explain;
+        triage.can_explain = rules[i].effect != UNFELT;
+        triage.only_refuses = rules[i].effect == REFUSES;
         rules[i].look(&triage);
     }
     for (size_t i = 0; i < triage.count; i++) {

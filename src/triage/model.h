@@ -234,6 +234,7 @@ struct model_finding {
     Cetcdpb__Resource resource; /* what is at fault; unspecified if the evidence does not decide */
     uint64_t member;            /* the serial of the member at fault; 0: none, or not one alone */
     bool can_explain;           /* such a fault can make clients suffer */
+    bool only_refuses;          /* it can make calls fail, but not wait */
     bool explains_symptoms;     /* clients suffer from it */
     bool is_guess;              /* the cause is no more than candidates */
     bool is_split;              /* writes succeed, but into separate copies of the data */

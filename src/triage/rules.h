@@ -22,6 +22,7 @@ struct triage {
     const char *id;             /* of the rule being evaluated */
     Cetcdpb__Resource resource; /* the same */
     bool can_explain;           /* the same: what it finds can make clients suffer */
+    bool only_refuses;          /* the same */
     struct model_finding *found;
     size_t count;
     uint64_t explained; /* bit i: a finding already says what is wrong with model->members[i] */
@@ -74,6 +75,8 @@ struct triage_names {
     size_t count;
 };
 void triage_name(struct triage_names *names, const struct model_member *member);
+/* Bit i of `which` stands for model->members[i]. */
+struct triage_names triage_names_of(const struct model *model, uint64_t which);
 
 /* What the text of an error from a member or from the system is about. */
 Cetcdpb__Resource triage_resource_of(const char *error);
@@ -164,6 +167,10 @@ rule_fn rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_lead
 rule_fn rule_twins, rule_same_name, rule_two_leaders, rule_member_removed, rule_learner_ready,
     rule_even_voters, rule_versions_mixed, rule_version_held_back, rule_certificate_expires,
     rule_metrics_unread, rule_members_dropped;
+/* rules_client_links.c: the network between members and their clients. */
+rule_fn rule_client_link;
+/* rules_past.c: calls that were slow before the tool came, or are only now and then. */
+rule_fn rule_slow_spells;
 /* symptoms.c: gives each symptom to the finding that explains it, and makes a finding of each that is left. */
 rule_fn rule_unexplained;
 

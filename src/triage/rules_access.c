@@ -187,7 +187,6 @@ void rule_login_blocked(struct triage *triage)
 {
     const struct model *model = triage->model;
     uint64_t slow = silent_members(triage, MODEL_LOGIN_SLOW), waiting = 0, others = 0;
-    struct triage_names names = {.count = 0};
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if ((slow >> i & 1) != 0 && !triage_knows_no_leader(member)) return;
@@ -195,7 +194,7 @@ void rule_login_blocked(struct triage *triage)
             *(triage_knows_no_leader(member) ? &waiting : &others) |= UINT64_C(1) << i;
     }
     if (waiting == 0 || model->members_up > 0) return;
-    silent_name_all(triage, others, &names);
+    const struct triage_names names = triage_names_of(triage->model, others);
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "%s%s",
                    model->verdict.writes == MODEL_NO ? "quorum lost: there is no leader"

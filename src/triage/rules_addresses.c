@@ -27,7 +27,6 @@ void rule_left_out(struct triage *triage)
     const struct model *model = triage->model;
     const struct model_member *forced = NULL, *voter = NULL;
     uint64_t dead = dead_endpoints(triage);
-    struct triage_names names = {.count = 0};
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (triage_setting(member, "force-new-cluster") != NULL) forced = member;
@@ -36,7 +35,7 @@ void rule_left_out(struct triage *triage)
     if (dead == 0 ||
         (forced == NULL && (voter == NULL || model->voters > 1 || __builtin_popcountll(dead) < 2)))
         return;
-    silent_name_all(triage, dead, &names);
+    const struct triage_names names = triage_names_of(triage->model, dead);
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, (forced != NULL ? forced : voter)->serial,
                    forced != NULL

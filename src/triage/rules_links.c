@@ -584,8 +584,7 @@ static uint64_t all_alike(const struct triage *triage, enum fault fault)
 /* No member is more at fault than another, so the first one's links serve as the example. */
 static void report_everywhere(struct triage *triage, uint64_t members, enum fault fault)
 {
-    struct triage_names names = {.count = 0};
-    silent_name_all(triage, members, &names);
+    const struct triage_names names = triage_names_of(triage->model, members);
     struct model_finding *finding = report(triage, (size_t)__builtin_ctzll(members), fault);
     char advice[sizeof(finding->advice)];
     memcpy(advice, finding->advice, sizeof(advice));

@@ -8,7 +8,6 @@
 void rule_own_limit(struct triage *triage)
 {
     const struct model *model = triage->model;
-    struct triage_names names = {.count = 0};
     uint64_t which = 0;
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
@@ -18,7 +17,7 @@ void rule_own_limit(struct triage *triage)
         which |= UINT64_C(1) << i;
     }
     if (which == 0) return;
-    silent_name_all(triage, which, &names);
+    const struct triage_names names = triage_names_of(triage->model, which);
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, 0, "this program has no file descriptors left to examine %s",
                    names.text);

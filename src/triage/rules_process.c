@@ -1,5 +1,6 @@
 /* Rules about what a member's process lacks, and how its runs have ended. */
 #include "base/duration.h"
+#include "triage/error_signs.h"
 #include "triage/links.h"
 #include "triage/remedies.h"
 #include "triage/rules.h"
@@ -15,6 +16,7 @@
 #define RESTARTS_WINDOW 600
 #define RESTARTS_RAPID  120 /* for orderly stops, and for etcd itself, which does not say how a run ended */
 #define FAILURE_NEWS    60  /* for which a run that has ended on an error is a warning */
+#define AFTER_START     15  /* in which clients may still feel a restart */
 #define NEARLY_ALL      0.9 /* of descriptors or memory */
 #define STALLS_WINDOW   10
 #define STALLED_SHARE   0.25
@@ -25,6 +27,7 @@
 enum {
     CRASHES_MANY = 3,
     STOPS_MANY = 4,
+    THROTTLED_PERCENT = 50,
     PAGE_FAULTS_MANY = 100, /* per second */
     ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
 
@@ -248,6 +251,7 @@ void rule_restarts(struct triage *triage)
         const struct remedy *known = last == NULL ? NULL : remedy_of(last->error);
         if (known != NULL) SAY(finding, advice, "%s", known->advice);
         SAY(finding, check, "it keeps running for ten minutes");
+        finding->can_explain = is_loop || restarts.uptime < AFTER_START;
         if (is_loop) triage_explain(triage, i);
     }
 }
@@ -332,10 +336,16 @@ static bool is_worse_than_stalls(const struct model_member *member, double longe
            member->experience.read_typical > 4 * longest;
 }
 
+static bool is_throttled(const struct model_member *member)
+{
+    return member->report != NULL && member->report->throttled_percent >= THROTTLED_PERCENT;
+}
+
 static bool is_starved(const struct model *model, const struct model_member *member)
 {
     struct triage_tally stalls = stalls_of(member, STALLS_WINDOW, 0);
     double others = 0;
+    if (is_throttled(member) && !member->disk_hangs) return true;
     if (is_worse_than_stalls(member, stalls_of(member, FREEZES_WINDOW, 0).longest)) return false;
     if (stalls_of(member, FREEZES_WINDOW, FREEZE).count >= 2 &&
         stalls_of(member, FREEZES_WINDOW / 2.0, FREEZE).count > 0)
@@ -348,6 +358,19 @@ static bool is_starved(const struct model *model, const struct model_member *mem
     return stalls.share >= STALLED_SHARE ||
            (stalls.share >= STALLED_SUSPECT && stalls.share >= 3 * others &&
             !(member->fsync > 2 * stalls.longest) && triage_has_symptoms(model));
+}
+
+static void say_throttled(struct model_finding *finding, const struct model_member *member)
+{
+    SAY(finding, text, "%s gets too little CPU: its limit throttles it", LABEL(member));
+    triage_show(finding,
+                "its control group has used up its quota in %" PRIu32
+                "%% of the last periods; the member uses %s of a processor",
+                member->report->throttled_percent, units_percent(member->cpu).text);
+    SAY(finding, cause, "a CPU limit that is too low for its load, or for all programs that share it");
+    SAY(finding, advice,
+        "raise or remove the limit (CPUQuota=, the pod's limits.cpu); `client list` shows who makes the "
+        "load");
 }
 
 /* The worst comes first: on a shared host, all members may stall somewhat. */
@@ -371,9 +394,11 @@ void rule_processor_short(struct triage *triage)
         struct model_finding *finding = triage_add(triage, MODEL_WARNING, member->serial,
                                                    "%s gets too little CPU: it stands still for up to %s",
                                                    LABEL(member), units_seconds(stalls.longest).text);
-        triage_show(finding, "its timers were late %s%zu times in the last minute; lately for %s of the time",
-                    stalls.count == member->report->n_stalls ? "at least " : "", stalls.count,
-                    units_percent(stalls_of(member, STALLS_WINDOW, 0).share).text);
+        if (stalls.count > 0)
+            triage_show(finding,
+                        "its timers were late %s%zu times in the last minute; lately for %s of the time",
+                        stalls.count == member->report->n_stalls ? "at least " : "", stalls.count,
+                        units_percent(stalls_of(member, STALLS_WINDOW, 0).share).text);
         if (member->id == model->leader)
             triage_show(finding, "it is the leader, so clients of all members wait");
         SAY(finding, cause,
@@ -384,6 +409,7 @@ void rule_processor_short(struct triage *triage)
             "steal time in top%s",
             member->id == model->leader && model->voters_up > 1 ? ". Meanwhile, let another member lead"
                                                                 : "");
+        if (is_throttled(member)) say_throttled(finding, member);
         triage_command_to(finding, member, "endpoint health");
         SAY(finding, check, "this finding disappears within half a minute");
         triage_explain(triage, at);
@@ -474,6 +500,7 @@ void rule_settings_differ(struct triage *triage)
             triage_show(finding, "--%s is %s there, and %s elsewhere", setting->name, setting->value, usual);
         }
         if (finding == NULL) continue;
+        finding->only_refuses = !error_sign_matches(first, "election|heartbeat|per-second|pre-vote");
         SAY(finding, cause, "a change that has not reached all members; %s", harm_of_difference(first));
         SAY(finding, advice, "restart the members one by one with the same values");
         triage_command_to(finding, member, "endpoint status -w table");

@@ -141,15 +141,15 @@ static void advise_for_quorum(struct triage *triage, struct model_finding *findi
                               uint64_t unclear)
 {
     const struct model *model = triage->model;
-    struct triage_names down = {.count = 0}, others = {.count = 0};
     uint64_t listening = 0;
     bool has_served = false;
     for (size_t i = 0; i < model->member_count; i++) {
         if (model->members[i]->trouble == MODEL_HANGS) listening |= UINT64_C(1) << i;
         has_served |= model->members[i]->client_url[0] != 0 || model->members[i]->is_up;
     }
-    silent_name_all(triage, (to_start & ~listening) != 0 ? to_start & ~listening : to_start, &down);
-    silent_name_all(triage, unclear, &others);
+    const struct triage_names down =
+        triage_names_of(model, (to_start & ~listening) != 0 ? to_start & ~listening : to_start);
+    const struct triage_names others = triage_names_of(model, unclear);
     SAY(finding, advice, "%s%s%s%s%s%s. %s%s%s", down.count == 0 ? "" : "start etcd on ", down.text,
         down.count == 0 || unclear == 0 ? "" : "; ", unclear == 0 ? "" : "bring back ", others.text,
         unclear == 0 ? "" : ", as the other findings say",
@@ -204,11 +204,10 @@ void rule_quorum_lost(struct triage *triage)
 /* With authentication, members that wait tell nothing else. */
 static void report_waiting(struct triage *triage, uint64_t which)
 {
-    struct triage_names names = {.count = 0};
     for (size_t i = 0; i < triage->model->member_count; i++)
         if (!model_member_waits(triage->model->members[i])) which &= ~(UINT64_C(1) << i);
     if (which == 0) return;
-    silent_name_all(triage, which, &names);
+    const struct triage_names names = triage_names_of(triage->model, which);
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, 0, "no quorum since the start at %s", names.text);
     silent_show_all(triage, which, finding);
@@ -237,8 +236,7 @@ void rule_nothing_reachable(struct triage *triage)
     }
     which &= ~triage->explained;
     if (which == 0) return;
-    struct triage_names names = {.count = 0};
-    silent_name_all(triage, which, &names);
+    const struct triage_names names = triage_names_of(triage->model, which);
     struct model_finding *finding = triage_add(triage, MODEL_ALERT, 0, "nothing answers at %s",
                                                model->member_count == 1 ? model->members[0]->endpoint
                                                : names.count == model->member_count ? "any endpoint"

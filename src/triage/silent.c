@@ -51,12 +51,6 @@ uint64_t silent_members(const struct triage *triage, enum model_trouble trouble)
     return found;
 }
 
-void silent_name_all(const struct triage *triage, uint64_t which, struct triage_names *names)
-{
-    for (size_t i = 0; i < triage->model->member_count; i++)
-        if ((which >> i & 1) != 0) triage_name(names, triage->model->members[i]);
-}
-
 void silent_show_all(const struct triage *triage, uint64_t which, struct model_finding *finding)
 {
     for (size_t i = 0; i < triage->model->member_count; i++)
@@ -76,8 +70,7 @@ uint64_t silent_take_alike(const struct model *model, uint64_t *which)
 struct model_finding *silent_report_alike(struct triage *triage, uint64_t alike)
 {
     const struct model_member *first = triage->model->members[__builtin_ctzll(alike)];
-    struct triage_names names = {.count = 0};
-    silent_name_all(triage, alike, &names);
+    const struct triage_names names = triage_names_of(triage->model, alike);
     struct model_finding *finding =
         triage_add(triage, MODEL_ALERT, first->serial, "%s: %s", error_sign_of(first)->text, names.text);
     if (names.count > 1) finding->member = 0;

@@ -12,7 +12,6 @@ void silent_show(struct model_finding *finding, const struct model_member *membe
 bool silent_say_cause(struct model_finding *finding, const struct model_member *member);
 /* The members that are silent for this reason and not yet explained, as a bit mask. */
 uint64_t silent_members(const struct triage *triage, enum model_trouble trouble);
-void silent_name_all(const struct triage *triage, uint64_t which, struct triage_names *names);
 void silent_show_all(const struct triage *triage, uint64_t which, struct model_finding *finding);
 /* Takes the first of these members out of the mask, with all whose errors say the same, and returns them. */
 uint64_t silent_take_alike(const struct model *model, uint64_t *which);

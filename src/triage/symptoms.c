@@ -70,7 +70,8 @@ static bool explains(const struct triage *triage, const struct model_finding *fi
                      const struct model_member *member, enum pass pass)
 {
     const struct model_member *culprit = model_member_by_serial(triage->model, finding->member);
-    if (!finding->can_explain) return false;
+    if (!finding->can_explain || (finding->only_refuses && experience_has_waits(&member->experience)))
+        return false;
     if (culprit == member) return true;
     if (pass == OWN ||
         (pass == OF_RUNNING && culprit != NULL && !culprit->is_up && !member->experience.cannot_read))

@@ -10,7 +10,7 @@ from harness.waiting import wait_for
 
 MIB = 1024 * 1024
 DISKS = "disk-slow", "disks-slow", "processor-short"
-BUSY = (*DISKS, "unexplained")  # on a busy machine these are true, and not what was caused
+BUSY = (*DISKS, "unexplained", "slow-spells")  # on a busy machine these are true, and not what was caused
 CLOCK_SHIFT = """
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -5,7 +5,7 @@ import threading
 import time
 
 import pytest
-from diagnosis import DISKS, Overload, look
+from diagnosis import BUSY, DISKS, Overload, look
 from harness import options
 from harness.load import Writer
 from harness.programs import OURS
@@ -26,8 +26,7 @@ class Watcher:
         report = look(self.voters, interval="1s")
         self.counts["looks"] += 1
         for finding in report["findings"]:
-            is_true = finding["id"] in (*NOTES, *DISKS, *expected) or (finding["id"] == "unexplained" and
-                                                                       self.overload.since(begin - 10))
+            is_true = finding["id"] in (*NOTES, *DISKS, *expected) or (finding["id"] in BUSY and self.overload.since(begin - 10))
             self.counts[finding["id"]] += 1
             if not is_true:
                 print(during, finding)

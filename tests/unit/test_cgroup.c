@@ -13,7 +13,8 @@ struct file {
 #define VERSION_2 "30 23 0:26 / /cg rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate\n"
 
 /* The list ends with an empty item. */
-static uint64_t processors_with(const char *mounts, const char *groups, const struct file *files)
+static uint64_t read_with(uint64_t (*read)(const char *root), const char *mounts, const char *groups,
+                          const struct file *files)
 {
     char root[] = "/tmp/test-cgroup-XXXXXX";
     const struct file own[] = {{"proc/self/mountinfo", mounts}, {"proc/self/cgroup", groups}};
@@ -29,9 +30,14 @@ static uint64_t processors_with(const char *mounts, const char *groups, const st
         free(path);
         free(folder);
     }
-    uint64_t processors = cgroup_processors(root);
+    uint64_t number = read(root);
     must(fs_remove_tree(fs_real(), root));
-    return processors;
+    return number;
+}
+
+static uint64_t processors_with(const char *mounts, const char *groups, const struct file *files)
+{
+    return read_with(cgroup_processors, mounts, groups, files);
 }
 
 static void a_quota_is_rounded_up(void **state)
@@ -77,6 +83,18 @@ static void what_cannot_be_read_is_no_quota(void **state)
     assert_int_equal(cgroup_processors("/missing"), UINT64_MAX);
 }
 
+static void throttled_periods_of_all_ancestors_add_up(void **state)
+{
+    (void)state;
+    const struct file files[] = {{"cg/pod/cpu.max", "50000 100000\n"},
+                                 {"cg/pod/cpu.stat", "nr_periods 90\nnr_throttled 3\n"},
+                                 {"cg/pod/etcd/cpu.max", "5000 10000\n"},
+                                 {"cg/pod/etcd/cpu.stat", "nr_throttled 2\nthrottled_usec 7\n"},
+                                 {0}};
+    assert_int_equal(read_with(cgroup_throttled, VERSION_2, "0::/pod/etcd\n", files), 320000);
+    assert_int_equal(cgroup_throttled("/missing"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,6 +102,7 @@ int main(void)
         cmocka_unit_test(the_smallest_quota_of_all_ancestors_counts),
         cmocka_unit_test(version_1_may_be_mounted_from_a_group_on),
         cmocka_unit_test(what_cannot_be_read_is_no_quota),
+        cmocka_unit_test(throttled_periods_of_all_ancestors_add_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

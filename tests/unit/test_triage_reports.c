@@ -523,6 +523,86 @@ static void a_members_broken_list_of_revocations_is_not_our_fault(void **state)
     model_free(model);
 }
 
+static void slow_calls_count_while_they_keep_coming(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t count, last, period, uptime, sync_earlier; /* seconds */
+        enum model_health health;
+        const char *cause;
+    } cases[] = {
+        {3, 15, 20, 999, 0, MODEL_DEGRADED, "m2 waited for its disk"},
+        {3, 15, 20, 999, 5, MODEL_DEGRADED, "cause not identified"},
+        {3, 60, 20, 999, 0, MODEL_HEALTHY, "m2 waited for its disk"},
+        {3, 15, 20, 30, 5, MODEL_HEALTHY, "a restart"},
+        {1, 15, 20, 999, 0, MODEL_HEALTHY, "m2 waited for its disk"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        Cetcdpb__Occurrence times[6], *list[6];
+        Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
+        struct model *model = new_cluster();
+        struct mesh mesh;
+        mesh_init(&mesh);
+        for (uint32_t k = 0; k < 6; k++) {
+            cetcdpb__occurrence__init(list[k] = &times[k]);
+            times[k].age = 1000 * (cases[i].last + k % 3 * cases[i].period + k / 3 * cases[i].sync_earlier);
+            times[k].took = 2000;
+        }
+        logged.message = TEXT("slow fdatasync");
+        logged.is_effect = true;
+        logged.recent = list + 3;
+        mesh.reports[0].slow_calls = list;
+        mesh.reports[0].n_slow_calls = logged.n_recent = cases[i].count;
+        mesh.reports[1].conditions = conditions;
+        mesh.reports[1].n_conditions = 1;
+        mesh.reports[2].uptime = UINT64_C(1000) * cases[i].uptime;
+        assert_has(hear_mesh(model, &mesh)->cause, cases[i].cause);
+        assert_int_equal(model->verdict.health, cases[i].health);
+        model_free(model);
+    }
+}
+
+static void losses_on_the_way_to_clients_count_while_they_go_on(void **state)
+{
+    (void)state;
+    Cetcdpb__ClientLink link = CETCDPB__CLIENT_LINK__INIT, *links[] = {&link};
+    Cetcdpb__Report report = healthy_report(2);
+    struct model *model = new_cluster();
+    report.client_links = links;
+    report.n_client_links = 1;
+    link.host = TEXT("10.0.0.7");
+    link.packets = 100;
+    link.packets_lost = 10;
+    link.age = 20000;
+    hear(model, &report);
+    assert_int_equal(model->finding_count, 0);
+    link.age = 0;
+    hear(model, &report);
+    finds(model, "client-link", "between m2 and clients at 10.0.0.7");
+}
+
+static void a_quota_of_cpu_that_is_used_up_is_named(void **state)
+{
+    (void)state;
+    Cetcdpb__Report report = healthy_report(2);
+    struct model *model = new_cluster();
+    report.throttled_percent = 90;
+    hear(model, &report);
+    finds(model, "processor-short", "its limit throttles it");
+}
+
+static void refusals_do_not_explain_slow_reads(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[0].refused = 50;
+    told[2].read = SECOND;
+    for (int i = 0; i < 4; i++) refresh(model);
+    assert_int_equal(model->finding_count, 2);
+    assert_has(model->findings[1].text, "reads at m3 take 1.0s; cause not identified");
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -555,6 +635,10 @@ int main(void)
         cmocka_unit_test(syncs_that_are_off_are_a_finding),
         cmocka_unit_test(no_member_is_replaced_for_an_alarm_that_is_left),
         cmocka_unit_test(slow_disks_of_a_majority_explain_the_leaders_clients),
+        cmocka_unit_test(slow_calls_count_while_they_keep_coming),
+        cmocka_unit_test(losses_on_the_way_to_clients_count_while_they_go_on),
+        cmocka_unit_test(a_quota_of_cpu_that_is_used_up_is_named),
+        cmocka_unit_test(refusals_do_not_explain_slow_reads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,84 @@
+#include "server/conditions/client_links.h"
+
+#include "api/message.h"
+#include "base/duration.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#define MEMORY (20.0 * SECOND)
+
+enum { ROUND_TRIP_SLOW_US = 250000 }; /* above the longest delay of an acknowledgement */
+
+static struct client_link faded(struct client_link link, int64_t now)
+{
+    double kept = exp((double)(link.at - now) / MEMORY);
+    link.packets *= kept;
+    link.lost *= kept;
+    link.slow *= kept;
+    link.at = now;
+    return link;
+}
+
+static double trouble_of(const struct client_link *link, int64_t now)
+{
+    const struct client_link current = faded(*link, now);
+    return current.lost + current.slow;
+}
+
+/* NULL: the host has no row, and needs none. */
+static struct client_link *row_of(struct client_links *links, struct bytes host, bool has_trouble,
+                                  int64_t now)
+{
+    struct client_link *const end = links->rows + CLIENT_LINKS_MAX, *best = links->rows;
+    for (struct client_link *row = links->rows; row < end; row++)
+        if (bytes_equal(host, bytes_from_string(row->host))) return row;
+    if (!has_trouble) return NULL;
+    for (struct client_link *row = links->rows; row < end; row++)
+        if (trouble_of(row, now) < trouble_of(best, now)) best = row;
+    *best = (struct client_link){.at = now};
+    snprintf(best->host, sizeof(best->host), "%.*s", (int)host.size, (const char *)host.data);
+    return best;
+}
+
+/* The kernel also sends a packet again when its acknowledgement is merely late. It then learns of a duplicate. */
+void client_links_add(struct client_links *links, struct bytes host, const struct tcp_counters *before,
+                      const struct tcp_counters *after, int64_t now)
+{
+    double packets = (double)(after->packets - before->packets) + (after->received - before->received);
+    double lost = (double)(after->packets_lost - before->packets_lost) -
+                  (after->duplicates - before->duplicates) + (after->received_early - before->received_early);
+    bool is_slow = after->round_trip_us > ROUND_TRIP_SLOW_US;
+    struct client_link *row = row_of(links, host, lost > 0 || is_slow, now);
+    if (row == NULL) return;
+    *row = faded(*row, now);
+    row->packets += packets;
+    row->lost = fmax(0, row->lost + lost);
+    if (is_slow) {
+        row->slow += packets;
+        row->round_trip_us = after->round_trip_us;
+    }
+    int64_t heard_at = now - after->silence_ms * MILLISECOND;
+    if (heard_at > row->heard_at) row->heard_at = heard_at;
+    /* A host that is gone loses all packets, but has no clients that suffer. */
+    if (lost > 0 || is_slow) row->troubled_at = row->heard_at;
+}
+
+void client_links_report(const struct client_links *links, int64_t now, Cetcdpb__Report *report,
+                         struct arena *arena)
+{
+    report->client_links = arena_alloc(arena, CLIENT_LINKS_MAX * sizeof(Cetcdpb__ClientLink *));
+    for (size_t i = 0; i < CLIENT_LINKS_MAX; i++) {
+        const struct client_link row = faded(links->rows[i], now);
+        if (row.troubled_at == 0 || now - row.troubled_at > MINUTE) continue;
+        Cetcdpb__ClientLink *told =
+            (Cetcdpb__ClientLink *)message_new(&cetcdpb__client_link__descriptor, arena);
+        told->host = arena_printf(arena, "%s", row.host);
+        told->packets = (uint32_t)llround(row.packets);
+        told->packets_lost = (uint32_t)llround(row.lost);
+        told->packets_slow = (uint32_t)llround(row.slow);
+        told->round_trip_us = row.round_trip_us;
+        told->age = (uint32_t)((now - row.troubled_at) / MILLISECOND);
+        report->client_links[report->n_client_links++] = told;
+    }
+}

@@ -1,0 +1,44 @@
+"""Clients suffer where or when the tool's own reads do not. Only our members can tell of it."""
+import pytest
+from diagnosis import comes, first_is, goes, look
+from faults import firewall, inject
+from harness.client import refusal
+from harness.programs import OURS, installed, run
+from harness.waiting import wait_for
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("rule", ["numgen random mod 100 < 20 drop", "meta length > 1000 drop"], ids=["some", "large"])
+def test_packets_to_other_clients_are_lost(sandbox, rule):
+    network = sandbox.network()
+    cluster = sandbox.cluster([OURS], network=network).start()
+    far = sandbox.member(place=network.place())  # only its host is used
+    cluster[0].client.put(b"key", bytes(5000))
+    firewall(far, "input", rule)
+    reader = sandbox.spawn(*far.place.command, "sh", "-c", 'while "$@" >/dev/null; sleep 0.05; do :; done', "sh",
+                           *cluster[0].ctl_command("--command-timeout=2s", "get", "key"))
+    sandbox.defer(reader.kill)
+    comes(cluster, says=f"packets are lost between {cluster[0]} and clients at {far.host}")
+    run(*far.place.command, installed("nft"), "flush ruleset")
+    goes("client-link", cluster)
+
+
+@pytest.mark.soak
+def test_a_disk_that_stalls_between_two_looks(sandbox):
+    cluster = sandbox.cluster([OURS]).start()
+    inject(cluster[0], "delay_exit=1500ms:when=1")
+    cluster[0].client.put(b"key")
+    finding = first_is("slow-spells", cluster, health="HEALTHY", says="waited for its disk")
+    assert (finding["member"], finding["resource"]) == (cluster[0].name, "disk")
+
+
+def test_a_slow_call_is_remembered(sandbox):
+    cluster = sandbox.cluster(3).start()
+    leader, followers = cluster.leader(), cluster.followers()
+    for member in followers:
+        member.kill()
+    refusal(lambda: leader.connect(timeout=2).get(b"key"))
+    for member in followers:
+        member.start()
+    wait_for("the note", lambda: any(finding["id"] == "slow-spells" and leader.name in finding["text"]
+                                     for finding in look(cluster)["findings"]))
