@@ -180,6 +180,12 @@ def test_a_run_saved_in_a_lesson_opens_at_its_page(lab, terminal, tmp_path):
     terminal(OURS.etcdtop, "lab", "--lesson", "4", saved).wait("has no page of this lesson")
 
 
+def test_a_run_saved_in_a_lesson_of_an_earlier_release_opens_at_its_page(lab, tmp_path):
+    (tmp_path / "lecture").write_text("members 3\nseed 2\nformat 4\ntimers off\nlog plain\npre-vote off\ncheck-quorum off\n"
+                                      "timeout S1\nto 56\ncut S2\nput x=1 S1\nto 57\n# saved at page 2.1 of bf197821 commit\n")
+    lab(tmp_path / "lecture").wait("A majority is enough 2/")
+
+
 def test_a_changed_copy_of_installed_homework_is_not_graded_by_the_original(lab, tmp_path):
     original, copy = SOURCE / "tui/lab/lessons/24-lose-an-entry.lesson", tmp_path / "24-lose-an-entry.lesson"
     copy.write_text(original.read_text(encoding="utf-8").replace("actions <= 4", "actions <= 2"), encoding="utf-8")

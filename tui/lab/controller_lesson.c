@@ -580,11 +580,21 @@ static struct error *resume_lecture(struct controller *controller, struct lesson
     return NULL;
 }
 
+/* Whether the run is of this installed lesson, and not of a teacher's own with the same name. */
+static bool is_of_installed(const struct lesson *lesson, const struct bookmark *bookmark)
+{
+    /* Of lessons in earlier releases that had the same pages, with other premises. */
+    static const uint32_t earlier[] = {0xd5c23821, 0xbf197821, 0xbf76d718, 0x13597b3f, 0xbb36971d};
+    for (size_t i = 0; i < sizeof(earlier) / sizeof(earlier[0]); i++)
+        if (bookmark->checksum == earlier[i]) return true;
+    return bookmark->checksum == lesson->checksum;
+}
+
 static struct error *resume_installed(struct controller *controller, const struct bookmark *bookmark)
 {
     struct lesson *lesson = NULL;
     error_free(lesson_open_installed(bookmark->lesson, &lesson));
-    if (lesson != NULL && !lesson->is_homework && lesson->checksum == bookmark->checksum)
+    if (lesson != NULL && !lesson->is_homework && is_of_installed(lesson, bookmark))
         return resume_lecture(controller, lesson, bookmark);
     lesson_free(lesson);
     controller_tell(controller, SAY_RUN_OF_LESSON, bookmark->lesson);
