@@ -140,7 +140,7 @@ static uint64_t peer_of(const struct log_record *record)
 
 static const struct warning *warning_of(const struct log_record *record)
 {
-    static const char *const keys[] = {"error", NULL};
+    static const char *const keys[] = {"error", "response type", NULL};
     char error[400] = "";
     append_field(error, sizeof(error), record, keys);
     const struct warning *row = warnings;

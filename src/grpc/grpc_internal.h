@@ -55,6 +55,7 @@ struct method_slot {
 struct grpc_server {
     struct loop *loop;
     struct grpc_server_config config;
+    int64_t warned_of_full;    /* when it last logged that a connection has no stream left */
     struct method_slot *slots; /* hash table with slot_mask + 1 slots, keyed by "/service/method" */
     uint32_t slot_mask;
     struct grpc_server_metrics *metrics;
@@ -120,6 +121,7 @@ struct grpc_connection {
     struct loop_deferred flush;
     struct loop_timer keepalive;
     struct loop_timer goaway; /* time limit for the answer to the ping between the two GOAWAY frames */
+    struct loop_timer full;   /* runs while the client may open no further stream */
     int64_t last_read;
     int64_t preface_limit; /* deadline for the client's SETTINGS */
     int64_t ping_sent;     /* 0: no ping is pending */

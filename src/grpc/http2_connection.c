@@ -15,6 +15,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define FULL_WAIT   (2 * SECOND)
 #define GOAWAY_WAIT SECOND
 #define TWO_HOURS   (7200 * SECOND)
 
@@ -332,7 +333,8 @@ void connection_shut_down(struct grpc_connection *connection)
 void connection_stream_gone(struct grpc_connection *connection)
 {
     assert(connection->stream_count > 0);
-    connection->stream_count--;
+    if (connection->stream_count-- == connection->server->config.max_concurrent_streams)
+        loop_timer_clear(connection->server->loop, &connection->full);
     if (connection->final_goaway && connection->stream_count == 0) connection_flush_later(connection);
 }
 
@@ -357,6 +359,7 @@ static void on_transport_close(void *context, const struct error *error)
     loop_defer_cancel(server->loop, &connection->flush);
     loop_timer_clear(server->loop, &connection->keepalive);
     loop_timer_clear(server->loop, &connection->goaway);
+    loop_timer_clear(server->loop, &connection->full);
     LIST_REMOVE(connection, link);
     bump_gauge(&server->metrics->connections, -1);
     free(connection);
@@ -401,6 +404,19 @@ static void on_keepalive(struct loop *loop, struct loop_timer *timer)
 
 /* ---- input ---- */
 
+/* Clients queue their calls then, so the server sees nothing else of it. */
+static void on_still_full(struct loop *loop, struct loop_timer *timer)
+{
+    struct grpc_connection *connection = CONTAINER(timer, struct grpc_connection, full);
+    struct grpc_server *server = connection->server;
+    loop_timer_set(loop, timer, loop_now(loop) + FULL_WAIT);
+    if (loop_now(loop) - server->warned_of_full < FULL_WAIT) return;
+    server->warned_of_full = loop_now(loop);
+    log_warn(server->config.logger,
+             "a connection holds all of its --max-concurrent-streams; further calls on it wait",
+             LOG_STRING("remote-addr", transport_peer_address(connection->transport)));
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
     struct grpc_connection *connection = user_data;
@@ -416,7 +432,10 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     call->connection = connection;
     call->stream_id = frame->hd.stream_id;
     LIST_INSERT_HEAD(&connection->calls, call, link);
-    connection->stream_count++;
+    if (++connection->stream_count == server->config.max_concurrent_streams) {
+        connection->full.run = on_still_full;
+        loop_timer_set(server->loop, &connection->full, loop_now(server->loop) + FULL_WAIT);
+    }
     nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, call);
     return 0;
 }

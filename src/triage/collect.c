@@ -856,7 +856,10 @@ static bool waits_for_renewal(const struct collector *collector, const struct sc
     const struct model_member *member = model_member_by_serial(collector->model, scraper->serial);
     bool is_astray =
         member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
-    return (is_astray || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
+    bool wants_samples =
+        member->late_pages != 0 ||
+        (collector->model->is_glance && model_same_endpoint(member->endpoint, member->client_url));
+    return (is_astray || wants_samples || clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
            !is_asked(collector, ANSWER_METRICS, scraper->serial);
 }
 

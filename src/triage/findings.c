@@ -55,6 +55,7 @@ static const struct {
     {"descriptors-short", rule_descriptors_short, RESOURCE(DESCRIPTORS), DELAYS},
     {"memory-short", rule_memory_short, RESOURCE(MEMORY), DELAYS},
     {"processor-short", rule_processor_short, RESOURCE(PROCESSOR), DELAYS},
+    {"defragmenting", rule_defragmenting, RESOURCE(CLIENTS), DELAYS},
     {"disk-hangs", rule_disk_hangs, RESOURCE(DISK), DELAYS},
     {"member-joining", rule_member_joining, RESOURCE(UNSPECIFIED), DELAYS},
     {"other-cluster", rule_other_cluster, RESOURCE(DATA), DELAYS},
@@ -87,6 +88,7 @@ static const struct {
     {"watch-leak", rule_watch_leak, RESOURCE(CLIENTS), UNFELT},
     {"lease-storm", rule_lease_storm, RESOURCE(CLIENTS), DELAYS},
     {"slow-requests", rule_slow_requests, RESOURCE(CLIENTS), DELAYS},
+    {"login-storm", rule_login_storm, RESOURCE(CLIENTS), REFUSES},
     {"calls-refused", rule_calls_refused, RESOURCE(CLIENTS), REFUSES},
     {"client-fails", rule_client_fails, RESOURCE(CLIENTS), UNFELT},
     {"leader-flaps", rule_leader_flaps, RESOURCE(UNSPECIFIED), UNFELT},
@@ -456,6 +458,16 @@ static void mark_intermittent(struct model_finding *finding, const struct model_
                 units_age(wall - episode->first).text, units_clock(episode->last).text);
 }
 
+/* One fault may show in several ways: a lossy link looks cut at times. */
+static bool has_the_like(const struct triage *triage, const struct model_finding *finding)
+{
+    for (const struct model_finding *found = triage->found; found < triage->found + triage->count; found++)
+        if (found->severity >= MODEL_WARNING && found->member == finding->member &&
+            found->resource == finding->resource)
+            return true;
+    return false;
+}
+
 /* Counts how often each fault has come, and keeps those that come and go while they are gone. */
 static void remember(struct model *model, struct triage *triage)
 {
@@ -473,7 +485,8 @@ static void remember(struct model *model, struct triage *triage)
     for (const struct model_episode *episode = model->episodes;
          episode < model->episodes + MODEL_EPISODES_MAX; episode++) {
         if (episode->times < EPISODES_MANY || episode->generation == model->generation ||
-            model->wall - episode->last > EPISODE_SHOWN || triage->count == MODEL_FINDINGS_MAX)
+            model->wall - episode->last > EPISODE_SHOWN || has_the_like(triage, &episode->finding) ||
+            triage->count == MODEL_FINDINGS_MAX)
             continue;
         struct model_finding *finding = &triage->found[triage->count++];
         *finding = episode->finding;
@@ -553,8 +566,8 @@ static unsigned patience_with(const struct model *model, const struct model_memb
                                                      : member->down_since != 0 && member->is_connected;
     /* It may be a port for another row's metrics. */
     if (!member->has_id && member->metrics.good && model->members_up > 0) return PATIENCE_SOME;
-    if (member->experience.is_doubtful || is_unclear || is_filling(model, member) || is_connecting ||
-        may_restart || triage_watchers_grow(member) > 0)
+    if (member->experience.is_doubtful || __builtin_popcount(member->late_pages) == 1 || is_unclear ||
+        is_filling(model, member) || is_connecting || may_restart || triage_watchers_grow(member) > 0)
         return PATIENCE_MOST;
     if (is_original && model->voters > 2) return LINKS_WATCH_SECONDS;
     return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ||

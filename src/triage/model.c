@@ -496,6 +496,15 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     if (member->scrape_count < MODEL_WINDOW) member->scrape_count++;
 }
 
+void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL) return;
+    bool is_first = member->status.failures == 0 && !member->metrics.asked;
+    bool is_quick = member->status.good && (double)member->round_trip < EXPERIENCE_SLOW * SECOND;
+    member->late_pages = is_first || is_quick ? (uint8_t)(member->late_pages << 1 | (took >= SECOND)) : 0;
+}
+
 void model_fail_metrics(struct model *model, uint64_t serial, struct model_failure failure)
 {
     struct model_member *member = model_member_by_serial(model, serial);

@@ -130,6 +130,8 @@ struct model_member {
     struct model_fetch metrics;
     struct scrape scrapes[MODEL_WINDOW]; /* [scrape_next - 1] is the newest */
     size_t scrape_count, scrape_next;
+    /* Bit i: i pages ago, one took as long as a second attempt to connect, while the status was quick. */
+    uint8_t late_pages;
 
     double starts[MODEL_STARTS_MAX]; /* of its process, as seen here, newest first; seconds since 1970 */
     size_t start_count;
@@ -344,6 +346,8 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
                         int64_t round_trip, int64_t now);
 void model_fail_status(struct model *model, uint64_t serial, struct model_failure failure);
 void model_apply_metrics(struct model *model, uint64_t serial, const struct scrape *scrape);
+/* How long the request for metrics has taken, whatever its end. */
+void model_time_metrics(struct model *model, uint64_t serial, int64_t took);
 void model_fail_metrics(struct model *model, uint64_t serial, struct model_failure failure);
 void model_apply_members(struct model *model, const Etcdserverpb__MemberListResponse *list, int64_t now,
                          int64_t wall);

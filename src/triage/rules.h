@@ -123,7 +123,7 @@ bool triage_has_load(const struct model *model);
 
 /* rules_calls.c. Takes cause and advice from the error with which most calls of this method end, if one is told. */
 void triage_say_refusal(const struct model *model, struct model_finding *finding, const char *method);
-rule_fn rule_calls_refused;
+rule_fn rule_calls_refused, rule_login_storm;
 
 /* rules_access.c: whether we are let in. */
 rule_fn rule_two_clusters, rule_token_refused, rule_login_needed, rule_login_blocked, rule_login_slow,
@@ -160,9 +160,9 @@ rule_fn rule_corrupt, rule_hashes_differ, rule_no_space, rule_alarm_left, rule_q
 /* Whether every voter that answers is above its quota. The alarm comes only with the next write, which it refuses. */
 bool triage_is_over_quota(const struct model *model);
 /* rules_load.c: disks, speed, and the clients that cause load. */
-rule_fn rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_leader_flaps, rule_clock_off,
-    rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers, rule_watch_leak,
-    rule_lease_storm;
+rule_fn rule_defragmenting, rule_disk_hangs, rule_disk_slow, rule_disks_slow, rule_behind, rule_leader_flaps,
+    rule_clock_off, rule_hot_key, rule_reads_everything, rule_slow_requests, rule_slow_watchers,
+    rule_watch_leak, rule_lease_storm;
 /* rules_shape.c: members, versions and certificates. */
 rule_fn rule_twins, rule_same_name, rule_two_leaders, rule_member_removed, rule_learner_ready,
     rule_even_voters, rule_versions_mixed, rule_version_held_back, rule_certificate_expires,

@@ -1,4 +1,4 @@
-/* The rule about calls that a member refuses. Our members tell the errors; of etcd, only their codes are known. */
+/* Rules about calls that a member refuses, and about logins. Our members tell the errors; of etcd, only their codes are known. */
 #include "triage/rules.h"
 
 #include <string.h>
@@ -23,7 +23,8 @@ static const struct {
     {"lease not found",
      "the lease has expired or was revoked: let the client get a new one, and keep it alive"},
     {"not supported for learner", "take the learner out of the client's endpoints, or promote it"},
-    {"--max-client-bytes-per-second", "let the client read less, or raise that limit on all members"},
+    {"--max-client-bytes-per-second",
+     "let the client read and write less, or raise that limit on all members"},
     {"space exceeded", "make room in the member's quota, or raise --quota-backend-bytes"},
     {"too many requests", "slow the clients down, and check the member's disk"},
 };
@@ -121,5 +122,38 @@ void rule_calls_refused(struct triage *triage)
         if (names.count > 1) finding->member = 0;
         say_refusal(finding, refusal);
         SAY(finding, check, "this finding disappears");
+    }
+}
+
+/* A login also needs a read and a write, so it is to blame only while those are quick. */
+void rule_login_storm(struct triage *triage)
+{
+    enum { WINDOW = 6, LOGINS_MANY = 6 };
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (member->report == NULL || triage_is_explained(triage, i) ||
+            experience_has_waits(&member->experience))
+            continue;
+        for (size_t k = 0; k < member->report->n_conditions; k++) {
+            const Cetcdpb__Condition *condition = member->report->conditions[k];
+            const struct triage_tally tally = triage_tally(condition->recent, condition->n_recent, WINDOW, 0);
+            if (strstr(condition->detail, "Auth/Authenticate") == NULL || tally.count < LOGINS_MANY ||
+                tally.seconds < WINDOW)
+                continue;
+            struct model_finding *finding =
+                triage_add(triage, MODEL_WARNING, member->serial, "logins at %s take up to %s", LABEL(member),
+                           units_seconds(tally.longest).text);
+            triage_show(finding,
+                        "at least %zu slow ones in %ds, while reads are quick; it uses %s of a processor",
+                        tally.count, WINDOW, units_percent(member->cpu).text);
+            SAY(finding, cause,
+                "more logins than it can check passwords for, as when clients log in for each request");
+            SAY(finding, advice,
+                "let the clients keep their connections and tokens, or use certificates. A lower "
+                "--bcrypt-cost counts for passwords that are set anew");
+            triage_command(triage, finding, "client list");
+            SAY(finding, check, "this finding disappears");
+        }
     }
 }

@@ -201,10 +201,9 @@ static void show_link(const struct model *model, struct model_finding *finding,
     else if (link.state == LINK_LOSSY && from->report == NULL)
         triage_show(finding, "%s to %s: messages are lost", LABEL(from), LABEL(to));
     else if (link.state > LINK_WHOLE)
-        triage_show(finding,
-                    "%s to %s: %s of packets lost, round trip %s, at least %zu connections broken lately",
-                    LABEL(from), LABEL(to), units_percent(link.loss).text,
-                    units_seconds(link.round_trip).text, link.breaks);
+        triage_show(finding, "%s to %s: %s of packets lost, round trip %s%s", LABEL(from), LABEL(to),
+                    units_percent(link.loss).text, units_seconds(link.round_trip).text,
+                    link.breaks > 0 ? ", connections have broken lately" : "");
 }
 
 /* Why a connection that was open has ended, if that tells more than the usual errors do. */

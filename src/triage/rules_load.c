@@ -189,6 +189,36 @@ void rule_disks_slow(struct triage *triage)
     SAY(finding, check, "WAL fsync is below 10 ms on all members");
 }
 
+/* Our members serve meanwhile, so there it is a finding only if their clients suffer. */
+void rule_defragmenting(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    for (size_t i = 0; i < model->member_count; i++) {
+        const struct model_member *member = model->members[i];
+        if (!member->has_metrics || triage_is_explained(triage, i) || member->disk_hangs) continue;
+        const struct scrape *now = model_scrape(member, 0),
+                            *first = model_scrape(member, member->scrape_count - 1);
+        double share = scrape_rate(first->defragmented, now->defragmented, now->at - first->at);
+        if (!(now->defragmenting > 0 || share >= BUSY_SHARE) ||
+            (member->is_up && !experience_has_waits(&member->experience)))
+            continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, member->serial, "%s defragments its database", LABEL(member));
+        if (share > 0)
+            triage_show(finding, "defragmentations that have ended took %s of the last seconds",
+                        units_percent(fmin(1, share)).text);
+        SAY(finding, state, "busy");
+        SAY(finding, cause, "%s",
+            model_member_is_original(member) ? "etcd serves no reads or writes while it defragments"
+                                             : "the copy of the database competes with the log for the disk");
+        SAY(finding, advice,
+            "let it finish. If it begins again and again, find the job that runs defrag, and stop that");
+        triage_command_to(finding, member, "endpoint status -w table");
+        SAY(finding, check, "this finding disappears");
+        triage_explain(triage, i);
+    }
+}
+
 /* ---- Replication ---- */
 
 void rule_behind(struct triage *triage)

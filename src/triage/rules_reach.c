@@ -165,16 +165,21 @@ static void report_closed(struct triage *triage, size_t index)
 {
     const struct model_member *member = triage->model->members[index];
     enum model_trouble trouble = member->metrics.trouble;
-    if (!member->is_up || member->metrics.failures < 2 || triage_is_explained(triage, index) ||
-        (trouble != MODEL_REFUSED && trouble != MODEL_UNREACHABLE))
-        return;
+    bool is_closed =
+        member->metrics.failures >= 2 && (trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE);
+    int late = __builtin_popcount(member->late_pages);
+    bool is_late = late >= 2 && member->experience.read_worst < EXPERIENCE_SLOW &&
+                   (member->metrics.good || trouble == MODEL_UNREACHABLE);
+    if (!member->is_up || triage_is_explained(triage, index) || !(is_closed || is_late)) return;
     struct model_finding *finding =
         triage_add(triage, MODEL_WARNING, member->serial,
-                   "%s answers on an open connection, but takes no new one from here", LABEL(member));
-    triage_show(finding, "%s: %s", LABEL(member), member->metrics.why);
-    triage_say_error(finding, member->metrics.why,
-                     "a firewall that stops new connections, a full table of connections on the way, a name "
-                     "that has changed, a member that is stopping");
+                   "%s answers on an open connection, but takes %s from here", LABEL(member),
+                   is_closed ? "no new one" : "new ones only slowly");
+    if (!member->metrics.good) triage_show(finding, "%s: %s", LABEL(member), member->metrics.why);
+    if (is_late) triage_show(finding, "%d of the last requests for its metrics took a second or more", late);
+    triage_say_error(finding, member->metrics.good ? "" : member->metrics.why,
+                     "a firewall that stops or limits new connections, a full table of connections on the "
+                     "way, a name that has changed or resolves slowly, a member that is stopping");
     SAY(finding, advice, "run endpoint health on its own host: if it answers there, it is the network");
     triage_command_to(finding, member, "endpoint health");
     SAY(finding, check, "a new client gets an answer there");

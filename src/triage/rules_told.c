@@ -90,6 +90,10 @@ static void explain(const struct model *model, struct model_finding *finding,
             "request, or resets connections");
     if (may_be_of_a_stranger(condition) || strstr(condition->message, "rejected connection") != NULL)
         explain_refusal(finding, condition);
+    if (strstr(condition->message, "--max-concurrent-streams") != NULL)
+        SAY(finding, advice,
+            "raise that limit, or let the client at that address put its watches on one stream or on more "
+            "connections");
     const struct remedy *remedy = remedy_of(condition->detail);
     if (remedy != NULL && resource_of(condition) != RESOURCE(LINK))
         SAY(finding, advice, "%s", remedy->advice);

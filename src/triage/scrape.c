@@ -25,6 +25,8 @@ static const struct {
     {"etcd_server_proposals_pending", NULL, NULL, FIELD(proposals_pending)},
     {"etcd_server_has_leader", NULL, NULL, FIELD(has_leader)},
     {"etcd_server_leader_changes_seen_total", NULL, NULL, FIELD(leader_changes)},
+    {"etcd_disk_defrag_inflight", NULL, NULL, FIELD(defragmenting)},
+    {"etcd_disk_backend_defrag_duration_seconds_sum", NULL, NULL, FIELD(defragmented)},
     {"etcd_server_slow_apply_total", NULL, NULL, FIELD(slow_applies)},
     {"etcd_server_slow_read_indexes_total", NULL, NULL, FIELD(slow_read_indexes)},
     {"etcd_debugging_mvcc_watcher_total", NULL, NULL, FIELD(watchers)},

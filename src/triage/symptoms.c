@@ -191,6 +191,12 @@ static void list_candidates(const struct model *model, struct model_finding *fin
             "run endpoint health on the host of %s: if it is quick there, it is the network. Otherwise top "
             "shows whether etcd is busy or kept waiting, and its log names slow requests",
             name.text);
+    } else if (!experience_has_waits(experience)) {
+        triage_say_error(finding, "the calls that succeed are quick",
+                         "clients that give up or hang up early, a few expensive requests or logins, a proxy "
+                         "that ends calls");
+        SAY(finding, advice, "compare the clients' timeouts with the slow requests in the log of %s",
+            name.text);
     } else if (!suspect->experience.reads_are_bad) {
         SAY(finding, cause,
             "reads are quick, and writes differ from them by the disks: slow syncs on the leader or on most "
@@ -199,8 +205,8 @@ static void list_candidates(const struct model *model, struct model_finding *fin
             "run iostat -x 1 on the members' hosts; their logs name slow requests and syncs");
     } else {
         SAY(finding, cause,
-            "%s%s answers quickly by itself, but waits for the others or for its log: the network between "
-            "members, its disk, or entries that take long to apply",
+            "the status of %s%s is quicker than its reads, which wait for the others and for its log; "
+            "candidates: the network between members, its disk, entries that take long to apply",
             role, name.text);
         SAY(finding, advice,
             "on the host of %s, ping the other members, and run iostat -x 1; its log names slow requests",
@@ -234,5 +240,7 @@ void rule_unexplained(struct triage *triage)
     show_differences(model, finding, suspect);
     list_candidates(model, finding, suspect);
     triage_command_to(finding, suspect, "endpoint health");
-    SAY(finding, check, "reads and writes take less than %s", units_seconds(EXPERIENCE_SLOW).text);
+    SAY(finding, check, "calls succeed, and take less than %s", units_seconds(EXPERIENCE_SLOW).text);
+    if (suspect->experience.calls_fail && !experience_has_waits(&suspect->experience))
+        triage_blame(triage, finding, MEASURE_ERRORS);
 }

@@ -2,7 +2,7 @@
 import pytest
 from diagnosis import comes, first_is, goes, look
 from faults import firewall, inject
-from harness.client import refusal
+from harness.client import refusal, rpc
 from harness.programs import OURS, installed, run
 from harness.waiting import wait_for
 
@@ -42,3 +42,10 @@ def test_a_slow_call_is_remembered(sandbox):
         member.start()
     wait_for("the note", lambda: any(finding["id"] == "slow-spells" and leader.name in finding["text"]
                                      for finding in look(cluster)["findings"]))
+
+
+def test_a_connection_that_has_no_stream_left(sandbox):
+    member = sandbox.member("--max-concurrent-streams=4").start()
+    for _ in range(4):
+        sandbox.defer(member.client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key"))]).cancel)
+    comes([member], says="holds all of its --max-concurrent-streams")

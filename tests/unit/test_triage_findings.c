@@ -652,7 +652,7 @@ static void a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads(void **sta
     assert_non_null(strstr(model->findings[0].cause, "even the status of m3 is slow"));
     told[2].read = 1900 * MILLISECOND;
     for (int i = 0; i < 15; i++) refresh(model);
-    assert_non_null(strstr(model->findings[0].cause, "waits for the others"));
+    assert_non_null(strstr(model->findings[0].cause, "wait for the others"));
     model_free(model);
 }
 

@@ -603,6 +603,50 @@ static void refusals_do_not_explain_slow_reads(void **state)
     model_free(model);
 }
 
+static void a_defragmentation_is_a_finding_only_if_clients_feel_it(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[1].defragmenting = 1;
+    refresh(model);
+    assert_int_equal(model->finding_count, 0);
+    told[1].read = SECOND;
+    finds(model, "defragmenting", "m2");
+}
+
+static void slow_logins_are_not_blamed_on_the_disks(void **state)
+{
+    (void)state;
+    Cetcdpb__Occurrence once = CETCDPB__OCCURRENCE__INIT,
+                        *recent[] = {&once, &once, &once, &once, &once, &once};
+    Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
+    Cetcdpb__Report report = healthy_report(2);
+    struct model *model = new_cluster();
+    once.took = 2000;
+    logged.detail = TEXT("10.0.0.7:4000: /etcdserverpb.Auth/Authenticate");
+    logged.is_effect = true;
+    logged.recent = recent;
+    logged.n_recent = 6;
+    report.conditions = conditions;
+    report.n_conditions = 1;
+    hear(model, &report);
+    finds(model, "login-storm", "logins at m2 take up to 2.0s");
+}
+
+static void one_slow_connection_asks_for_patience_and_two_are_a_finding(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[1].read = MILLISECOND;
+    refresh(model);
+    unsigned usual = findings_patience(model);
+    model_time_metrics(model, 2, SECOND);
+    refresh(model);
+    assert_true(model->finding_count == 0 && findings_patience(model) > usual);
+    model_time_metrics(model, 2, SECOND);
+    finds(model, "client-path", "only slowly");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -639,6 +683,9 @@ int main(void)
         cmocka_unit_test(losses_on_the_way_to_clients_count_while_they_go_on),
         cmocka_unit_test(a_quota_of_cpu_that_is_used_up_is_named),
         cmocka_unit_test(refusals_do_not_explain_slow_reads),
+        cmocka_unit_test(a_defragmentation_is_a_finding_only_if_clients_feel_it),
+        cmocka_unit_test(slow_logins_are_not_blamed_on_the_disks),
+        cmocka_unit_test(one_slow_connection_asks_for_patience_and_two_are_a_finding),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

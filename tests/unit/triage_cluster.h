@@ -41,7 +41,7 @@ static struct told {
     const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
     bool is_closed;         /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
-        log_wait, leader_moves, keys;
+        log_wait, leader_moves, keys, defragmenting;
 } told[MEMBERS];
 
 static struct histogram syncs[MEMBERS]; /* counted since the start, as in a member's metrics */
@@ -144,6 +144,7 @@ static inline void tell_metrics(struct model *model, size_t i)
     scrape.slow_watchers = scrape.watchers = told[i].slow_watchers;
     scrape.disk_space = told[i].disk_space;
     scrape.log_wait = told[i].log_wait;
+    scrape.defragmenting = told[i].defragmenting;
     scrape.keys = told[i].keys;
     scrape.has_leader = told[i].leader != 0;
     scrape.calls[GRPC_OK] = scrape.calls[GRPC_INVALID_ARGUMENT] = told[i].refused * rounds;
