@@ -128,21 +128,23 @@ void host_split_command(struct arena *arena, const char *text, enum command_synt
 
 /* ---- Environment files ---- */
 
+#define LINE_ENDS "\r\n"
+
 /* Appends a value, which may go on in the next line after a backslash or in quotes. Returns its end. */
 static const char *read_value(const char *at, struct buf *out)
 {
     char quote = 0;
     size_t start = out->size, kept = start; /* the size without blanks at the end */
-    for (at += strspn(at, " \t"); *at != 0 && (quote != 0 || *at != '\n'); at++) {
+    for (at += strspn(at, " \t"); *at != 0 && (quote != 0 || strchr(LINE_ENDS, *at) == NULL); at++) {
         if (*at == '\\' && quote != '\'' && at[1] != 0) {
             at += host_starts_with(at + 1, "\r\n") ? 2 : 1;
-            if (*at != '\n') buf_append_byte(out, (uint8_t)*at);
+            if (strchr(LINE_ENDS, *at) == NULL) buf_append_byte(out, (uint8_t)*at);
         } else if (*at == quote) {
             quote = 0;
         } else if (quote == 0 && out->size == start && (*at == '"' || *at == '\'')) {
             quote = *at;
         } else if (quote == 0 && *at == '#' && out->size > kept) {
-            at += strcspn(at, "\n") - 1;
+            at += strcspn(at, LINE_ENDS) - 1;
             continue;
         } else {
             buf_append_byte(out, (uint8_t)*at);
@@ -164,7 +166,7 @@ void host_read_variables(struct arena *arena, const char *text, struct words *va
         size_t size = name_size(text);
         const char *sign = text + size + strspn(text + size, " \t");
         if (size == 0 || *sign != '=') {
-            text += strcspn(text, "\n");
+            text += strcspn(text, LINE_ENDS);
             continue;
         }
         buf_clear(&item);

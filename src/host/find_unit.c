@@ -183,6 +183,12 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     const char *denied = read_environment_files(&unit);
     struct words command = {0};
     host_split_command(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
+    /* The files that the command reads may give values to its later words, so it is taken twice. */
+    *launch = (struct launch){.variables = unit.variables};
+    if (launch_take_command(launch, arena, &command) || is_named) {
+        unit.files = launch->variable_files;
+        if (denied[0] == 0) denied = read_environment_files(&unit);
+    }
     *launch = (struct launch){.variables = unit.variables, .directory = unit.directory};
     /* A script that starts the member passes on the variables. */
     if (!launch_take_command(launch, arena, &command) && !is_named) return false;

@@ -52,7 +52,8 @@ void host_read_variables(struct arena *arena, const char *text, struct words *va
 /* How a member is started. */
 struct launch {
     struct words arguments, variables;
-    const char *directory; /* NULL: not known */
+    struct words variable_files; /* that the command itself reads; they are not in `variables` */
+    const char *directory;       /* NULL: not known */
     /* In a container: pairs of a path there and the path on the host, which may be "". */
     bool is_contained;
     struct words mounts;

@@ -70,21 +70,45 @@ static void add_volume(struct launch *launch, struct arena *arena, const char *v
     words_add(&launch->mounts, arena, parts.items[0].data[0] == '/' ? parts.items[0] : BYTES_EMPTY);
 }
 
+/* Handles "type=bind,source=/a,target=/b". */
+static void add_mount(struct launch *launch, struct arena *arena, const char *mount)
+{
+    static const char *const sources[] = {"source", "src", NULL};
+    static const char *const targets[] = {"target", "destination", "dst", NULL};
+    const char *source = "", *target = "";
+    struct words fields = host_split(arena, bytes_from_string(mount), ',');
+    for (size_t i = 0; i < fields.count; i++) {
+        struct words pair = host_split(arena, fields.items[i], '=');
+        if (pair.count != 2) continue;
+        if (is_one_of(word_string(&pair, 0), sources)) source = word_string(&pair, 1);
+        if (is_one_of(word_string(&pair, 0), targets)) target = word_string(&pair, 1);
+    }
+    add_volume(launch, arena, arena_printf(arena, "%s:%s", source, target));
+}
+
 /* Handles `docker run [OPTIONS] IMAGE [PROGRAM] ARGUMENTS`. */
 static bool take_container(struct launch *launch, struct arena *arena, const struct words *command)
 {
     static const char *const switches[] = {"--rm", "-d",           "--detach",  "-i",     "-t",
-                                           "-it",  "--privileged", "--replace", "--init", NULL};
+                                           "-it",  "--privileged", "--replace", "--init", "--read-only",
+                                           NULL};
     size_t at = 2;
     if (command->count < 3 || strcmp(word_string(command, 1), "run") != 0) return false;
     for (; at < command->count && word_string(command, at)[0] == '-'; at++) {
         const char *option = word_string(command, at), *value = strchr(option, '=');
         if (is_one_of(option, switches)) continue;
+        /* Before another option it is a switch, too. A negative number is a value. */
+        const char *next = at + 1 < command->count ? word_string(command, at + 1) : "";
+        if (value == NULL && next[0] == '-' && !isdigit((unsigned char)next[1])) continue;
         if (value == NULL && ++at == command->count) return false;
         value = value != NULL ? value + 1 : word_string(command, at);
         if (host_starts_with(option, "-v") || host_starts_with(option, "--volume"))
             add_volume(launch, arena, value);
-        if (host_starts_with(option, "-e") || host_starts_with(option, "--env"))
+        else if (host_starts_with(option, "--mount"))
+            add_mount(launch, arena, value);
+        else if (host_starts_with(option, "--env-file"))
+            words_add(&launch->variable_files, arena, bytes_from_string(value));
+        else if (host_starts_with(option, "-e") || host_starts_with(option, "--env"))
             words_add(&launch->variables, arena, bytes_from_string(value));
     }
     if (at == command->count) return false;
@@ -105,6 +129,9 @@ static bool take_simple_command(struct launch *launch, struct arena *arena, cons
         struct words rest = {command->items + i, command->count - i};
         if (word[0] != '-' && strchr(word, '=') != NULL) {
             words_add(&launch->variables, arena, command->items[i]);
+        } else if (i == 0 && rest.count > 1 && (strcmp(word, ".") == 0 || strcmp(word, "source") == 0)) {
+            words_add(&launch->variable_files, arena, rest.items[1]);
+            return false;
         } else if (host_is_server(word)) {
             launch->arguments = words_after(command, i);
             return true;

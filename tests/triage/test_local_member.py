@@ -79,6 +79,17 @@ def test_rancher_with_a_data_directory_of_its_own(host, secure, product):
     assert_is_found(host, secure, "/data/r/server/tls/etcd/client.crt")
 
 
+@pytest.mark.parametrize("start, line_end", [
+    ("/usr/bin/docker run --env-file /opt/env -v /pki:/pki etcd:v3.5.16", "\n"),
+    ("/usr/bin/podman run --no-hosts --env-file=/opt/env --oom-score-adj -900 --mount type=bind,src=/pki,target=/pki etcd:v3.5.16", "\n"),
+    ("/bin/sh -c 'set -a; . /opt/env; exec etcd --name $ETCD_NAME'", "\n"),
+    ("/usr/bin/etcd\nEnvironmentFile=/opt/env", "\r")], ids=["docker", "podman", "shell", "cr"])
+def test_an_environment_file_counts_whoever_reads_it(host, secure, start, line_end):
+    host.write("/opt/env", line_end.join(["# the member", *as_variables(install(host, secure, "/pki"))]))
+    host.write("/etc/systemd/system/etcd.service", f"[Service]\nExecStart={start}\n")
+    assert_is_found(host, secure, "/pki/client.crt")
+
+
 def describe_somehow(draw, host, member):
     """Returns the folder of the certificates on the host."""
     def saved(text):
