@@ -81,13 +81,16 @@ static void note_mistake(struct host *host, struct arena *arena, const char *pat
     struct error *error = text.data == NULL ? NULL : document_read(arena, text, &root);
     if (error != NULL && host->mistake == NULL)
         host->mistake = mem_printf("the manifest %s is not valid: %s", path, error->text);
+    if (text.data != NULL && text.size == 0 && host->mistake == NULL)
+        host->mistake = mem_printf("the manifest %s is empty", path);
     error_free(error);
 }
 
 static void read_manifest(struct host *host, struct arena *arena, const char *path)
 {
     const struct document_value *pod = host_read_yaml(arena, path);
-    if (pod == NULL && strstr(host_base_name(path), "etcd") != NULL) note_mistake(host, arena, path);
+    if (host_yaml_entry(pod, "spec") == NULL && strstr(host_base_name(path), "etcd") != NULL)
+        note_mistake(host, arena, path);
     const struct document_value *spec = host_yaml_entry(pod, "spec"),
                                 *about = host_yaml_entry(pod, "metadata");
     const struct document_value *containers = host_yaml_entry(spec, "containers");

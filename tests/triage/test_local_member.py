@@ -207,6 +207,11 @@ def test_a_manifest_with_a_mistake_is_named(host):
     assert "line 3" in said
 
 
+def test_an_empty_manifest_is_named(host):
+    host.write("/etc/kubernetes/manifests/etcd.yaml", "")
+    assert "manifests/etcd.yaml is empty" in host.ctl("--local", "get", "k", status=2).stderr
+
+
 def test_a_pod_whose_port_another_member_has_is_mentioned(sandbox, host):
     host.manifest("/etc/kubernetes/manifests/store.yaml", {"command": ["etcd", "--name=cp1", "--listen-client-urls=https://127.0.0.1:2379"]}, {})
     host.process(812, ["etcd"])
