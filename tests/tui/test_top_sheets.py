@@ -79,7 +79,7 @@ def test_views_fill_a_large_terminal(etcdtop, member):
     top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
     top.wait("HEALTHY", like(r"··· +0%"))
     for key, wanted in {"t": "read latency", "w": "events/s to watchers", "l": "│ leased", "d": "2.0G ········", "m": "resident memory",
-                        "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_"}.items():
+                        "r": "entries behind the leader", "u": '│ read        "k"', "v": "╭ etcd_", "W": "bytes/s to clients"}.items():
         top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
     top.send("u").wait("busiest clients")
     top.send("K").wait("most written keys")

@@ -7,6 +7,7 @@
 #include "triage/load_text.h"
 #include "tui/app/sheet.h"
 #include "tui/data/poll.h"
+#include "tui/views/panels.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -581,6 +582,16 @@ static void write_client(const struct sheet *sheet, struct page *page, const str
     write_watchers_and_leases(page, client);
 }
 
+/* The charts are of the whole cluster. On the page of one client they would be taken for its own. */
+static void draw(const struct view *view, const struct model *model, struct canvas *canvas)
+{
+    static const enum panel_chart charts[] = {CHART_REQUESTS, CHART_SENT, CHART_READS, CHART_WRITES, CHARTS};
+    if (view->type == &view_client)
+        sheet_draw(view, model, canvas);
+    else
+        panel_draw_sheet(view, model, canvas, charts, 0);
+}
+
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     const struct clients *own = (const struct clients *)sheet;
@@ -672,7 +683,7 @@ static const struct binding client_bindings[] = {BINDING_KILL, VIEW_SIBLINGS, SH
 
 #define CLIENTS_FUNCTIONS                                                                                    \
     SHEET_FUNCTIONS, .size = sizeof(struct clients), .deinit = deinit, .enter = enter, .tick = tick,         \
-                     .layout = layout, .draw = sheet_draw, .headline = headline, .hint = hint,               \
+                     .layout = layout, .draw = draw, .headline = headline, .hint = hint,                     \
                      .next_request = next_request, .answer = answer
 
 const struct view_type view_clients = {
