@@ -172,6 +172,7 @@ def test_removing_a_member_says_what_it_costs(etcdtop, cluster):
     top = etcdtop(on=cluster[0].address, width=200)
     top.send("m").wait(like("m1 +(leader|follower)"), "answering 2")
     top.send("g", "x").wait("Afterwards 1 of 2 voters answer: NO QUORUM is left", like(r"Remove member m\d \([0-9a-f]+\)"))
+    top.wait("waiting for your answer", absent="running")
 
 
 @pytest.mark.parametrize("text, message", [('theme = "light"  # mine', None), ("Theme: 'light'", None),

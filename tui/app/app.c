@@ -271,6 +271,7 @@ void app_command_output(struct app *app, struct bytes text)
 void app_command_asks(struct app *app, const char *question)
 {
     snprintf(app->question, sizeof(app->question), "%s", question);
+    view_pager_set_asking(app_view(app, &view_pager), true);
     app->question_is_command = true;
     app->mode = MODE_QUESTION;
 }

@@ -254,6 +254,7 @@ static void handle_question(struct app *app, uint32_t key)
               key == INPUT_CONTROL('C');
     if (!yes && !no) return;
     app->mode = MODE_VIEW;
+    view_pager_set_asking(app_view(app, &view_pager), false);
     app->command_is_declined |= app->question_is_command && no;
     if (app->question_is_command)
         app->edges.answer_command(app->edges.context, yes);

@@ -182,6 +182,8 @@ bool view_transaction_add(struct view *view, struct bytes key, bool is_prefix);
 
 /* The pager shows text that may still grow. With `follow`, it stays at the end until the user scrolls. */
 void view_pager_start(struct view *view, const char *title, bool follow);
+/* Whether the command waits for the answer to a question. */
+void view_pager_set_asking(struct view *view, bool is_asking);
 void view_pager_append(struct view *view, struct bytes text);
 
 /* Draws all findings completely, on as many rows as needed. */

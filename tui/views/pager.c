@@ -19,6 +19,7 @@ struct pager {
     size_t side; /* number of columns scrolled to the right */
     bool follow;
     bool is_full;
+    bool is_asking;
 };
 
 static struct pager *pager_of(struct view *view)
@@ -66,8 +67,13 @@ void view_pager_start(struct view *view, const char *title, bool follow)
     buf_clear(&pager->text);
     pager->line_count = pager->shown_count = pager->top = pager->side = 0;
     pager->follow = follow;
-    pager->is_full = false;
+    pager->is_full = pager->is_asking = false;
     pager->view.filter[0] = 0;
+}
+
+void view_pager_set_asking(struct view *view, bool is_asking)
+{
+    pager_of(view)->is_asking = is_asking;
 }
 
 void view_pager_append(struct view *view, struct bytes text)
@@ -124,7 +130,9 @@ static void pager_draw(const struct view *view, const struct model *model, struc
     view_draw_rule(canvas, 1);
     /* A command that has printed nothing still shows that it has ended. */
     if (pager->text.size == 0)
-        canvas_text(canvas, 1, PAGER_HEADER, STYLE_DIM, "running, nothing said yet; Ctrl-C stops it");
+        canvas_text(canvas, 1, PAGER_HEADER, STYLE_DIM,
+                    pager->is_asking ? "waiting for your answer below"
+                                     : "running, nothing said yet; Ctrl-C stops it");
     for (size_t i = 0; i < pager->height && pager->top + i < pager->shown_count; i++) {
         struct bytes line = line_at(pager, pager->shown[pager->top + i]);
         size_t cut = 0;
