@@ -177,6 +177,9 @@ def test_removing_a_member_says_what_it_costs(etcdtop, cluster):
 
 @pytest.mark.parametrize("text, message", [('theme = "light"  # mine', None), ("Theme: 'light'", None),
                                            ("theme = lite", "there is no theme lite"), ("them = light", "there is no setting them"),
+                                           ("theme = Light", None), ("rafts.sort = TERM", "there is no setting rafts.sort"),
+                                           ("raft.sort = TERM desc", "is not a column, then up or down"),
+                                           ("raft.columns = TERM, LAGG", "raft has no column LAGG"),
                                            ("interval = 5", "the interval 5 is not"), ("light", '"light" is not NAME = VALUE')])
 def test_a_setting_works_or_is_complained_about(sandbox, etcdtop, dead, text, message):
     Path(sandbox.folder, "etcdtop").mkdir()

@@ -138,6 +138,20 @@ void app_stop_command(struct app *app)
 
 /* ---- Life ---- */
 
+/* A setting such as raft.sort must begin with the name of a view that has a table. */
+static void check_view_names(struct settings *settings)
+{
+    for (size_t i = 0; i < settings->count; i++) {
+        const char *name = settings->items[i].name;
+        struct bytes view = bytes_of(name, strcspn(name, "."));
+        bool is_known = name[view.size] == 0;
+        for (size_t k = 0; k < VIEW_COUNT; k++)
+            is_known |=
+                view_types[k]->recall != NULL && bytes_equal(view, bytes_from_string(view_types[k]->name));
+        if (!is_known) settings_complain(settings, "there is no setting %s", name);
+    }
+}
+
 struct app *app_new(const struct model *model, const struct app_edges *edges, const struct glyphs *glyphs,
                     bool read_only, struct settings *settings)
 {
@@ -151,6 +165,7 @@ struct app *app_new(const struct model *model, const struct app_edges *edges, co
         app->views[i] = view_new(view_types[i], app);
         if (view_types[i]->recall != NULL) view_types[i]->recall(app->views[i], settings);
     }
+    check_view_names(settings);
     app->stack[0] = app_view(app, &view_overview);
     app->depth = 1;
     return app;

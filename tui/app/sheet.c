@@ -515,7 +515,7 @@ void sheet_choose_columns(struct view *view, struct app *app)
     buf_deinit(&shown);
 }
 
-void sheet_recall(struct view *view, const struct settings *settings)
+void sheet_recall(struct view *view, struct settings *settings)
 {
     struct sheet *sheet = sheet_of(view);
     char name[64];
@@ -525,14 +525,19 @@ void sheet_recall(struct view *view, const struct settings *settings)
     const char *sort = settings_get(settings, name);
     for (size_t i = 0; sort != NULL && i < view->type->column_count; i++) {
         size_t size = strlen(view->type->columns[i].title);
-        if (strncmp(sort, view->type->columns[i].title, size) != 0 || (sort[size] != 0 && sort[size] != ' '))
-            continue;
+        if (strncasecmp(sort, view->type->columns[i].title, size) != 0) continue;
+        bool descends = strcasecmp(sort + size, " down") == 0;
+        if (!descends && sort[size] != 0 && strcasecmp(sort + size, " up") != 0) continue;
         sheet->sort = i + 1;
-        sheet->descends = strcmp(sort + size, " down") == 0;
+        sheet->descends = descends;
     }
+    if (sort != NULL && sheet->sort == 0)
+        settings_complain(settings, "%s = %s is not a column, then up or down", name, sort);
     snprintf(name, sizeof(name), "%s.columns", view->type->name);
     const char *columns = settings_get(settings, name);
     if (columns != NULL && read_columns(sheet, columns, &hidden, &unknown)) sheet->hidden = hidden;
+    if (unknown.size > 0)
+        settings_complain(settings, "%s has no column %s", view->type->name, buf_string(&unknown));
     buf_deinit(&unknown);
 }
 

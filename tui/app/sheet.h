@@ -58,7 +58,7 @@ void sheet_move(struct view *view, long by);
 long sheet_page(const struct view *view);
 void sheet_click(struct view *view, struct app *app, int x, int y);
 bool sheet_find(struct view *view, const struct model *model, const char *text, bool forward);
-void sheet_recall(struct view *view, const struct settings *settings);
+void sheet_recall(struct view *view, struct settings *settings);
 /* For `write` in a sheet with VIEW_FILTER: whether a row with this text is shown. */
 bool sheet_passes(const struct sheet *sheet, const char *text);
 

@@ -89,8 +89,9 @@ struct view_type {
     const char *(*filter_text)(const struct view *view);
     /* Selects the next or the previous row that contains the text. Returns false if there is none. */
     bool (*find)(struct view *view, const struct model *model, const char *text, bool forward);
-    /* Restores the user's settings for this view, whose names begin with the view's name. */
-    void (*recall)(struct view *view, const struct settings *settings);
+    /* Restores the user's settings for this view, whose names begin with the view's name. Complains about
+     * wrong ones. */
+    void (*recall)(struct view *view, struct settings *settings);
     /* The requests of this view; see key_request.h. */
     bool (*next_request)(struct view *view, struct key_request *request);
     void (*answer)(struct view *view, const struct key_answer *answer);

@@ -99,7 +99,7 @@ const struct theme themes[] = {
 const struct theme *theme_find(const char *name)
 {
     for (const struct theme *theme = themes; theme->name != NULL; theme++)
-        if (strcmp(theme->name, name) == 0) return theme;
+        if (strcasecmp(theme->name, name) == 0) return theme;
     return NULL;
 }
 
