@@ -52,7 +52,7 @@ def test_raft_shows_how_far_members_are(top, server):
 def test_watches_are_counted(top, server, sandbox):
     top.send("w").wait("0 watchers", "No watcher is behind")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
-    top.wait("1 watchers", like("m1 +1 +1 +0 +0"))
+    top.wait("1 watcher ", like("m1 +1 +1 +0 +0"))
     watcher.kill()
     top.wait("0 watchers")
 

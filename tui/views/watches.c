@@ -194,7 +194,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
 static void headline(const struct sheet *sheet, const struct model *model, struct buf *out)
 {
     size_t own = ((const struct watches *)sheet)->streams->count;
-    buf_printf(out, "%s watchers", units_count(model->watchers).text);
+    buf_printf(out, "%s watcher%s", units_count(model->watchers).text, model->watchers == 1 ? "" : "s");
     if (own > 0) buf_printf(out, ", %zu yours", own);
 }
 
