@@ -171,7 +171,7 @@ static void derive_experience(const struct model *model, struct model_member *me
     size_t count = counts ? member->scrape_count : 0;
     for (size_t age = 0; age < count; age++) scrapes[age] = model_scrape(member, age);
     experience_derive(experience, scrapes, count, model->now, model->interval);
-    ring_push(&member->read_history, experience->read_last);
+    ring_push(&member->read_history, experience->read_peak);
     ring_push(&member->write_history, experience->write_p99);
 }
 

@@ -34,7 +34,7 @@ void experience_add_read(struct experience *experience, int64_t now, int64_t too
 
 void experience_forget(struct experience *experience)
 {
-    experience->ring_count = 0;
+    experience->ring_count = experience->derived_count = 0;
 }
 
 /* ---- Reads ---- */
@@ -81,6 +81,10 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
                                             (double)bad_time >= BAD_SHARE * (double)(now - begun));
     experience->reads = count;
     experience->read_last = is_current ? times[0] : NAN;
+    experience->read_peak = experience->read_last;
+    for (size_t age = 0; age < count && experience->derived_count + age < experience->ring_count; age++)
+        experience->read_peak = fmax(experience->read_peak, times[age]);
+    experience->derived_count = experience->ring_count;
     experience->cannot_read = is_current && last->has_failed &&
                               (last->took >= TIMED_OUT || (count > 1 && read_at(experience, 1)->has_failed));
     experience->reads_are_bad = experience->cannot_read || (is_recent && is_frequent);

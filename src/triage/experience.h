@@ -27,6 +27,8 @@ struct experience {
 
     /* Derived, from about the last ten seconds. */
     size_t reads, reads_failed, reads_slow;
+    double read_peak;     /* of the reads since the last derivation; without any, the last one */
+    size_t derived_count; /* ring_count then */
     double read_last, read_typical, read_worst;
     double write_typical, write_p99;
     double calls, failed_share; /* of clients */

@@ -566,8 +566,9 @@ static unsigned patience_with(const struct model *model, const struct model_memb
                                                      : member->down_since != 0 && member->is_connected;
     /* It may be a port for another row's metrics. */
     if (!member->has_id && member->metrics.good && model->members_up > 0) return PATIENCE_SOME;
-    if (member->experience.is_doubtful || __builtin_popcount(member->late_pages) == 1 || is_unclear ||
-        is_filling(model, member) || is_connecting || may_restart || triage_watchers_grow(member) > 0)
+    if (member->experience.is_doubtful || (member->is_up && __builtin_popcount(member->late_pages) == 1) ||
+        is_unclear || is_filling(model, member) || is_connecting || may_restart ||
+        triage_watchers_grow(member) > 0)
         return PATIENCE_MOST;
     if (is_original && model->voters > 2) return LINKS_WATCH_SECONDS;
     return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ||

@@ -500,9 +500,10 @@ void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL) return;
-    bool is_first = member->status.failures == 0 && !member->metrics.asked;
-    bool is_quick = member->status.good && (double)member->round_trip < EXPERIENCE_SLOW * SECOND;
-    member->late_pages = is_first || is_quick ? (uint8_t)(member->late_pages << 1 | (took >= SECOND)) : 0;
+    /* The connection for calls is new at first, too. Later, a member that fails on it has another fault. */
+    bool is_silent = member->status.failures > 0 && (member->status.answered != 0 || !model->is_glance);
+    bool is_late = took >= SECOND || (model->generation == 1 && ring_at(&member->round_trip_history, 0) >= 1);
+    member->late_pages = is_silent ? 0 : (uint8_t)(member->late_pages << 1 | is_late);
 }
 
 void model_fail_metrics(struct model *model, uint64_t serial, struct model_failure failure)

@@ -130,7 +130,7 @@ struct model_member {
     struct model_fetch metrics;
     struct scrape scrapes[MODEL_WINDOW]; /* [scrape_next - 1] is the newest */
     size_t scrape_count, scrape_next;
-    /* Bit i: i pages ago, one took as long as a second attempt to connect, while the status was quick. */
+    /* Bit i: i pages ago, one took as long as a second attempt to connect. */
     uint8_t late_pages;
 
     double starts[MODEL_STARTS_MAX]; /* of its process, as seen here, newest first; seconds since 1970 */
@@ -176,7 +176,7 @@ struct model_member {
     bool was_up, was_slow;
     /* One value for each refresh, in seconds: model.wall_history has the times. */
     struct ring fsync_history, commit_history, round_trip_history;
-    struct ring read_history, write_history; /* experience.read_last and experience.write_p99 */
+    struct ring read_history, write_history; /* experience.read_peak and experience.write_p99 */
     /* The same for other numbers. */
     struct ring lag_history, db_history, in_use_history, memory_history, cpu_history;
     struct ring watcher_history, event_history, sent_history, grant_history;

@@ -123,6 +123,8 @@ bool triage_has_load(const struct model *model);
 
 /* rules_calls.c. Takes cause and advice from the error with which most calls of this method end, if one is told. */
 void triage_say_refusal(const struct model *model, struct model_finding *finding, const char *method);
+/* Whether a member has refused several calls of this method in the last seconds, with one error. */
+bool triage_keeps_refusing(const struct model *model, const char *method);
 rule_fn rule_calls_refused, rule_login_storm;
 
 /* rules_access.c: whether we are let in. */

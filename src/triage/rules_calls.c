@@ -77,12 +77,25 @@ static void say_refusal(struct model_finding *finding, const Cetcdpb__Refusal *r
         if (strstr(refusal->error, remedies[i].part) != NULL) SAY(finding, advice, "%s", remedies[i].advice);
 }
 
-void triage_say_refusal(const struct model *model, struct model_finding *finding, const char *method)
+static const Cetcdpb__Refusal *commonest_of_all(const struct model *model, const char *method)
 {
     const Cetcdpb__Refusal *most = NULL;
     for (size_t i = 0; i < model->member_count; i++)
         most = commonest(most, model->members[i], method, GRPC_OK);
-    say_refusal(finding, most);
+    return most;
+}
+
+void triage_say_refusal(const struct model *model, struct model_finding *finding, const char *method)
+{
+    say_refusal(finding, commonest_of_all(model, method));
+}
+
+/* Tokens expire as a matter of course. */
+bool triage_keeps_refusing(const struct model *model, const char *method)
+{
+    enum { SEVERAL = 4 };
+    const Cetcdpb__Refusal *most = commonest_of_all(model, method);
+    return most != NULL && most->weight >= SEVERAL && most->code != GRPC_UNAUTHENTICATED;
 }
 
 /* The code itself tells that the requests are the reason, unless space is. */

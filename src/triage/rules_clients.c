@@ -191,7 +191,7 @@ struct model_finding *triage_find_lease_storm(struct triage *triage)
 
 /* ---- a client whose requests keep failing ---- */
 
-static bool keeps_failing(const Cetcdpb__RequestKind *kind)
+static bool keeps_failing(const struct model *model, const Cetcdpb__RequestKind *kind)
 {
     double errors = measure_of(kind->load, MEASURE_ERRORS);
     /* The collector makes these itself, and a new token for each member costs it a refusal. */
@@ -202,8 +202,11 @@ static bool keeps_failing(const Cetcdpb__RequestKind *kind)
     if (strncmp(kind->method, "Member", strlen("Member")) == 0) return false;
     /* To a check of health, a read that is denied is a good answer. */
     if (kind->exact_key && strcmp(kind->prefix, "health") == 0) return false;
-    return errors >= ERRORS_HIGH && kind->load->total->errors >= ERRORS_LEAST &&
-           errors >= 0.4 * measure_of(kind->load, MEASURE_CALLS);
+    double share = errors / measure_of(kind->load, MEASURE_CALLS);
+    if (kind->load->total->errors < ERRORS_LEAST) return false;
+    /* A job of many calls, such as a list in pages, fails with one of them. */
+    return (errors >= ERRORS_HIGH && share >= 0.4) ||
+           (errors >= ERRORS_HIGH / 3 && share >= 0.01 && triage_keeps_refusing(model, kind->method));
 }
 
 static void report_failing(struct triage *triage, const Cetcdpb__Client *client,
@@ -240,8 +243,8 @@ void rule_client_fails(struct triage *triage)
         triage_has_symptoms(model))
         return;
     for (size_t i = 0; i < sum->n_clients; i++)
-        for (size_t k = 0; k < sum->clients[i]->n_requests && sum->clients[i]->idle_seconds <= 1; k++) {
-            if (!keeps_failing(sum->clients[i]->requests[k])) continue;
+        for (size_t k = 0; k < sum->clients[i]->n_requests && sum->clients[i]->idle_seconds <= 2; k++) {
+            if (!keeps_failing(model, sum->clients[i]->requests[k])) continue;
             report_failing(triage, sum->clients[i], sum->clients[i]->requests[k]);
             return;
         }

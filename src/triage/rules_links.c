@@ -542,6 +542,7 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
         show_link(model, finding, member, model->members[i]);
         if (others.count == 1) show_logged(finding, model->members[i], member);
     }
+    if (fault >= CUT) triage_show(finding, "the peer URL of %s is %s", LABEL(member), member->peer_url);
     say_what(finding, fault, member, others.text, is_dialed);
     say_why(model, finding, fault, best_complaint(model, member, links));
     if (fault == NOT_DIALED && is_dialed && others.count > 1 && finding->resource == RESOURCE(LINK))

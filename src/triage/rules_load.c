@@ -394,7 +394,8 @@ void rule_clock_off(struct triage *triage)
         known > 1 ? "its time is not synchronized" : "one of the two is not synchronized");
     SAY(finding, advice,
         "run chronyc tracking or timedatectl there. Raft does not depend on clocks, but certificates, tokens "
-        "and log timestamps do");
+        "and log timestamps do. If the offset keeps growing, leases end at the wrong time while that member "
+        "leads");
     triage_command_to(finding, worst, "endpoint status -w table");
     SAY(finding, check, "the offset is below a second");
 }

@@ -182,6 +182,7 @@ static void report_closed(struct triage *triage, size_t index)
                      "way, a name that has changed or resolves slowly, a member that is stopping");
     SAY(finding, advice, "run endpoint health on its own host: if it answers there, it is the network");
     triage_command_to(finding, member, "endpoint health");
+    if (!member->metrics.good) silent_say_cause(finding, member);
     SAY(finding, check, "a new client gets an answer there");
     triage_explain(triage, index);
 }
@@ -204,6 +205,7 @@ void rule_client_path(struct triage *triage)
         struct model_finding *finding =
             report_silent(triage, member, "works with the others, but cannot be reached from here");
         SAY(finding, state, "away");
+        if (silent_say_cause(finding, member)) continue;
         triage_say_error(
             finding, error_sign_words(member),
             "a firewall or the network between here and its client port, or it listens on another address");

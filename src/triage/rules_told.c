@@ -71,6 +71,20 @@ static void explain_refusal(struct model_finding *finding, const Cetcdpb__Condit
         "settings");
 }
 
+static const struct {
+    const char *part, *advice;
+} advice_by_message[] = {
+    {"--max-concurrent-streams", "raise that limit, or let the client at that address put its watches on one "
+                                 "stream or on more connections"},
+    {"pings too often", "let the client at that address ping less often than --grpc-keepalive-min-time, and "
+                        "only during calls; or lower that flag"},
+    {"exceeds a limit of HTTP/2", "find the client or proxy at that address, and upgrade or stop it"},
+    {"its client does not read", "look at the disk or the pipe into which that backup is written"},
+    {"invalid authentication", "find the client with `client list`, and correct its user name or password"},
+    {"failed to send traces", "start the collector, or correct --distributed-tracing-address"},
+    {"unknown key in the configuration", "correct or remove that key, and restart the member"},
+};
+
 static void explain(const struct model *model, struct model_finding *finding,
                     const Cetcdpb__Condition *condition)
 {
@@ -90,10 +104,9 @@ static void explain(const struct model *model, struct model_finding *finding,
             "request, or resets connections");
     if (may_be_of_a_stranger(condition) || strstr(condition->message, "rejected connection") != NULL)
         explain_refusal(finding, condition);
-    if (strstr(condition->message, "--max-concurrent-streams") != NULL)
-        SAY(finding, advice,
-            "raise that limit, or let the client at that address put its watches on one stream or on more "
-            "connections");
+    for (size_t i = 0; i < sizeof(advice_by_message) / sizeof(advice_by_message[0]); i++)
+        if (strstr(condition->message, advice_by_message[i].part) != NULL)
+            SAY(finding, advice, "%s", advice_by_message[i].advice);
     const struct remedy *remedy = remedy_of(condition->detail);
     if (remedy != NULL && resource_of(condition) != RESOURCE(LINK))
         SAY(finding, advice, "%s", remedy->advice);

@@ -185,7 +185,8 @@ static void list_candidates(const struct model *model, struct model_finding *fin
     } else if (local_time(suspect) > fmax(EXPERIENCE_SLOW, suspect->experience.read_typical / 4)) {
         SAY(finding, cause,
             "even the status of %s%s is slow, which needs no other member: %sa request that keeps it busy, "
-            "or the network between here and it",
+            "something that holds its process up (a tracer, a blocked log), or the network between here and "
+            "it",
             role, name.text, suspect->report == NULL ? "too little CPU or memory, a defragmentation, " : "");
         SAY(finding, advice,
             "run endpoint health on the host of %s: if it is quick there, it is the network. Otherwise top "
@@ -239,7 +240,10 @@ void rule_unexplained(struct triage *triage)
         triage_show(finding, "the last error: %s", suspect->experience.read_error);
     show_differences(model, finding, suspect);
     list_candidates(model, finding, suspect);
-    triage_command_to(finding, suspect, "endpoint health");
+    if (suspect->is_up && suspect->report != NULL && suspect->report->n_slow_calls > 0)
+        triage_command(triage, finding, "slowlog");
+    else
+        triage_command_to(finding, suspect, "endpoint health");
     SAY(finding, check, "calls succeed, and take less than %s", units_seconds(EXPERIENCE_SLOW).text);
     if (suspect->experience.calls_fail && !experience_has_waits(&suspect->experience))
         triage_blame(triage, finding, MEASURE_ERRORS);

@@ -1,7 +1,7 @@
 """Clients suffer where or when the tool's own reads do not. Only our members can tell of it."""
 import pytest
 from diagnosis import comes, first_is, goes, look
-from faults import firewall, inject
+from faults import Scene, firewall, inject
 from harness.client import refusal, rpc
 from harness.programs import OURS, installed, run
 from harness.waiting import wait_for
@@ -49,3 +49,12 @@ def test_a_connection_that_has_no_stream_left(sandbox):
     for _ in range(4):
         sandbox.defer(member.client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key"))]).cancel)
     comes([member], says="holds all of its --max-concurrent-streams")
+
+
+def test_a_list_that_fails_on_one_of_its_many_pages(sandbox):
+    scene = Scene(sandbox.cluster([OURS]).start(), None, None)
+    client = scene.cluster[0].client
+    client.compact(client.put(b"key").header.revision)
+    sandbox.defer(scene.end)
+    scene.repeat((lambda: [client.get(b"key", revision=revision) for revision in [2] * 15 + [1]], 0.3))
+    comes(scene.cluster, says="required revision has been compacted")

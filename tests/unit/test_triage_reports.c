@@ -647,6 +647,33 @@ static void one_slow_connection_asks_for_patience_and_two_are_a_finding(void **s
     finds(model, "client-path", "only slowly");
 }
 
+static void a_slow_read_stays_in_the_chart_though_a_quick_one_follows(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[1].read = MILLISECOND;
+    refresh(model);
+    model_apply_read(model, 2, (struct model_failure){0}, SECOND, now);
+    refresh(model);
+    refresh(model);
+    assert_true(ring_at(&model->members[1]->read_history, 1) == 1);
+    assert_true(ring_at(&model->members[1]->read_history, 0) < 0.01);
+    model_free(model);
+}
+
+static void an_error_of_this_machine_is_not_blamed_on_the_way(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh.reports[2].listen_client_urls = TEXT("http://0.0.0.0:2379");
+    told[2].failure = MODEL_UNREACHABLE;
+    told[2].why = "dial tcp h3:2379: connect: cannot assign requested address";
+    assert_has(hear_mesh(model, &mesh)->cause, "holds all ports");
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -686,6 +713,8 @@ int main(void)
         cmocka_unit_test(a_defragmentation_is_a_finding_only_if_clients_feel_it),
         cmocka_unit_test(slow_logins_are_not_blamed_on_the_disks),
         cmocka_unit_test(one_slow_connection_asks_for_patience_and_two_are_a_finding),
+        cmocka_unit_test(a_slow_read_stays_in_the_chart_though_a_quick_one_follows),
+        cmocka_unit_test(an_error_of_this_machine_is_not_blamed_on_the_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
