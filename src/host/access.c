@@ -194,6 +194,10 @@ static void describe(const struct host *host, const struct host_member *member, 
         access->note = arena_printf(arena, "the settings of the local member need sudo: %s", denied);
         return;
     }
+    if (host_setting_is_lost(member, HOST_LISTEN_URLS)) {
+        access->note = arena_printf(arena, "%s", member->mistake);
+        return;
+    }
     if (!find_url(host, member, arena, true, &url) && !find_url(host, member, arena, false, &url)) {
         access->note =
             member->has_own_network && member->pid != 0

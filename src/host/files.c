@@ -137,6 +137,26 @@ const struct document_value *host_read_yaml(struct arena *arena, const char *pat
     return NULL;
 }
 
+const char *host_config_mistake(struct arena *arena, const char *path)
+{
+    const struct document_value *root;
+    const char *fault = NULL;
+    struct bytes text = host_read(arena, path);
+    if (text.data != NULL) {
+        struct error *error = document_read(arena, text, &root);
+        /* etcd's preamble would push the line's number out of a finding. */
+        const char *place = error == NULL ? NULL : strstr(error->text, "line ");
+        if (error != NULL)
+            fault = arena_printf(arena, "is not valid: %s", place != NULL ? place : error->text);
+        else if (root->kind != DOCUMENT_BLOCK && root->kind != DOCUMENT_NULL)
+            fault = "is not valid: it has no lines of the form \"option: value\"";
+        error_free(error);
+    } else if (errno == ENOENT || errno == ENOTDIR) {
+        fault = "is missing";
+    }
+    return fault == NULL ? "" : arena_printf(arena, "the configuration file %s %s", path, fault);
+}
+
 const struct document_value *host_yaml_entry(const struct document_value *block, const char *key)
 {
     for (size_t i = 0; block != NULL && block->kind == DOCUMENT_BLOCK && i < block->count; i++)

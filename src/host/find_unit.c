@@ -19,7 +19,7 @@ struct unit {
     struct arena *arena;
     const char *name, *prefix, *instance; /* "etcd@a.service", "etcd", "a" */
     const char *command, *directory, *output, *errors;
-    struct words variables, files;
+    struct words variables, files; /* a "-" before a file makes it optional */
 };
 
 static const char *host_name(const struct unit *unit)
@@ -81,7 +81,7 @@ static void take_assignment(struct unit *unit, const char *line)
         host_split_command(unit->arena, value, SYNTAX_WORDS, NULL, &unit->variables);
     if (strcmp(key, "EnvironmentFile") == 0 && value[0] == 0) unit->files = (struct words){0};
     if (strcmp(key, "EnvironmentFile") == 0 && value[0] != 0)
-        words_add(&unit->files, unit->arena, bytes_from_string(value + strspn(value, "-")));
+        words_add(&unit->files, unit->arena, bytes_from_string(value));
 }
 
 static void read_unit_file(struct unit *unit, const char *path)
@@ -149,8 +149,9 @@ static const char *read_environment_files(struct unit *unit)
 {
     const char *denied = "";
     for (size_t i = 0; i < unit->files.count; i++) {
-        const char *pattern = word_string(&unit->files, i),
-                   *named = host_path(unit->host, unit->arena, pattern);
+        const char *pattern = word_string(&unit->files, i);
+        pattern += strspn(pattern, "-");
+        const char *named = host_path(unit->host, unit->arena, pattern);
         struct words paths = host_glob(unit->host, unit->arena, pattern);
         if (access(named, R_OK) != 0 && errno == EACCES) denied = named;
         for (size_t k = 0; k < paths.count; k++) {
@@ -160,6 +161,21 @@ static const char *read_environment_files(struct unit *unit)
         }
     }
     return denied;
+}
+
+/* systemd starts no unit that lacks a required EnvironmentFile. NULL: none is missing. */
+static const char *find_missing_file(const struct unit *unit)
+{
+    for (size_t i = 0; i < unit->files.count; i++) {
+        const char *pattern = word_string(&unit->files, i);
+        if (pattern[0] != '/' || strchr(pattern, '%') != NULL)
+            continue; /* optional, or an unknown specifier */
+        const char *path = host_path(unit->host, unit->arena, pattern);
+        if (host_glob(unit->host, unit->arena, pattern).count == 0 && access(path, F_OK) != 0 &&
+            errno != EACCES)
+            return path;
+    }
+    return NULL;
 }
 
 bool host_read_unit(struct host *host, struct arena *arena, const char *name, struct launch *launch,
@@ -180,7 +196,7 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     /* The files of other services are none of our business. */
     bool is_named = strcmp(unit.prefix, "etcd") == 0 && unit.command[0] != 0;
     if (!is_named && strstr(unit.command, "etcd") == NULL) return false;
-    const char *denied = read_environment_files(&unit);
+    const char *denied = read_environment_files(&unit), *missing = find_missing_file(&unit);
     struct words command = {0};
     host_split_command(arena, unit.command, SYNTAX_SYSTEMD, &unit.variables, &command);
     /* The files that the command reads may give values to its later words, so it is taken twice. */
@@ -199,6 +215,8 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     member->origin = arena_printf(member->arena, "%s", path);
     member->unit = arena_printf(member->arena, "%s", name);
     member->denied = arena_printf(member->arena, "%s", denied);
+    if (missing != NULL)
+        member->mistake = arena_printf(member->arena, "the EnvironmentFile %s is missing", missing);
     return true;
 }
 
@@ -234,6 +252,15 @@ void host_find_units(struct host *host, struct arena *arena)
 
 /* ---- Files that nothing is known to use ---- */
 
+static void take_config_file(struct host *host, struct arena *arena, const char *path)
+{
+    struct launch launch = {.directory = "/"};
+    struct host_member member = launch_new_member(path);
+    const char *flag = arena_printf(arena, "--config-file=%s", path + strlen(host->root));
+    words_add(&launch.arguments, arena, bytes_from_string(flag));
+    host_add(host, &launch, &member);
+}
+
 static void take_file(struct host *host, struct arena *arena, const char *path, bool is_yaml)
 {
     struct launch launch = {.directory = "/"};
@@ -244,14 +271,12 @@ static void take_file(struct host *host, struct arena *arena, const char *path, 
     }
     if (is_yaml) {
         const struct document_value *file = host_read_yaml(arena, path);
-        if (host_yaml_entry(file, "listen-client-urls") == NULL && host_yaml_entry(file, "data-dir") == NULL)
-            return;
-        const char *flag = arena_printf(arena, "--config-file=%s", path + strlen(host->root));
-        words_add(&launch.arguments, arena, bytes_from_string(flag));
-    } else {
-        host_read_variables(arena, (const char *)text.data, &launch.variables);
-        if (host_variable(&launch.variables, "ETCD_LISTEN_CLIENT_URLS") == NULL) return;
+        if (host_yaml_entry(file, "listen-client-urls") != NULL || host_yaml_entry(file, "data-dir") != NULL)
+            take_config_file(host, arena, path);
+        return;
     }
+    host_read_variables(arena, (const char *)text.data, &launch.variables);
+    if (host_variable(&launch.variables, "ETCD_LISTEN_CLIENT_URLS") == NULL) return;
     struct host_member member = launch_new_member(path);
     host_add(host, &launch, &member);
 }
@@ -260,11 +285,17 @@ void host_find_files(struct host *host, struct arena *arena)
 {
     static const char *const patterns[] = {"/etc/etcd/*.yml",   "/etc/etcd/*.yaml",    "/etc/etcd.y*ml",
                                            "/etc/default/etcd", "/etc/etcd/etcd.conf", "/etc/etcd.env"};
-    const char *folder = host_path(host, arena, "/etc/etcd");
+    const char *folder = host_path(host, arena, "/etc/etcd"), *broken = NULL;
     if (access(folder, R_OK | X_OK) != 0) host_note_denied(host, folder);
     for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++) {
         struct words paths = host_glob(host, arena, patterns[i]);
-        for (size_t k = 0; k < paths.count; k++)
-            take_file(host, arena, word_string(&paths, k), strstr(patterns[i], ".y") != NULL);
+        for (size_t k = 0; k < paths.count; k++) {
+            const char *path = word_string(&paths, k);
+            bool is_yaml = strstr(patterns[i], ".y") != NULL;
+            take_file(host, arena, path, is_yaml);
+            if (is_yaml && broken == NULL && host_config_mistake(arena, path)[0] != 0) broken = path;
+        }
     }
+    /* Beside a member that does not use it, a broken file is only left over. */
+    if (host->count == 0 && broken != NULL) take_config_file(host, arena, broken);
 }

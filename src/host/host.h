@@ -47,6 +47,7 @@ struct host_member {
     const char *settings[HOST_SETTINGS];
     const char *client_cert, *client_key; /* named for etcdctl in its environment */
     const char *denied;                   /* a file with its settings that this user may not read */
+    const char *mistake;                  /* which such file is missing or invalid, if it does not run */
     const char *unit;                     /* of systemd */
     const char *log_file;                 /* of --log-outputs */
     const char *output_file;              /* to which stderr or stdout is led */

@@ -20,6 +20,8 @@ struct bytes host_read(struct arena *arena, const char *path);
 int host_read_tail(const char *path, size_t most, struct buf *out);
 /* NULL with errno set if the file cannot be read or is no YAML. */
 const struct document_value *host_read_yaml(struct arena *arena, const char *path);
+/* Why etcd cannot take this file as its --config-file; "": no reason is seen. */
+const char *host_config_mistake(struct arena *arena, const char *path);
 /* Both accept NULL. NULL and "": there is no such entry. */
 const struct document_value *host_yaml_entry(const struct document_value *block, const char *key);
 const char *host_yaml_text(const struct document_value *block, const char *key);
@@ -69,6 +71,8 @@ bool launch_take_command(struct launch *launch, struct arena *arena, const struc
 struct host_member launch_new_member(const char *origin);
 /* Fills the settings as etcd would read them. Returns false if this is no member. */
 bool launch_describe(const struct launch *launch, const struct host *host, struct host_member *member);
+/* Whether the setting has its default only because a file is missing or invalid. */
+bool host_setting_is_lost(const struct host_member *member, enum host_setting setting);
 bool host_member_may_read(const struct host_member *member, const char *path);
 
 /* ---- host.c, find_*.c ---- */

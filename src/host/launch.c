@@ -39,6 +39,11 @@ const char *host_setting_name(enum host_setting setting)
     return settings[setting].flag;
 }
 
+bool host_setting_is_lost(const struct host_member *member, enum host_setting setting)
+{
+    return member->mistake[0] != 0 && strcmp(member->settings[setting], settings[setting].initial) == 0;
+}
+
 /* ---- Commands ---- */
 
 static bool is_one_of(const char *word, const char *const *names)
@@ -300,6 +305,7 @@ struct host_member launch_new_member(const char *origin)
                                  .client_cert = "",
                                  .client_key = "",
                                  .denied = "",
+                                 .mistake = "",
                                  .unit = "",
                                  .log_file = "",
                                  .output_file = "",
@@ -329,6 +335,10 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
     if (!host_member_may_read(member, path)) return false;
     const struct document_value *file = has_file ? host_read_yaml(arena, path) : NULL;
     if (has_file && file == NULL && errno == EACCES) member->denied = path;
+    if (member->pid != 0)
+        member->mistake = "";
+    else if (member->mistake[0] == 0 && path[0] != 0)
+        member->mistake = host_config_mistake(arena, path);
     for (size_t i = 0; i < HOST_CONFIG_FILE; i++) {
         const struct setting *setting = &settings[i];
         const char *value = has_file ? file_value(file, arena, setting) : given_value(launch, arena, setting);

@@ -464,6 +464,9 @@ static struct verdict judge(struct inquest *inquest)
         return (struct verdict){"the kernel killed it when it was out of memory", kill.text,
                                 ENDING_MORE_MEMORY, true};
     if (ending->kind >= ENDING_ERROR) return judge_error(inquest, &scene);
+    if (inquest->member->mistake[0] != 0)
+        return (struct verdict){inquest->member->mistake, "it cannot start without its settings",
+                                "restore or correct that file", true};
     if (log->count == 0 && strstr(log->problem, "sudo") != NULL)
         return (struct verdict){"no process runs", "not known without its log", "run this again with sudo",
                                 false};
@@ -644,7 +647,9 @@ static bool explain(const struct host *host, const struct host_member *member,
     struct verdict verdict =
         member->pid == 0 ? judge_ended(&inquest, subject) : judge_running(&inquest, subject);
     if (verdict.text != NULL) {
-        add_line(out, "text", arena_printf(arena, "%s %s", member->settings[HOST_NAME], verdict.text));
+        const char *name =
+            host_setting_is_lost(member, HOST_NAME) ? "the member" : member->settings[HOST_NAME];
+        add_line(out, "text", arena_printf(arena, "%s %s", name, verdict.text));
         buf_append_bytes(out, buf_bytes(&inquest.evidence));
         add_line(out, "state", inquest.state);
         add_line(out, "brief", arena_printf(arena, "local member %s", inquest.state));

@@ -207,6 +207,36 @@ def test_a_manifest_with_a_mistake_is_named(host):
     assert "line 3" in said
 
 
+UNIT, CONFIG = "/etc/systemd/system/etcd.service", "/etc/etcd/etcd.yml"
+WITH_CONFIG, BROKEN_YAML = f"[Service]\nExecStart=/usr/bin/etcd --config-file {CONFIG}\n", "name: a\n\tdata-dir: /a\n"
+
+
+@pytest.mark.parametrize(("files", "says"), [
+    ({UNIT: "[Service]\nEnvironmentFile=/opt/env\nExecStart=/usr/bin/etcd\n"}, "/opt/env is missing"),
+    ({UNIT: WITH_CONFIG}, f"{CONFIG} is missing"),
+    ({UNIT: WITH_CONFIG, CONFIG: BROKEN_YAML}, f"{CONFIG} is not valid: line 2"),
+    ({UNIT: WITH_CONFIG, CONFIG: "ETCD_NAME=a\n"}, f"{CONFIG} is not valid"),
+    ({CONFIG: BROKEN_YAML}, f"{CONFIG} is not valid: line 2")], ids=["environment", "missing", "invalid", "no-yaml", "alone"])
+def test_broken_settings_are_named_without_a_journal(sandbox, host, files, says):
+    for path, text in files.items():
+        host.write(path, text)
+    text = bare_report(sandbox, f"export HOST_ROOT={host.root}")["findings"][0]["text"]
+    assert text.startswith("the member is down on this host")
+    assert says in text
+    assert says in in_own_host(sandbox, f"HOST_ROOT={host.root} etcdctl --local get k || true").stderr
+
+
+@pytest.mark.parametrize(("files", "is_blamed"), [(["/gone"], True), (["-/gone"], False), (["/gone", ""], False), (["/opt/*"], False)])
+def test_only_a_file_that_the_member_needs_is_blamed(sandbox, host, files, is_blamed):
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address)
+    host.write(CONFIG, BROKEN_YAML)
+    host.write("/opt/env", "")
+    host.write(f"{UNIT}.d/a.conf", "[Service]\n" + "".join(f"EnvironmentFile={file}\n" for file in files))
+    why = f"the EnvironmentFile {host.root}/gone is missing" if is_blamed else "no process runs"
+    assert first_finding(host, address)["text"] == f"node-1 is down on this host: {why}"
+
+
 def test_an_empty_manifest_is_named(host):
     host.write("/etc/kubernetes/manifests/etcd.yaml", "")
     assert "manifests/etcd.yaml is empty" in host.ctl("--local", "get", "k", status=2).stderr
