@@ -24,6 +24,13 @@ def test_an_object_is_yaml_and_its_history_names_fields(etcdtop, server):
     top.send("h").wait(like(r"version 3.*\n.*spec.replicas 4 → 5.*\n.*version 2.*\n.*spec.replicas 3 → 4"))
 
 
+def test_a_long_line_is_wrapped(etcdtop, server):
+    server.client.put(b"/long/line", ("Z" * 201 + "界" * 100 + "\n\nthe end").encode())
+    top = open_key(etcdtop(width=120, height=40), b"/long/line")
+    top.wait("the end")
+    top.until("all of it is shown", lambda: (top.text().count("Z"), top.text().count("界")) == (201, 100))
+
+
 def test_a_secret_is_neither_shown_nor_copied_until_it_is_revealed(etcdtop, server):
     server.client.fill([(DB, secret()), (DB + b"2", secret("another"))])
     top = open_key(etcdtop(width=120, height=40), DB)

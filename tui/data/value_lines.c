@@ -5,23 +5,28 @@
 #include "shell/present/difference.h"
 #include "shell/present/value_text.h"
 #include "triage/units.h"
+#include "tui/screen/canvas.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 enum { HISTORY_VALUE_SHOWN = 400 };
 
-static void split_lines(struct value_lines *lines)
+/* A value is wrapped. A history is not: it is a list to glance over. */
+static void split_lines(struct value_lines *lines, const struct value_look *look)
 {
+    bool wraps = !look->with_history && look->columns > 0;
     lines->count = 0;
-    for (size_t at = 0; at < lines->text.size;) {
+    for (size_t at = 0, end = 0; at < lines->text.size;) {
         if (lines->count == lines->capacity) {
             lines->capacity = lines->capacity == 0 ? 64 : lines->capacity * 2;
             lines->starts = mem_realloc(lines->starts, lines->capacity * sizeof(*lines->starts));
         }
         lines->starts[lines->count++] = at;
-        const uint8_t *end = memchr(lines->text.data + at, '\n', lines->text.size - at);
-        at = end == NULL ? lines->text.size : (size_t)(end - lines->text.data) + 1;
+        while (end < lines->text.size && lines->text.data[end] != '\n') end++;
+        struct bytes rest = bytes_of(lines->text.data + at, end - at);
+        at += wraps ? canvas_fitting_size(look->glyphs, rest, look->columns) : rest.size;
+        if (at == end) at = ++end;
     }
 }
 
@@ -54,7 +59,7 @@ static void append_version(struct buf *out, struct bytes key, const struct key_v
     if (value_is_as_stored(value))
         append_stored(&text, stored);
     else if (older != NULL)
-        difference_values(&text, key, buf_bytes(&older->value), stored, &look->options, look->arrow);
+        difference_values(&text, key, buf_bytes(&older->value), stored, &look->options, look->glyphs->arrow);
     if (text.size == 0 && !value_is_as_stored(value)) value_write_label(value, &text);
     if (text.size == 0) buf_append_byte(&text, '\n');
     difference_indent(out, buf_bytes(&text), 4);
@@ -89,7 +94,7 @@ static void make_value(struct value_lines *lines, const struct key_detail *detai
 
 static bool looks_alike(const struct value_look *a, const struct value_look *b)
 {
-    return a->with_history == b->with_history && a->columns == b->columns && a->arrow == b->arrow &&
+    return a->with_history == b->with_history && a->columns == b->columns && a->glyphs == b->glyphs &&
            a->options.shows_secrets == b->options.shows_secrets &&
            a->options.shows_managed_fields == b->options.shows_managed_fields;
 }
@@ -114,7 +119,7 @@ void value_lines_make(struct value_lines *lines, const struct key_detail *detail
         if (detail->state == KEY_DETAIL_THERE) make_value(lines, detail, look);
     }
     if (detail->state == KEY_DETAIL_THERE && look->with_history) extend_history(lines, detail, look);
-    split_lines(lines);
+    split_lines(lines, look);
     lines->made_of.state = detail->state;
     lines->made_of.revision = detail->now.mod_revision;
     lines->made_of.timed_at = detail->timed_at;

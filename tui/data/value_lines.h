@@ -4,6 +4,7 @@
 #define TUI_DATA_VALUE_LINES_H
 
 #include "tui/data/key_detail.h"
+#include "tui/screen/glyphs.h"
 #include "value/value.h"
 
 /* How the lines are wanted. */
@@ -11,7 +12,7 @@ struct value_look {
     bool with_history;
     int columns;
     struct value_options options;
-    const char *arrow; /* for changes; a static text */
+    const struct glyphs *glyphs;
 };
 
 /* Zero-initialised is empty. */

@@ -56,9 +56,9 @@ struct character {
     const char *spelling; /* ASCII characters that stand for it, or NULL */
 };
 
-static bool is_glyph_of(const struct canvas *canvas, uint32_t code)
+static bool is_glyph_of(const struct glyphs *glyphs, uint32_t code)
 {
-    return !canvas->glyphs->ascii || code < 0x7f;
+    return !glyphs->ascii || code < 0x7f;
 }
 
 /* How the signs in the program's own texts are written in ASCII; NULL for other characters. */
@@ -74,7 +74,7 @@ static const char *spelling_of(uint32_t code)
 }
 
 /* The first character of a text that is not empty. */
-static struct character character_at(const struct canvas *canvas, struct bytes text)
+static struct character character_at(const struct glyphs *glyphs, struct bytes text)
 {
     struct character character = {.code = '?', .width = 1, .size = 1};
     uint32_t code;
@@ -84,8 +84,8 @@ static struct character character_at(const struct canvas *canvas, struct bytes t
     if (code == '\t') {
         character.code = ' ';
     } else if (code < 0x20 || code == 0x7f) {
-        character.code = canvas->glyphs->ascii ? '.' : 0xb7;
-    } else if (is_glyph_of(canvas, code)) {
+        character.code = glyphs->ascii ? '.' : 0xb7;
+    } else if (is_glyph_of(glyphs, code)) {
         int width = code < 0x7f ? 1 : wcwidth((wchar_t)code);
         if (width < 0) return character;
         character.code = code;
@@ -138,7 +138,7 @@ int canvas_text_width(const struct canvas *canvas, struct bytes text)
 {
     int width = 0;
     while (text.size > 0) {
-        struct character character = character_at(canvas, text);
+        struct character character = character_at(canvas->glyphs, text);
         width += character.width;
         if (width > CANVAS_SIZE_MAX) return CANVAS_SIZE_MAX + 1;
         text = bytes_of(text.data + character.size, text.size - character.size);
@@ -151,7 +151,7 @@ static int put_fitting(struct canvas *canvas, int x, int y, int columns, enum st
 {
     int at = 0;
     while (text.size > 0) {
-        struct character character = character_at(canvas, text);
+        struct character character = character_at(canvas->glyphs, text);
         if (at + character.width > columns) break;
         if (character.width == 0)
             join(canvas, x + at - 1, y, character.code);
@@ -177,6 +177,18 @@ int canvas_put(struct canvas *canvas, int x, int y, int columns, enum style styl
     int at = put_fitting(canvas, x, y, columns - 1, style, text);
     struct bytes ellipsis = bytes_from_string(canvas->glyphs->ellipsis);
     return at + put_fitting(canvas, x + at, y, 1, style, ellipsis);
+}
+
+size_t canvas_fitting_size(const struct glyphs *glyphs, struct bytes text, int columns)
+{
+    size_t at = 0;
+    while (at < text.size) {
+        struct character character = character_at(glyphs, bytes_of(text.data + at, text.size - at));
+        columns -= character.width;
+        if (columns < 0 && at > 0) break;
+        at += character.size;
+    }
+    return at;
 }
 
 size_t canvas_line_size(const char *text, size_t columns)

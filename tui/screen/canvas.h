@@ -78,6 +78,8 @@ void canvas_copy(struct canvas *to, const struct canvas *from);
 
 /* The size of the beginning of a text that fits into so many columns. It ends at a blank if there is one. */
 size_t canvas_line_size(const char *text, size_t columns);
+/* The same for any bytes and without regard to blanks. It takes at least one character. */
+size_t canvas_fitting_size(const struct glyphs *glyphs, struct bytes text, int columns);
 /* The number of columns that a text takes. */
 int canvas_text_width(const struct canvas *canvas, struct bytes text);
 /* Writes the content of a cell as UTF-8; nothing for the right half of a wide character. */

@@ -198,7 +198,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
     follow_selection(keys);
     ask_for_sizes(keys, model->now);
     const struct value_look look = {keys->with_history, keys->value_width, value_options_of(keys),
-                                    keys->arrow};
+                                    keys->glyphs};
     value_lines_make(&keys->lines, &keys->detail, &look);
     write_facts(keys, model);
     value_lines_fit(&keys->lines, rows > keys->pane_header ? (size_t)(rows - keys->pane_header) : 1);
@@ -736,7 +736,7 @@ static void keys_init(struct view *view, struct app *app)
     keys_of(view)->keyspace = keyspace_new();
     keys_of(view)->app = app;
     keys_of(view)->values = app_values(app);
-    keys_of(view)->arrow = app_glyphs(app)->arrow;
+    keys_of(view)->glyphs = app_glyphs(app);
 }
 
 static void keys_deinit(struct view *view)

@@ -21,7 +21,7 @@ struct keys_view {
     int pane_header;  /* rows above the value */
     bool focus_value, with_history;
     struct value_options values; /* as the user has started the program, but for the managed fields */
-    const char *arrow;
+    const struct glyphs *glyphs;
     struct buf revealed; /* the key whose Secret is shown, as long as it stays selected */
     bool wants_sizes;
     bool has_moved;                       /* since the last page was loaded */
