@@ -53,6 +53,8 @@ def test_watches_are_counted(top, server, sandbox):
     top.send("w").wait("0 watchers", "No watcher is behind")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
     top.wait("1 watcher ", like("m1 +1 +1 +0 +0"))
+    top.send("t").wait(like("sent +1 watcher "))
+    top.send("w")
     watcher.kill()
     top.wait("0 watchers")
 
