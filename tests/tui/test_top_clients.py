@@ -3,6 +3,7 @@ import re
 
 import pytest
 from harness import users
+from harness.client import rpc
 from harness.crowd import Caller, Crowd
 from harness.member import stopped_thread
 from harness.programs import ETCD35
@@ -102,3 +103,12 @@ def test_a_stream_says_who_has_made_a_change(etcdtop, member):
     top.wait("nothing has happened yet", absent=["opening"])
     member.http("/v3/kv/put", {"key": "aw=="}, {"User-Agent": "curl/8"})
     top.wait("BY", like(r"by 127\.0\.0\.1:\d+ \(curl/8\)"))
+
+
+def test_an_etcdtop_that_polls_does_not_head_the_busiest_clients(etcdtop, member):
+    for agent, calls in ("etcdtop/0", 20), ("app", 1):
+        caller = Caller(member, agent)
+        member.sandbox.defer(caller.socket.close)
+        for _ in range(calls):
+            caller.call(b"KV/Range", rpc.RangeRequest(key=b"k"))
+    etcdtop(on=member.address, width=200, height=60).wait(like(r"busiest clients[\s\S]*\(app\)[\s\S]*\(etcdtop/0\)"))

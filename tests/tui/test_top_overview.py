@@ -47,7 +47,7 @@ def test_panels_fill_every_size_and_charts_mark_an_election(etcdtop, cluster):
     top.settle_limit = 0.3
     top.wait("who reaches whom", "busiest clients", "/s out", like(r"read latency . m1 +[\d.]+.?s +m2 +[\d.]+.?s +m3 "), like(r"\dms┤"), like(r" -\d+s .* now "))
     cluster.move_leader(cluster.followers()[0])
-    top.wait(like("╰.*★election"))
+    top.wait(like("╰.*★election"), like(r"\d\d:\d\d:\d\d ★ "))
     for width, height in (200, 60), (160, 50), (120, 40), (80, 24):
         top.resize(width, height)
         top.until("each row between title and keys is framed to the last column",
@@ -161,8 +161,8 @@ def test_a_member_goes_away_and_comes_back(etcdtop, member):
     top = etcdtop(on=member.address)
     top.wait("HEALTHY", "★ leader", "leader m1")
     member.kill()
-    text = top.wait("CRITICAL", "✖ down", "quorum lost", "what to do first", like(r"\?\d+s"), absent="★ leader")
-    top.wait(like(r"\?\d+s"), absent=re.search(r"\?\d+s", text)[0])  # the age of what it knows keeps growing
+    text = top.wait("CRITICAL", "✖ down", "quorum lost", "what to do first", like(r"✖ down \d+s +\? "), absent=f"{member.address} ★")
+    top.wait(like(r"✖ down \d+s"), absent=re.search(r"✖ down \d+s", text)[0])  # the age of what it knows keeps growing
     top.send("K").wait("keys  all")
     top.send("q")
     member.start()

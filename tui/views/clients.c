@@ -1,6 +1,5 @@
 /* Who uses the cluster, in four views that add up the members' answers: the clients, the page of one client, the
  * kinds of requests, and the slow log. */
-#include "accounting/caller.h"
 #include "accounting/summary.h"
 #include "base/duration.h"
 #include "base/text.h"
@@ -14,8 +13,6 @@
 #include <stdio.h>
 
 enum { LISTED_MAX = 500, DETAILS_MAX = 50, NAME_SIZE = 600 };
-
-#define POLLING_WEIGHT 0.25 /* of load_weight: about 70 calls a second */
 
 /* A row that can be selected. */
 struct row {
@@ -357,23 +354,10 @@ static void make_slow_rows(struct clients *own, void **responses, size_t count)
     }
 }
 
-/* An etcdtop comes last while it only polls, which would top the list of a quiet cluster. */
-static double weight_of(const Cetcdpb__Client *client, const Cetcdpb__Load *sum)
-{
-    struct load own = load_of_message(client->load), all = load_of_message(sum);
-    double weight = load_weight(&own, &all);
-    bool is_dashboard = caller_is_dashboard(bytes_from_string(client->caller->agent));
-    return is_dashboard && weight < POLLING_WEIGHT ? -1 : weight;
-}
-
 static void make_client_rows(struct clients *own)
 {
     struct row *rows = new_rows(own, own->sum->n_clients);
-    struct weighed *ranked = arena_alloc(own->arena, own->row_count * sizeof(*ranked));
-    for (size_t i = 0; i < own->row_count; i++)
-        ranked[i] = (struct weighed){.weight = weight_of(own->sum->clients[i], own->sum->load),
-                                     .item = own->sum->clients[i]};
-    weighed_sort(ranked, own->row_count);
+    const struct weighed *ranked = panel_rank_clients(own->arena, own->sum);
     for (size_t i = 0; i < own->row_count; i++) {
         const Cetcdpb__Client *client = ranked[i].item;
         rows[i] = (struct row){.name = client->id,

@@ -35,6 +35,7 @@ struct source {
     const struct model *model;
     const struct model_member *member;
     const struct glyphs *glyphs;
+    bool is_report; /* scripts count its fields */
 };
 
 typedef void cell_fn(const struct source *from, struct cell *cell);
@@ -52,12 +53,15 @@ static void cell_endpoint(const struct source *from, struct cell *cell)
     SAY(cell, "%s", scheme == NULL ? from->member->endpoint : scheme + 3);
 }
 
+/* A silent member's row shows here, once, how old its last answer is. */
 static void cell_role(const struct source *from, struct cell *cell)
 {
     if (!from->member->is_up) {
         bool is_asked = from->member->status.asked || from->member->endpoint[0] == 0;
-        SAY(cell, "%s %s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
-            model_member_state(from->model, from->member));
+        int64_t age = from->is_report ? -1 : model_age(from->model, &from->member->status);
+        SAY(cell, "%s %s%s%s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
+            model_member_state(from->model, from->member), age < 0 ? "" : " ",
+            age < 0 ? "" : units_age(age).text);
         cell->style = is_asked ? STYLE_BAD : STYLE_DIM;
         return;
     }
@@ -73,16 +77,12 @@ static void cell_role(const struct source *from, struct cell *cell)
     }
 }
 
-/* A silent member's row shows here, once, how old its last answer is. */
 static void cell_version(const struct source *from, struct cell *cell)
 {
-    int64_t age = model_age(from->model, &from->member->status);
-    if (from->member->is_fresh) {
+    if (!from->member->is_fresh)
+        say_unknown(cell);
+    else
         SAY(cell, "%s", from->member->version);
-        return;
-    }
-    say_unknown(cell);
-    if (age >= 0) SAY(cell, "?%s", units_age(age).text);
 }
 
 static void cell_lag(const struct source *from, struct cell *cell)
@@ -340,7 +340,7 @@ static int widest(const struct model *model, const struct canvas *canvas, size_t
 {
     for (size_t i = 0; i < model->member_count; i++) {
         struct cell cell = {.style = STYLE_NORMAL};
-        cells[column](&(struct source){model, model->members[i], canvas->glyphs}, &cell);
+        cells[column](&(struct source){model, model->members[i], canvas->glyphs, false}, &cell);
         int own = canvas_text_width(canvas, bytes_from_string(cell.text));
         if (own > least) least = own;
     }
@@ -424,7 +424,7 @@ struct sheet_value member_table_value(const void *context, size_t item, size_t c
         value.number = member->is_fresh ? numbers[column] : NAN;
     } else {
         struct cell cell = {.style = STYLE_NORMAL};
-        cells[column](&(struct source){model, member, glyphs_get(true)}, &cell);
+        cells[column](&(struct source){model, member, glyphs_get(true), true}, &cell);
         snprintf(value.text, sizeof(value.text), "%.63s", cell.text);
     }
     return value;
@@ -433,7 +433,7 @@ struct sheet_value member_table_value(const void *context, size_t item, size_t c
 void member_table_draw(const struct model *model, const struct model_member *member,
                        const struct table_layout *layout, struct canvas *canvas, int y, bool is_report)
 {
-    const struct source source = {model, member, canvas->glyphs};
+    const struct source source = {model, member, canvas->glyphs, is_report};
     for (size_t place = 0; place < layout->count; place++) {
         size_t column = layout->shown[place].column;
         struct cell cell = {.style = STYLE_NORMAL};

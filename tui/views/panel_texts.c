@@ -1,6 +1,7 @@
 /* The panels of the overview that are lists: findings, events, the most written keys, clients, and space. */
 #include "tui/views/panels.h"
 
+#include "accounting/caller.h"
 #include "accounting/summary.h"
 #include "triage/findings.h"
 #include "triage/load_text.h"
@@ -12,6 +13,8 @@
 #include <stdio.h>
 
 enum { LABEL = 9, CLOCK = 8, FINDINGS_BEFORE_ADVICE = 3 };
+
+#define POLLING_WEIGHT 0.25 /* of load_weight: about 70 calls a second */
 
 /* ---- Findings ---- */
 
@@ -190,7 +193,8 @@ void panel_draw_event(struct canvas *canvas, struct panel row, const struct mode
     enum style style = view_severity_style(event->severity);
     canvas_left(canvas, row.x, row.y, row.width, STYLE_DIM, units_clock(event->wall).text);
     canvas_left(canvas, row.x + CLOCK + 1, row.y, row.width - CLOCK - 1, style,
-                view_severity_glyph(canvas->glyphs, event->severity));
+                event->is_election ? canvas->glyphs->leader
+                                   : view_severity_glyph(canvas->glyphs, event->severity));
     canvas_left(canvas, row.x + CLOCK + 3, row.y, row.width - CLOCK - 3, style, event->text);
 }
 
@@ -232,6 +236,25 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
     }
 }
 
+/* An etcdtop comes last while it only polls, which would top the list of a quiet cluster. */
+static double weight_of(const Cetcdpb__Client *client, const Cetcdpb__Load *sum)
+{
+    struct load own = load_of_message(client->load), all = load_of_message(sum);
+    double weight = load_weight(&own, &all);
+    bool is_dashboard = caller_is_dashboard(bytes_from_string(client->caller->agent));
+    return is_dashboard && weight < POLLING_WEIGHT ? -1 : weight;
+}
+
+const struct weighed *panel_rank_clients(struct arena *arena, const Cetcdpb__ClientListResponse *list)
+{
+    struct weighed *ranked = arena_alloc(arena, list->n_clients * sizeof(*ranked));
+    for (size_t i = 0; i < list->n_clients; i++)
+        ranked[i] =
+            (struct weighed){.weight = weight_of(list->clients[i], list->load), .item = list->clients[i]};
+    weighed_sort(ranked, list->n_clients);
+    return ranked;
+}
+
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model)
 {
     enum { NUMBERS = 33 };
@@ -239,17 +262,22 @@ void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct 
     struct panel area = panel_inside(panel);
     struct buf name = {0};
     panel_draw(canvas, panel, STYLE_TITLE, "busiest clients");
-    for (size_t i = 0; list != NULL && i < list->n_clients && area.height > 0 && area.width > NUMBERS; i++) {
-        const Cetcdpb__Load *load = list->clients[i]->load;
+    if (list == NULL) return;
+    struct arena *arena = arena_new();
+    const struct weighed *ranked = panel_rank_clients(arena, list);
+    for (size_t i = 0; i < list->n_clients && area.height > 0 && area.width > NUMBERS; i++) {
+        const Cetcdpb__Client *client = ranked[i].item;
+        const Cetcdpb__Load *load = client->load;
         struct panel row = panel_take_rows(&area, 1);
         buf_clear(&name);
-        summary_write_caller(&name, list->clients[i]->caller);
+        summary_write_caller(&name, client->caller);
         canvas_put(canvas, row.x, row.y, row.width - NUMBERS, STYLE_ACCENT, buf_bytes(&name));
         canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s out %6s node",
                       load_text(load, MEASURE_CALLS).text, load_text(load, MEASURE_OUT).text,
                       load_text(load, MEASURE_TIME).text);
     }
     buf_deinit(&name);
+    arena_free(arena);
 }
 
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model)

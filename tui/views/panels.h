@@ -3,6 +3,7 @@
 #ifndef TUI_VIEWS_PANELS_H
 #define TUI_VIEWS_PANELS_H
 
+#include "accounting/load.h"
 #include "tui/app/sheet.h"
 #include "tui/screen/panel.h"
 
@@ -68,6 +69,8 @@ int panel_findings_height(const struct model *model, int width);
 void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_events(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys);
+/* All clients of the list, the busiest first. */
+const struct weighed *panel_rank_clients(struct arena *arena, const Cetcdpb__ClientListResponse *list);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
 /* Each line of the text ends in a newline. `more`: how many further lines there would be. */
