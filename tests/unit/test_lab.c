@@ -257,6 +257,11 @@ static void conditions_have_alternatives_and_counts(void **state)
     condition_say("not broken and not off majority and count logged x= = 1", session_frame(session), &text);
     assert_string_equal(buf_string(&text), "no property is broken, and no rule is off (majority), and "
                                            "exactly 1 member has a value of x in its log");
+    buf_clear(&text);
+    lab_speak(LAB_CHINESE);
+    condition_say("up leader and not entry S2 2 and cut S1 S3", session_frame(session), &text);
+    lab_speak(LAB_ENGLISH);
+    assert_string_equal(buf_string(&text), "领导者正在运行，且 S2 没有条目 2，且 S1 与 S3 断开");
     buf_deinit(&text);
     session_free(session);
 }

@@ -65,6 +65,21 @@ static const struct lab_value *value_at(const char *text, const struct lab_value
     return NULL;
 }
 
+/* Whether the byte begins a character from U+4000 to U+9FFF. Chinese punctuation is not among them. */
+static bool begins_ideograph(uint8_t byte)
+{
+    return byte >= 0xe4 && byte <= 0xe9;
+}
+
+/* A catalogue cannot have the space between Chinese and Latin, because a value may be either: "S1" or a role. */
+static void separate_scripts(struct buf *out, uint8_t next)
+{
+    if (spoken != LAB_CHINESE || out->size == 0) return;
+    bool ends_in_ideograph = out->size >= 3 && begins_ideograph(out->data[out->size - 3]);
+    if ((ends_in_ideograph && isalnum(next)) || (isalnum(out->data[out->size - 1]) && begins_ideograph(next)))
+        buf_append_byte(out, ' ');
+}
+
 void lab_fill(struct buf *out, const char *phrase, const struct lab_value *values, size_t count)
 {
     while (*phrase != 0) {
@@ -73,8 +88,10 @@ void lab_fill(struct buf *out, const char *phrase, const struct lab_value *value
             buf_append_byte(out, (uint8_t)*phrase++);
             continue;
         }
+        separate_scripts(out, (uint8_t)value->text[0]);
         buf_append_string(out, value->text);
         phrase += strlen(value->name) + 2;
+        separate_scripts(out, (uint8_t)*phrase);
     }
 }
 

@@ -62,7 +62,8 @@ const char *lab_name(int member);
 struct lab_value {
     const char *name, *text;
 };
-/* Appends the phrase with its {names} replaced. Unknown names are copied unchanged. */
+/* Appends the phrase with its {names} replaced. Unknown names are copied unchanged. In Chinese, a space is
+ * put where a value makes an ideograph meet a letter or digit. */
 void lab_fill(struct buf *out, const char *phrase, const struct lab_value *values, size_t count);
 
 #endif
