@@ -43,6 +43,13 @@ def test_lessons_open_by_their_number(lab):
     session.send("2").wait("Split vote 1/")
 
 
+def test_a_switch_is_confirmed_beside_the_welcome(lab):
+    session = lab()
+    session.wait("has just started", absent=["pre-vote", "check-quorum"])
+    session.send("v").wait(like(r"0\.000 .*pre-vote"))
+    session.send("V").wait(like(r"0\.000 .*check-quorum"))
+
+
 def test_time_runs_and_stands(lab):
     session = lab("--seed", "4")
     session.send(":speed 5", ENTER, " ").wait("LEADER")

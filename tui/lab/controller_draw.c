@@ -231,12 +231,13 @@ static void describe_run(const struct panel *panel)
         if (panel->frame->violations[i].is_broken)
             lab_violation_text(panel->frame, i, add_paragraph(panel, STYLE_BAD));
     const struct lesson *lesson = panel->controller->lesson;
+    panel->picture->is_welcome = lesson == NULL && panel->frame->now == 0;
     if (lesson != NULL)
         lab_say(add_paragraph(panel, STYLE_GOOD), session_history(panel->controller->session)->task[0] != 0
                                                       ? SAY_HAND_IN
                                                   : lesson->has_next ? SAY_LESSON_OVER
                                                                      : SAY_LAST_LESSON_OVER);
-    else if (panel->frame->now == 0)
+    else if (panel->picture->is_welcome)
         lab_say(add_paragraph(panel, STYLE_NORMAL), SAY_WELCOME);
 }
 

@@ -28,6 +28,7 @@ struct lab_picture {
     bool plays;
     double speed;
     struct lab_paragraph panel[LAB_PARAGRAPHS_MAX]; /* empty: the notes are shown */
+    bool is_welcome; /* the panel only greets: commands are the user's own, and set no scene */
     size_t panel_count;
 };
 
