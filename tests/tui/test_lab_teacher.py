@@ -555,6 +555,7 @@ def test_a_picture_is_xml_whatever_the_values_are(tmp_path):
     (tmp_path / "run").write_text("log plain\nuntil leader\nput x=<&]]>\nrun 1s\n")
     run_lab("run", "--export", "figure.svg", cwd=tmp_path)
     assert "x=<&]]>" in "".join(ElementTree.parse(tmp_path / "figure.svg").getroot().itertext())
+    assert "text{white-space:pre}" in (tmp_path / "figure.svg").read_text()  # or Chromium drops blanks
 
 
 @pytest.mark.parametrize("before", ["", ":", "?"], ids=["picture", "prompt", "help"])

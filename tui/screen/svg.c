@@ -70,6 +70,7 @@ void svg_write(const struct canvas *canvas, struct buf *out)
                "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" font-family=\"DejaVu "
                "Sans Mono, "
                "Menlo, Consolas, monospace\" font-size=\"15\" xml:space=\"preserve\">\n"
+               "<style>text{white-space:pre}</style>\n" /* Chromium does not inherit xml:space */
                "<rect width=\"100%%\" height=\"100%%\" fill=\"#%06x\"/>\n",
                width, height, BACK);
     for (int y = 0; y < canvas->height; y++)
