@@ -143,6 +143,18 @@ static struct accounting_loop *find_loop(const struct accounting *accounting, co
     return loop;
 }
 
+static void sample(struct connection *connection)
+{
+    const struct tcp_counters before = connection->counters;
+    if (tcp_counters_read(transport_socket(connection->transport), &connection->counters))
+        conditions_add_client_packets(connection->names->names.host, &before, &connection->counters);
+}
+
+static void on_closing(struct transport_watcher *watcher)
+{
+    sample(CONTAINER(watcher, struct connection, watcher));
+}
+
 static void keep_sampling(struct accounting_loop *loop)
 {
     if (loop->is_sampling || loop->is_closed || LIST_EMPTY(&loop->connections)) return;
@@ -156,11 +168,8 @@ static void on_sample_time(struct loop *event_loop, struct loop_timer *timer)
     struct connection *connection =
         loop->next_sampled != NULL ? loop->next_sampled : LIST_FIRST(&loop->connections);
     (void)event_loop;
-    for (size_t i = 0; i < SAMPLED_MAX && connection != NULL; i++, connection = LIST_NEXT(connection, link)) {
-        const struct tcp_counters before = connection->counters;
-        if (tcp_counters_read(transport_socket(connection->transport), &connection->counters))
-            conditions_add_client_packets(connection->names->names.host, &before, &connection->counters);
-    }
+    for (size_t i = 0; i < SAMPLED_MAX && connection != NULL; i++, connection = LIST_NEXT(connection, link))
+        sample(connection);
     loop->next_sampled = connection;
     loop->is_sampling = false;
     keep_sampling(loop);
@@ -170,7 +179,7 @@ static struct connection *connection_new(struct accounting *accounting, struct t
 {
     struct connection *connection = mem_zalloc(1, sizeof(*connection));
     connection->shared = (struct grpc_caller){.references = 1, .on_unused = on_unused};
-    connection->watcher.on_closed = on_closed;
+    connection->watcher = (struct transport_watcher){.on_closing = on_closing, .on_closed = on_closed};
     connection->transport = transport;
     connection->loop = find_loop(accounting, transport_loop(transport));
     connection->names = names_of(accounting, transport);

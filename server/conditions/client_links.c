@@ -8,7 +8,13 @@
 
 #define MEMORY (20.0 * SECOND)
 
-enum { ROUND_TRIP_SLOW_US = 250000 }; /* above the longest delay of an acknowledgement */
+enum {
+    ROUND_TRIP_SLOW_US = 250000, /* above the longest delay of an acknowledgement */
+    GONE_MS = 2000, /* of silence. A client that is gone loses all packets, but does not suffer */
+    STUCK_TIMEOUTS = 3,
+    FORGOTTEN_MS = 300000,
+    BULK_PACKETS = 1000, /* between two readings. Such a transfer finds its rate by losing some */
+};
 
 static struct client_link faded(struct client_link link, int64_t now)
 {
@@ -41,6 +47,12 @@ static struct client_link *row_of(struct client_links *links, struct bytes host,
     return best;
 }
 
+static void note_stuck(struct client_link *row, bool is_heard, int64_t now)
+{
+    row->stuck_at = now;
+    if (is_heard) row->heard_at = now;
+}
+
 /* The kernel also sends a packet again when its acknowledgement is merely late. It then learns of a duplicate. */
 void client_links_add(struct client_links *links, struct bytes host, const struct tcp_counters *before,
                       const struct tcp_counters *after, int64_t now)
@@ -48,6 +60,10 @@ void client_links_add(struct client_links *links, struct bytes host, const struc
     double packets = (double)(after->packets - before->packets) + (after->received - before->received);
     double lost = (double)(after->packets_lost - before->packets_lost) -
                   (after->duplicates - before->duplicates) + (after->received_early - before->received_early);
+    if (after->timeouts >= STUCK_TIMEOUTS && after->silence_ms < FORGOTTEN_MS)
+        note_stuck(row_of(links, host, true, now), before->timeouts > 0 && after->arrived != before->arrived,
+                   now);
+    if (after->silence_ms >= GONE_MS || packets > BULK_PACKETS) return;
     bool is_slow = after->round_trip_us > ROUND_TRIP_SLOW_US;
     struct client_link *row = row_of(links, host, lost > 0 || is_slow, now);
     if (row == NULL) return;
@@ -58,10 +74,9 @@ void client_links_add(struct client_links *links, struct bytes host, const struc
         row->slow += packets;
         row->round_trip_us = after->round_trip_us;
     }
-    int64_t heard_at = now - after->silence_ms * MILLISECOND;
-    if (heard_at > row->heard_at) row->heard_at = heard_at;
-    /* A host that is gone loses all packets, but has no clients that suffer. */
-    if (lost > 0 || is_slow) row->troubled_at = row->heard_at;
+    if (lost <= 0 && !is_slow) return;
+    if (row->troubled_at == 0 || (double)(now - row->troubled_at) > MEMORY) row->troubled_since = now;
+    row->troubled_at = now;
 }
 
 void client_links_report(const struct client_links *links, int64_t now, Cetcdpb__Report *report,
@@ -70,7 +85,10 @@ void client_links_report(const struct client_links *links, int64_t now, Cetcdpb_
     report->client_links = arena_alloc(arena, CLIENT_LINKS_MAX * sizeof(Cetcdpb__ClientLink *));
     for (size_t i = 0; i < CLIENT_LINKS_MAX; i++) {
         const struct client_link row = faded(links->rows[i], now);
-        if (row.troubled_at == 0 || now - row.troubled_at > MINUTE) continue;
+        bool is_stuck = row.stuck_at != 0 && now - row.stuck_at < 3 * SECOND;
+        bool has_lasted =
+            row.troubled_at - row.troubled_since > GONE_MS * MILLISECOND && now - row.troubled_at < MINUTE;
+        if (!is_stuck && !has_lasted) continue;
         Cetcdpb__ClientLink *told =
             (Cetcdpb__ClientLink *)message_new(&cetcdpb__client_link__descriptor, arena);
         told->host = arena_printf(arena, "%s", row.host);
@@ -78,7 +96,9 @@ void client_links_report(const struct client_links *links, int64_t now, Cetcdpb_
         told->packets_lost = (uint32_t)llround(row.lost);
         told->packets_slow = (uint32_t)llround(row.slow);
         told->round_trip_us = row.round_trip_us;
-        told->age = (uint32_t)((now - row.troubled_at) / MILLISECOND);
+        told->age = has_lasted ? (uint32_t)((now - row.troubled_at) / MILLISECOND) : UINT32_MAX;
+        told->is_stuck = is_stuck;
+        told->is_heard = is_stuck && row.heard_at != 0 && now - row.heard_at < MINUTE;
         report->client_links[report->n_client_links++] = told;
     }
 }

@@ -17,7 +17,9 @@ struct client_links {
         char host[64];
         double packets, lost, slow; /* they fade; as of `at` */
         uint32_t round_trip_us;
-        int64_t at, troubled_at, heard_at;
+        int64_t at, troubled_since, troubled_at;
+        int64_t stuck_at,
+            heard_at; /* when a connection last got no acknowledgements; and yet other packets */
     } rows[CLIENT_LINKS_MAX];
 };
 

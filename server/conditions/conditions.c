@@ -256,6 +256,8 @@ void conditions_add_stall(int64_t took)
     pthread_mutex_lock(&state.mutex);
     occur(&state.stalls, took);
     pthread_mutex_unlock(&state.mutex);
+    /* It has not seen the calls arrive, so it takes them for quick. */
+    if (took >= SECOND) conditions_add_slow_call(took);
 }
 
 void conditions_add_slow_call(int64_t took)
@@ -272,7 +274,8 @@ void conditions_add_slow_call(int64_t took)
 void conditions_add_client_packets(struct bytes host, const struct tcp_counters *before,
                                    const struct tcp_counters *after)
 {
-    if (after->packets == before->packets && after->received == before->received) return;
+    if (after->packets == before->packets && after->received == before->received && after->timeouts == 0)
+        return;
     pthread_mutex_lock(&state.mutex);
     client_links_add(&state.client_links, host, before, after, clock_monotonic());
     pthread_mutex_unlock(&state.mutex);

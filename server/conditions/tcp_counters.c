@@ -11,6 +11,8 @@ bool tcp_counters_read(int socket, struct tcp_counters *counters)
     if (getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
     *counters = (struct tcp_counters){.packets = info.tcpi_data_segs_out,
                                       .packets_lost = info.tcpi_total_retrans,
+                                      .arrived = info.tcpi_segs_in,
+                                      .timeouts = (uint32_t)info.tcpi_retransmits + info.tcpi_probes,
                                       .duplicates = info.tcpi_dsack_dups,
                                       .received = info.tcpi_data_segs_in,
                                       .received_early = info.tcpi_rcv_ooopack,

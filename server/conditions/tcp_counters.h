@@ -9,7 +9,9 @@ struct tcp_counters {
     uint32_t packets, packets_lost;    /* with data, since it was opened; lost: sent again */
     uint32_t duplicates;               /* of those sent again, that had arrived the first time */
     uint32_t received, received_early; /* with data; early: before one that was sent earlier */
-    uint32_t silence_ms;               /* since anything has arrived */
+    uint32_t arrived;                  /* all packets, also those that it had already */
+    uint32_t timeouts;                 /* in a row, of packets or probes without an answer */
+    uint32_t silence_ms;               /* since anything new has arrived */
     uint32_t round_trip_us;            /* smoothed */
     bool is_retransmitting;            /* a packet has timed out, and nothing was acknowledged since */
 };

@@ -126,6 +126,7 @@ static uint64_t read_under(const char *root, const struct controller *controller
     if (group != NULL && strncmp(group, mount->top, top) == 0 && (group[top] == '/' || group[top] == '\0')) {
         char *folder = mem_printf("%s%s%s", root, mount->point, group + top);
         char *below = folder + strlen(root) + strlen(mount->point);
+        if (strcmp(below, "/") == 0) *below = '\0';
         for (char *end = below + strlen(below); end != NULL; end = strrchr(below, '/')) {
             *end = '\0';
             result = combine(controller, result, controller->read(folder, is_version_2));

@@ -106,6 +106,7 @@ struct client_call_options {
     int64_t deadline; /* 0: none; the call then also waits indefinitely for a connection */
     /* send the call to this endpoint, which need not belong to the client; NULL: any that is up */
     const char *endpoint;
+    bool is_probe;       /* it fails when its connection breaks, as a write does */
     bool require_leader; /* a member that knows no leader refuses the call */
     const char *token;   /* copied; NULL: the token of the client's own user */
 };

@@ -65,7 +65,7 @@ struct operation {
     struct operation_list *queue;   /* the list that contains `waiting` */
     struct buf request;
     int64_t deadline;
-    bool require_leader;
+    bool require_leader, is_probe;
     bool without_token; /* the login request itself */
     char *token;        /* token of another user; NULL: the client's own */
     struct connection *pinned;

@@ -185,6 +185,7 @@ static bool may_repeat(const struct operation *operation, const struct client_er
     if (error->known == API_ERROR_AUTH_OLD_REVISION && !has_token) return true;
     if (error->known == API_ERROR_NOT_SUPPORTED_FOR_LEARNER)
         return operation->pinned == NULL && operation->client->connection_count > 1;
+    if (operation->is_probe && error->known == API_OK) return false;
     return operation->repeat == API_REPEAT_ANY_TIME && error->code == GRPC_UNAVAILABLE;
 }
 
@@ -395,6 +396,7 @@ void operation_start_encoded(struct operation *operation, struct client *client,
     operation->repeat = operation->method->repeat;
     operation->deadline = options->deadline;
     operation->require_leader = options->require_leader;
+    operation->is_probe = options->is_probe;
     operation->without_token = rpc == CLIENT_AUTHENTICATE;
     operation->deadline_timer.run = on_deadline;
     operation->retry_timer.run = on_retry;

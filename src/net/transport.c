@@ -129,6 +129,7 @@ void transport_close(struct transport *transport, struct error *error)
     transport->error = error;
     loop_timer_clear(transport->loop, &transport->stall);
     loop_defer_cancel(transport->loop, &transport->flush);
+    if (transport->watcher != NULL) transport->watcher->on_closing(transport->watcher);
     transport->operations->close(transport);
 }
 

@@ -40,7 +40,8 @@ struct transport_handler {
 
 /* For something that keeps state for a connection, whichever protocols handle it. */
 struct transport_watcher {
-    void (*on_closed)(struct transport_watcher *watcher); /* after the handler's on_close */
+    void (*on_closing)(struct transport_watcher *watcher); /* the last chance to read transport_socket */
+    void (*on_closed)(struct transport_watcher *watcher);  /* after the handler's on_close */
 };
 
 /* Functions of an implementation. Its struct has a `struct transport` as first member. */

@@ -14,6 +14,8 @@ struct model;
 struct model_clients {
     const Cetcdpb__ClientListResponse *now, *before; /* at the last two refreshes */
     struct arena *now_arena, *before_arena;
+    const Cetcdpb__Client *most_connected; /* in `now`; NULL: none has many connections */
+    uint8_t gains; /* bit i: i refreshes ago it had more than before; all are cleared when it has fewer */
 };
 
 void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,

@@ -314,7 +314,7 @@ static void ask_read(struct collector *collector, const struct model_member *mem
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     struct client_call_options options = bounded(member->endpoint);
     request.key = message_binary(BYTES_LITERAL("health"));
-    request.count_only = true;
+    request.count_only = options.is_probe = true;
     client_call(collector->client, CLIENT_RANGE, &request.base, &options, on_reply,
                 question_new(collector, ANSWER_READ, member->serial));
 }

@@ -77,7 +77,8 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
     bool is_current = last != NULL && now - last->at <= RECENT + interval;
     size_t bad = experience->reads_failed + experience->reads_slow;
     bool is_recent = bad > 0 && now - last_bad <= RECENT + interval;
-    bool is_frequent = bad >= BAD_LEAST && ((double)bad >= BAD_SHARE * (double)count ||
+    bool is_frequent = bad >= BAD_LEAST && (experience->reads_failed >= FAILED_LEAST ||
+                                            (double)bad >= BAD_SHARE * (double)count ||
                                             (double)bad_time >= BAD_SHARE * (double)(now - begun));
     experience->reads = count;
     experience->read_last = is_current ? times[0] : NAN;
@@ -208,6 +209,11 @@ static void describe_reads(struct buf *out, const struct experience *experience,
 {
     if (experience->reads_failed == experience->reads) {
         buf_printf(out, "reads at %s fail", member);
+        return;
+    }
+    if (experience->read_worst <= EXPERIENCE_SLOW) {
+        buf_printf(out, "%s of reads at %s fail",
+                   units_percent((double)experience->reads_failed / (double)experience->reads).text, member);
         return;
     }
     bool is_typical = experience->read_typical > EXPERIENCE_SLOW;

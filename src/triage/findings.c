@@ -86,6 +86,7 @@ static const struct {
     {"reads-everything", rule_reads_everything, RESOURCE(CLIENTS), DELAYS},
     {"slow-watchers", rule_slow_watchers, RESOURCE(CLIENTS), UNFELT},
     {"watch-leak", rule_watch_leak, RESOURCE(CLIENTS), UNFELT},
+    {"connection-leak", rule_connection_leak, RESOURCE(CLIENTS), UNFELT},
     {"lease-storm", rule_lease_storm, RESOURCE(CLIENTS), DELAYS},
     {"slow-requests", rule_slow_requests, RESOURCE(CLIENTS), DELAYS},
     {"login-storm", rule_login_storm, RESOURCE(CLIENTS), REFUSES},
@@ -580,7 +581,9 @@ static unsigned patience_with(const struct model *model, const struct model_memb
 unsigned findings_patience(const struct model *model)
 {
     /* A load that has just begun takes seconds to show in rates, and to fill the buffers of a watcher. */
-    unsigned most = triage_has_backlog(model) ? PATIENCE_MOST : triage_has_load(model) ? PATIENCE_LOAD : 1;
+    unsigned most = triage_has_backlog(model) || triage_may_leak_connections(model) ? PATIENCE_MOST
+                    : triage_has_load(model)                                        ? PATIENCE_LOAD
+                                                                                    : 1;
     for (size_t i = 0; i < model->member_count; i++) {
         unsigned patience = patience_with(model, model->members[i]);
         if (patience > most) most = patience;

@@ -502,7 +502,8 @@ void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
     if (member == NULL) return;
     /* The connection for calls is new at first, too. Later, a member that fails on it has another fault. */
     bool is_silent = member->status.failures > 0 && (member->status.answered != 0 || !model->is_glance);
-    bool is_late = took >= SECOND || (model->generation == 1 && ring_at(&member->round_trip_history, 0) >= 1);
+    bool is_late = took >= SECOND || (model->generation == 1 && member->late_pages == 0 &&
+                                      ring_at(&member->round_trip_history, 0) >= 1);
     member->late_pages = is_silent ? 0 : (uint8_t)(member->late_pages << 1 | is_late);
 }
 

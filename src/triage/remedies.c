@@ -33,7 +33,8 @@ static const struct remedy remedies[] = {
     {"stale file", "its files on a network file system have gone stale",
      "mount the volume again, and check that the data directory is there"},
     {"not permitted", "the system forbids it an operation",
-     "look at lsattr for a file that the error names, and at the audit log for SELinux, AppArmor and "
+     "look at lsattr -d for the file that the error names and its directory, and at the audit log for "
+     "SELinux, AppArmor and "
      "seccomp"},
     {"open files in system", "its host has no file descriptors left",
      "compare sysctl fs.file-nr with fs.file-max on its host; raise that, or end the program that holds so "

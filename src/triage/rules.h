@@ -115,7 +115,9 @@ bool triage_blame(struct triage *triage, struct model_finding *finding, enum mea
 struct model_finding *triage_find_reader(struct triage *triage);
 struct model_finding *triage_find_slow_watcher(struct triage *triage);
 struct model_finding *triage_find_lease_storm(struct triage *triage);
-rule_fn rule_client_fails;
+rule_fn rule_client_fails, rule_connection_leak;
+/* Whether a client with many connections has just opened more. */
+bool triage_may_leak_connections(const struct model *model);
 /* Whether events wait for a client that is not yet known to be too slow for them. */
 bool triage_has_backlog(const struct model *model);
 /* Whether clients have done so much since the last refresh that their rates may become a finding. */

@@ -90,12 +90,13 @@ void triage_say_refusal(const struct model *model, struct model_finding *finding
     say_refusal(finding, commonest_of_all(model, method));
 }
 
-/* Tokens expire as a matter of course. */
+/* Tokens expire as a matter of course, and so do leases before they are revoked. */
 bool triage_keeps_refusing(const struct model *model, const char *method)
 {
     enum { SEVERAL = 4 };
     const Cetcdpb__Refusal *most = commonest_of_all(model, method);
-    return most != NULL && most->weight >= SEVERAL && most->code != GRPC_UNAUTHENTICATED;
+    return most != NULL && most->weight >= SEVERAL && most->code != GRPC_UNAUTHENTICATED &&
+           strcmp(method, "LeaseRevoke") != 0;
 }
 
 /* The code itself tells that the requests are the reason, unless space is. */
@@ -161,7 +162,8 @@ void rule_login_storm(struct triage *triage)
                         "at least %zu slow ones in %ds, while reads are quick; it uses %s of a processor",
                         tally.count, WINDOW, units_percent(member->cpu).text);
             SAY(finding, cause,
-                "more logins than it can check passwords for, as when clients log in for each request");
+                "more logins than it can check passwords for, as when many clients connect at once, or log "
+                "in for each request");
             SAY(finding, advice,
                 "let the clients keep their connections and tokens, or use certificates. A lower "
                 "--bcrypt-cost counts for passwords that are set anew");

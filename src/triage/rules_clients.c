@@ -189,6 +189,32 @@ struct model_finding *triage_find_lease_storm(struct triage *triage)
     return finding;
 }
 
+bool triage_may_leak_connections(const struct model *model)
+{
+    const Cetcdpb__Client *client = model->clients.most_connected;
+    for (size_t i = 0; client != NULL && i < client->n_connections; i++)
+        if (client->connections[i]->age_seconds <= 3) return true;
+    return model->clients.gains != 0;
+}
+
+void rule_connection_leak(struct triage *triage)
+{
+    enum { GAINS_LEAST = 4 };
+    const struct model_clients *clients = &triage->model->clients;
+    if (__builtin_popcount(clients->gains) < GAINS_LEAST) return;
+    struct model_finding *finding =
+        triage_add(triage, MODEL_WARNING, 0, "connections pile up: %s, and more each second",
+                   units_count((double)clients->most_connected->connection_count).text);
+    triage_say_error(finding, "",
+                     "a client that does not close them; a firewall, NAT or load balancer that ends them on "
+                     "the client's side only; a client that is starting");
+    SAY(finding, advice,
+        "run ss -tn on the client's host: if it has them all, fix the client; otherwise look at its log and "
+        "at what lies between");
+    SAY(finding, check, "the number of its connections stays the same");
+    blame(triage, finding, clients->most_connected, MEASURE_CALLS);
+}
+
 /* ---- a client whose requests keep failing ---- */
 
 static bool keeps_failing(const struct model *model, const Cetcdpb__RequestKind *kind)

@@ -37,8 +37,10 @@ static const struct {
     [NAME] = {"names do not resolve",
               "the name in a peer URL is not in DNS or /etc/hosts there, or the name server does not answer",
               "run getent hosts NAME on the host that reports the error"},
-    [CUT] = {"the links are cut", "a firewall or a routing problem between the peer URLs",
-             "on the host at each end, connect to the other's peer URL: curl PEER-URL/version"},
+    [CUT] = {"the links are cut",
+             "a firewall or a routing problem between the peer URLs, an interface that is down or flaps",
+             "on the host at each end, connect to the other's peer URL: curl PEER-URL/version; dmesg and ip "
+             "-s -s link show an interface that flaps"},
     [NOT_DIALED] =
         {"new connections fail",
          "a firewall blocks new connections in one direction, or the peer URL in the member list is wrong",
@@ -184,7 +186,9 @@ static int suspicion(const struct triage *triage, size_t at)
             links += 2;
         links += 2 * lacks_own_file(link_of(triage->model, member, other).error);
     }
-    return 4 * links + 2 * (member->experience.is_bad || !member->is_up) +
+    return 4 * links +
+           2 * (member->experience.is_bad || member->experience.reads_failed > 0 || member->late_pages != 0 ||
+                !member->is_up) +
            (member->id != triage->model->leader);
 }
 
@@ -514,6 +518,17 @@ void triage_say_never_joined(struct model_finding *finding, const struct model_m
             : TRIAGE_JOIN);
 }
 
+/* A member whose own network is bad may seem cut off from one member, and only lose packets to the next. */
+static void show_lesser_faults(const struct triage *triage, struct model_finding *finding, size_t at,
+                               enum fault fault)
+{
+    uint64_t links = 0;
+    while (++fault < NO_FAULT) links |= faulty_links(triage, at, fault);
+    if (links != 0)
+        triage_show(finding, "its links to %s are bad, too, which points to its own host",
+                    triage_names_of(triage->model, links).text);
+}
+
 static struct model_finding *report(struct triage *triage, size_t at, enum fault fault)
 {
     const struct model *model = triage->model;
@@ -543,6 +558,7 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
         if (others.count == 1) show_logged(finding, model->members[i], member);
     }
     if (fault >= CUT) triage_show(finding, "the peer URL of %s is %s", LABEL(member), member->peer_url);
+    if (fault == CUT || fault == LOSSY) show_lesser_faults(triage, finding, at, fault);
     say_what(finding, fault, member, others.text, is_dialed);
     say_why(model, finding, fault, best_complaint(model, member, links));
     if (fault == NOT_DIALED && is_dialed && others.count > 1 && finding->resource == RESOURCE(LINK))

@@ -53,7 +53,6 @@ static int compare_ends(const void *a, const void *b)
     return (first > second) - (first < second);
 }
 
-/* A member that stands still does not see its calls arrive, so it takes them for quick. */
 static void find_spells(const struct model *model, struct spells *spells)
 {
     size_t kept = 0;
@@ -63,9 +62,6 @@ static void find_spells(const struct model *model, struct spells *spells)
         if (report == NULL || model->members[i]->is_learner) continue;
         for (size_t k = 0; k < report->n_slow_calls; k++)
             add_spell(spells, spell_of(model, i, report->slow_calls[k]));
-        for (size_t k = 0; k < report->n_stalls; k++)
-            if (report->stalls[k]->took >= FELT * 1000)
-                add_spell(spells, spell_of(model, i, report->stalls[k]));
     }
     qsort(spells->list, spells->count, sizeof(spells->list[0]), compare_ends);
     for (size_t i = 0; i < spells->count; i++) {
@@ -74,6 +70,14 @@ static void find_spells(const struct model *model, struct spells *spells)
         else
             spells->list[kept++] = spells->list[i];
     }
+    spells->count = kept;
+}
+
+static void keep_felt(struct spells *spells)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < spells->count; i++)
+        if (spells->list[i].longest >= FELT) spells->list[kept++] = spells->list[i];
     spells->count = kept;
 }
 
@@ -175,11 +179,12 @@ void rule_slow_spells(struct triage *triage)
     struct spells spells;
     find_spells(model, &spells);
     if (spells.count == 0 || is_told(triage)) return;
+    bool is_current = goes_on(model, &spells);
+    if (!is_current) keep_felt(&spells);
+    if (spells.count == 0) return;
     size_t shown = spells.count < SPELLS_SHOWN ? spells.count : SPELLS_SHOWN;
     struct spell all = spells.list[0];
     for (size_t i = 1; i < shown; i++) join(&all, &spells.list[i]);
-    bool is_current = goes_on(model, &spells);
-    if (!is_current && all.longest < FELT) return;
     struct model_finding *finding =
         triage_add(triage, is_current ? MODEL_WARNING : MODEL_NOTE, 0, "%s at %s %s up to %s, last %s ago",
                    is_current ? "now and then, calls" : "calls", triage_names_of(model, all.members).text,

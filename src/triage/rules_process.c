@@ -345,7 +345,9 @@ static bool is_starved(const struct model *model, const struct model_member *mem
 {
     struct triage_tally stalls = stalls_of(member, STALLS_WINDOW, 0);
     double others = 0;
-    if (is_throttled(member) && !member->disk_hangs) return true;
+    if (is_throttled(member) && !member->disk_hangs &&
+        (stalls.count >= 2 || experience_has_waits(&member->experience)))
+        return true;
     if (is_worse_than_stalls(member, stalls_of(member, FREEZES_WINDOW, 0).longest)) return false;
     if (stalls_of(member, FREEZES_WINDOW, FREEZE).count >= 2 &&
         stalls_of(member, FREEZES_WINDOW / 2.0, FREEZE).count > 0)

@@ -168,7 +168,10 @@ static void report_closed(struct triage *triage, size_t index)
     bool is_closed =
         member->metrics.failures >= 2 && (trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE);
     int late = __builtin_popcount(member->late_pages);
-    bool is_late = late >= 2 && member->experience.read_worst < EXPERIENCE_SLOW &&
+    const Cetcdpb__Report *report = member->report;
+    bool has_stood_still =
+        report != NULL && triage_tally(report->stalls, report->n_stalls, 15, 0.5).count > 0;
+    bool is_late = late >= 2 && !has_stood_still && member->experience.read_worst < EXPERIENCE_SLOW &&
                    (member->metrics.good || trouble == MODEL_UNREACHABLE);
     if (!member->is_up || triage_is_explained(triage, index) || !(is_closed || is_late)) return;
     struct model_finding *finding =

@@ -133,6 +133,10 @@ static void report_error(struct triage *triage, const struct model_member *membe
     if (strstr(condition->message, "cannot use the new") != NULL)
         SAY(finding, check, "the log says \"renewed\", and this finding disappears");
     explain(triage->model, finding, condition);
+    if (strstr(condition->message, "cannot find the member's files") != NULL) {
+        triage_show(finding, "without its directory or its log, a member stops within half a minute");
+        triage_command(triage, finding, "snapshot save backup.db");
+    }
     triage_show(finding, "%" PRIu64 " time%s, last %s ago%s%s", condition->count,
                 condition->count == 1 ? "" : "s", triage_age(condition->recent[0]->age / 1e3).text,
                 condition->detail[0] != 0 ? ": " : "", condition->detail);

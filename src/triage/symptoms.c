@@ -179,9 +179,12 @@ static void list_candidates(const struct model *model, struct model_finding *fin
     const struct experience *experience = &suspect->experience;
     /* A status that is a little slow does not account for reads that take far longer. */
     if (experience->reads_failed > 0 && experience->read_worst < EXPERIENCE_SLOW) {
-        triage_say_error(finding, experience->read_error,
-                         "the member refuses the reads at once, or a proxy before it does");
-        SAY(finding, advice, "search the log of %s for these words", name.text);
+        triage_say_error(
+            finding, experience->read_error,
+            "the member refuses the reads at once; a proxy or firewall before it does, or ends connections");
+        SAY(finding, advice,
+            "search the log of %s for these words; if it lacks them, look at what lies between here and it",
+            name.text);
     } else if (local_time(suspect) > fmax(EXPERIENCE_SLOW, suspect->experience.read_typical / 4)) {
         SAY(finding, cause,
             "even the status of %s%s is slow, which needs no other member: %sa request that keeps it busy, "

@@ -106,4 +106,4 @@ class Overload(threading.Thread):
             before = time.monotonic()
 
     def since(self, begin):
-        return sum(delay for at, delay in self.delays[-600:] if at > begin and delay > 0.03) > 0.3
+        return sum(delay for at, delay in self.delays[-6000:] if at > begin and delay > 0.03) > 0.3

@@ -5,12 +5,13 @@ import threading
 import time
 
 import pytest
-from diagnosis import BUSY, DISKS, Overload, look
+from diagnosis import DISKS, Overload, look
 from harness import options
 from harness.load import Writer
 from harness.programs import OURS
 from harness.waiting import wait_for
 
+OF_OVERLOAD = {"unexplained": 10, "slow-spells": 300}  # true for so many seconds after the machine was overloaded
 NOTES = "fragmented", "learner-ready"  # true, and no reason for alarm
 
 
@@ -26,7 +27,8 @@ class Watcher:
         report = look(self.voters, interval="1s")
         self.counts["looks"] += 1
         for finding in report["findings"]:
-            is_true = finding["id"] in (*NOTES, *DISKS, *expected) or (finding["id"] in BUSY and self.overload.since(begin - 10))
+            is_true = finding["id"] in (*NOTES, *DISKS, *expected) or (
+                finding["id"] in OF_OVERLOAD and self.overload.since(begin - OF_OVERLOAD[finding["id"]]))
             self.counts[finding["id"]] += 1
             if not is_true:
                 print(during, finding)

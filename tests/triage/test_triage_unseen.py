@@ -18,7 +18,7 @@ def test_packets_to_other_clients_are_lost(sandbox, rule):
     reader = sandbox.spawn(*far.place.command, "sh", "-c", 'while "$@" >/dev/null; sleep 0.05; do :; done', "sh",
                            *cluster[0].ctl_command("--command-timeout=2s", "get", "key"))
     sandbox.defer(reader.kill)
-    comes(cluster, says=f"packets are lost between {cluster[0]} and clients at {far.host}")
+    comes(cluster, says=f"are lost between {cluster[0]} and clients at {far.host}")
     run(*far.place.command, installed("nft"), "flush ruleset")
     goes("client-link", cluster)
 
@@ -55,6 +55,24 @@ def test_a_list_that_fails_on_one_of_its_many_pages(sandbox):
     scene = Scene(sandbox.cluster([OURS]).start(), None, None)
     client = scene.cluster[0].client
     client.compact(client.put(b"key").header.revision)
-    sandbox.defer(scene.end)
     scene.repeat((lambda: [client.get(b"key", revision=revision) for revision in [2] * 15 + [1]], 0.3))
-    comes(scene.cluster, says="required revision has been compacted")
+    try:
+        comes(scene.cluster, says="required revision has been compacted")
+    finally:
+        scene.end()
+
+
+def test_connections_pile_up(sandbox):
+    scene = Scene(sandbox.cluster([OURS]).start(), None, None)
+    scene.repeat((lambda: scene.cluster[0].connect().get(b"key"), 0.1))
+    try:
+        comes(scene.cluster, says="connections pile up")
+    finally:
+        scene.end()
+
+
+@pytest.mark.soak
+def test_connections_that_are_reset_are_not_hidden_by_retries(sandbox):
+    cluster = sandbox.cluster([OURS], network=sandbox.network()).start()
+    firewall(cluster[0], "input", "meta length 75-125 numgen inc mod 5 4 reject with tcp reset")
+    wait_for("the symptom", lambda: "of reads at m1 fail" in str(look(cluster, interval="1s")["findings"]))

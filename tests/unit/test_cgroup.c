@@ -92,6 +92,8 @@ static void throttled_periods_of_all_ancestors_add_up(void **state)
                                  {"cg/pod/etcd/cpu.stat", "nr_throttled 2\nthrottled_usec 7\n"},
                                  {0}};
     assert_int_equal(read_with(cgroup_throttled, VERSION_2, "0::/pod/etcd\n", files), 320000);
+    const struct file top[] = {{"cg/cpu.max", "5 10\n"}, {"cg/cpu.stat", "nr_throttled 3\n"}, {0}};
+    assert_int_equal(read_with(cgroup_throttled, VERSION_2, "0::/\n", top), 30);
     assert_int_equal(cgroup_throttled("/missing"), 0);
 }
 

@@ -588,6 +588,8 @@ static void a_quota_of_cpu_that_is_used_up_is_named(void **state)
     struct model *model = new_cluster();
     report.throttled_percent = 90;
     hear(model, &report);
+    assert_int_equal(model->finding_count, 0);
+    told[1].read = SECOND;
     finds(model, "processor-short", "its limit throttles it");
 }
 
@@ -674,6 +676,37 @@ static void an_error_of_this_machine_is_not_blamed_on_the_way(void **state)
     model_free(model);
 }
 
+static void short_waits_do_not_hide_a_long_one_before_them(void **state)
+{
+    (void)state;
+    Cetcdpb__Occurrence times[4], *list[4];
+    Cetcdpb__Report report = healthy_report(2);
+    struct model *model = new_cluster();
+    for (uint32_t i = 0; i < 4; i++) {
+        cetcdpb__occurrence__init(list[i] = &times[i]);
+        times[i].age = 60000 + 3000 * i;
+        times[i].took = i < 3 ? 600 : 4000;
+    }
+    report.slow_calls = list;
+    report.n_slow_calls = 4;
+    hear(model, &report);
+    finds(model, "slow-spells", "have taken up to 4.0s");
+}
+
+static void one_pause_at_the_first_look_is_no_firewall(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[1].read = MILLISECOND;
+    told[1].status = SECOND;
+    model_time_metrics(model, 2, SECOND);
+    refresh(model);
+    model_time_metrics(model, 2, MILLISECOND);
+    refresh(model);
+    assert_int_equal(model->finding_count, 0);
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -715,6 +748,8 @@ int main(void)
         cmocka_unit_test(one_slow_connection_asks_for_patience_and_two_are_a_finding),
         cmocka_unit_test(a_slow_read_stays_in_the_chart_though_a_quick_one_follows),
         cmocka_unit_test(an_error_of_this_machine_is_not_blamed_on_the_way),
+        cmocka_unit_test(short_waits_do_not_hide_a_long_one_before_them),
+        cmocka_unit_test(one_pause_at_the_first_look_is_no_firewall),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
