@@ -4,7 +4,6 @@
 #include "tui/app/app.h"
 #include "tui/app/settings.h"
 
-#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,15 +16,8 @@
 
 enum { MEMBERS = 3, KEYS = 12, ROUNDS = 60 };
 
-/* AddressSanitizer has an allocator of its own. */
+/* Only AddressSanitizer counts exactly: glibc includes its caches and its padding. */
 extern size_t __sanitizer_get_current_allocated_bytes(void) __attribute__((weak));
-
-static size_t allocated_bytes(void)
-{
-    if (__sanitizer_get_current_allocated_bytes != NULL) return __sanitizer_get_current_allocated_bytes();
-    struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
-}
 
 /* ---- The cluster ---- */
 
@@ -161,9 +153,9 @@ static void use_without_end_needs_no_more_memory(void **state)
         model_add_endpoint(model, endpoints[i]);
     }
     use_for(app, model, &canvas, 0, ROUNDS);
-    size_t half = allocated_bytes();
+    size_t half = __sanitizer_get_current_allocated_bytes();
     use_for(app, model, &canvas, ROUNDS, 2 * ROUNDS);
-    assert_int_equal(allocated_bytes(), half);
+    assert_int_equal(__sanitizer_get_current_allocated_bytes(), half);
     app_free(app);
     canvas_deinit(&canvas);
     model_free(model);
@@ -171,6 +163,10 @@ static void use_without_end_needs_no_more_memory(void **state)
 
 int main(void)
 {
+    if (__sanitizer_get_current_allocated_bytes == NULL) {
+        puts("it needs a build with --enable-sanitizers");
+        return 77;
+    }
     const struct CMUnitTest tests[] = {cmocka_unit_test(use_without_end_needs_no_more_memory)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
