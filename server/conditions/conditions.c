@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/grpc_code.h"
 #include "base/memory.h"
 #include "net/loop.h"
 #include "server/conditions/client_links.h"
@@ -301,6 +302,11 @@ void conditions_add_refusal(const char *method, unsigned code, const char *error
     }
     *row = (struct refusal){method, error, code, weight_of(row, now) + 1, now};
     pthread_mutex_unlock(&state.mutex);
+}
+
+void conditions_add_http_refusal(const char *why)
+{
+    conditions_add_refusal("HTTP", GRPC_UNIMPLEMENTED, why);
 }
 
 void conditions_set_vitals(const Cetcdpb__Report *vitals)

@@ -35,6 +35,8 @@ void conditions_add_client_packets(struct bytes host, const struct tcp_counters 
                                    const struct tcp_counters *after);
 /* A call of a client has ended with this error. `method` and `error` must be static strings. */
 void conditions_add_refusal(const char *method, unsigned code, const char *error);
+/* The same for an HTTP request to the API that has not become a call. */
+void conditions_add_http_refusal(const char *why);
 /* Sets the fields of the report that no other function here sets. Copied. */
 void conditions_set_vitals(const Cetcdpb__Report *vitals);
 /* `listeners` are the peer URLs of the members that take reports, separated by commas. Both are copied. */

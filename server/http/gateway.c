@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "net/transport.h"
+#include "server/conditions/conditions.h"
 #include "server/http/gateway_call.h"
 #include "server/http/gateway_websocket.h"
 
@@ -186,16 +187,21 @@ static void on_request(struct http_exchange *exchange)
     bool is_websocket = gateway_wants_websocket(exchange);
     struct bytes origin;
     if (!endpoints->enable_gateway) {
+        conditions_add_http_refusal("the member runs without --enable-grpc-gateway");
         http_error(exchange, 404, "404 page not found");
     } else if (refuse_certificate(exchange)) {
-        return;
+        conditions_add_http_refusal(
+            "with authentication, the gateway takes no certificate that has a common name");
     } else if (config.method == NULL) {
+        conditions_add_http_refusal("the gateway has no such path");
         respond_status(exchange, GRPC_NOT_FOUND, "Not Found");
     } else if (is_websocket && http_request_header(exchange, "origin", &origin) &&
                !http_endpoints_allows_origin(endpoints, origin)) {
         /* Browsers do not apply CORS to websockets, so enforce --cors here. */
+        conditions_add_http_refusal("--cors does not allow the origin");
         http_error(exchange, 403, "Forbidden");
     } else if (!is_websocket && !http_method_is(exchange, "POST")) {
+        conditions_add_http_refusal("the gateway takes only POST");
         respond_status(exchange, GRPC_UNIMPLEMENTED, "Method Not Allowed");
     } else if (take_headers(exchange, &config)) {
         if (is_websocket)

@@ -5,6 +5,7 @@
 #include "base/container.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "server/conditions/conditions.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -319,6 +320,8 @@ static void single_end(struct gateway_call *call)
     if (call->refused == NULL) call->refused = read_value(call, &call->request);
     stop_reading(call);
     if (call->refused != NULL) {
+        conditions_add_http_refusal(
+            "the body is too large, or not the JSON of the request, with keys and values in base64");
         respond_failure(call, GRPC_INVALID_ARGUMENT, bytes_from_string(call->refused->text));
         return;
     }

@@ -2,6 +2,7 @@
 #include "net/transport.h"
 
 #include "base/text.h"
+#include "server/conditions/conditions.h"
 #include "server/http/gateway.h"
 #include "server/http/health.h"
 #include "server/http/profiles.h"
@@ -115,6 +116,13 @@ static bool before_client(struct http_exchange *exchange)
 
 /* ---- routes ---- */
 
+static void refuse_old_api(struct http_exchange *exchange)
+{
+    conditions_add_http_refusal("/v2 and /v3alpha are not served; the client must use /v3 or gRPC");
+    http_error(exchange, 404, "404 page not found");
+}
+
+static const struct http_handler old_api_handler = {.on_request = refuse_old_api};
 static const struct http_handler version_handler = {.on_end = serve_version};
 static const struct http_handler metrics_handler = {.on_end = serve_metrics};
 
@@ -132,6 +140,8 @@ static const struct http_route routes[] = {
     {.path = "/debug/vars", .handler = &variables_handler},
     {.path = "/debug/pprof/", .prefix = true, .slashless = true, .handler = &profiles_handler},
     {.path = "/v3/", .prefix = true, .slashless = true, .handler = &gateway_handler},
+    {.path = "/v2/", .prefix = true, .handler = &old_api_handler},
+    {.path = "/v3alpha/", .prefix = true, .handler = &old_api_handler},
     {.path = "/v3beta/", .prefix = true, .slashless = true, .handler = &gateway_handler},
 };
 

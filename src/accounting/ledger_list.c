@@ -45,6 +45,7 @@ static void read_gauges(struct ledger *ledger, struct ledger_client *client)
             [LOAD_SLOW_WATCHERS] = backlog.slow_watchers,
             [LOAD_BACKLOG_BYTES] = backlog.bytes,
             [LOAD_BACKLOG_REVISIONS] = backlog.revisions,
+            [LOAD_AWAITED_REVISION] = backlog.awaited,
         }};
         gauges_add(&client->meter.now, &gauges);
         gauges_add(&stream->connection->meter.now, &gauges);

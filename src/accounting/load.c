@@ -20,6 +20,7 @@ static const struct gauges notable_gauges = {{
     [LOAD_BACKLOG_BYTES] = 1 << 20,
     [LOAD_BACKLOG_REVISIONS] = 1000,
     [LOAD_LEASES] = 500,
+    [LOAD_AWAITED_REVISION] = 1,
 }};
 
 #define WEIGHT_OF_THE_PAST 1e-3
@@ -27,7 +28,7 @@ static const struct gauges notable_gauges = {{
 void gauges_add(struct gauges *sum, const struct gauges *gauges)
 {
     for (size_t i = 0; i < LOAD_GAUGES; i++) {
-        if (i != LOAD_BACKLOG_REVISIONS)
+        if (i != LOAD_BACKLOG_REVISIONS && i != LOAD_AWAITED_REVISION)
             sum->of[i] += gauges->of[i];
         else if (gauges->of[i] > sum->of[i])
             sum->of[i] = gauges->of[i];
@@ -87,7 +88,7 @@ struct load load_of_message(const Cetcdpb__Load *message)
         .total = cost_of_message(message->total),
         .per_minute = cost_of_message(message->per_minute),
         .now = {{message->watchers, message->slow_watchers, message->backlog_bytes,
-                 message->backlog_revisions, message->leases}},
+                 message->backlog_revisions, message->leases, message->awaited_revision}},
     };
 }
 
@@ -113,5 +114,6 @@ Cetcdpb__Load *load_to_message(const struct load *load, struct arena *arena)
     message->backlog_bytes = load->now.of[LOAD_BACKLOG_BYTES];
     message->backlog_revisions = load->now.of[LOAD_BACKLOG_REVISIONS];
     message->leases = load->now.of[LOAD_LEASES];
+    message->awaited_revision = load->now.of[LOAD_AWAITED_REVISION];
     return message;
 }

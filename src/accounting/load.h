@@ -29,6 +29,7 @@ enum load_gauge {
     LOAD_BACKLOG_BYTES,
     LOAD_BACKLOG_REVISIONS, /* of the slowest watcher: it is not added up */
     LOAD_LEASES,
+    LOAD_AWAITED_REVISION, /* the highest */
     LOAD_GAUGES,
 };
 

@@ -593,6 +593,18 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
         struct verdict restarted = judge_restarted(inquest);
         if (restarted.text != NULL) return restarted;
     }
+    if (subject->is_guess && subject->is_mute && subject->is_unreachable) {
+        inquest->state = "away";
+        return (struct verdict){
+            arena_printf(arena, "is unreachable, though its process %d runs on this host", pid),
+            "one of: its address or interface is gone, a route is missing, a firewall drops the packets, its "
+            "queue of connections is full",
+            arena_printf(
+                arena,
+                "look at ip address, ip route, nft list ruleset and ss -ltn in its network: nsenter -t %d -n",
+                pid),
+            false};
+    }
     if (subject->is_guess && subject->is_mute && subject->is_late)
         return (struct verdict){
             arena_printf(arena, "hangs or waits: its process %d runs on this host, but does not answer", pid),
@@ -758,6 +770,7 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
                     trouble == MODEL_OTHER_TROUBLE),
         .is_late =
             is_silent && (trouble == MODEL_HANGS || trouble == MODEL_UNREACHABLE) && !member->metrics.good,
+        .is_unreachable = is_silent && trouble == MODEL_UNREACHABLE,
         .is_refused = is_silent && refuses,
         .is_guess = is_silent && member->from_user && model->members_up == 0};
     subject.may_wait = model->members_up == 0 && subject.is_late;

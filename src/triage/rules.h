@@ -115,7 +115,7 @@ bool triage_blame(struct triage *triage, struct model_finding *finding, enum mea
 struct model_finding *triage_find_reader(struct triage *triage);
 struct model_finding *triage_find_slow_watcher(struct triage *triage);
 struct model_finding *triage_find_lease_storm(struct triage *triage);
-rule_fn rule_client_fails, rule_connection_leak;
+rule_fn rule_client_fails, rule_connection_leak, rule_watch_ahead;
 /* Whether a client with many connections has just opened more. */
 bool triage_may_leak_connections(const struct model *model);
 /* Whether events wait for a client that is not yet known to be too slow for them. */
@@ -127,7 +127,7 @@ bool triage_has_load(const struct model *model);
 void triage_say_refusal(const struct model *model, struct model_finding *finding, const char *method);
 /* Whether a member has refused several calls of this method in the last seconds, with one error. */
 bool triage_keeps_refusing(const struct model *model, const char *method);
-rule_fn rule_calls_refused, rule_login_storm;
+rule_fn rule_calls_refused, rule_http_refused, rule_login_storm;
 
 /* rules_access.c: whether we are let in. */
 rule_fn rule_two_clusters, rule_token_refused, rule_login_needed, rule_login_blocked, rule_login_slow,

@@ -1,7 +1,12 @@
 /* Rules about calls that a member refuses, and about logins. Our members tell the errors; of etcd, only their codes are known. */
 #include "triage/rules.h"
 
+#include <inttypes.h>
 #include <string.h>
+
+enum { SEVERAL = 4 }; /* refusals in about ten seconds: a program, and no person */
+
+#define LEARNER_ADVICE "take the learner out of the client's endpoints, or promote it"
 
 static const struct {
     const char *part, *advice;
@@ -22,7 +27,7 @@ static const struct {
                         "or from another cluster"},
     {"lease not found",
      "the lease has expired or was revoked: let the client get a new one, and keep it alive"},
-    {"not supported for learner", "take the learner out of the client's endpoints, or promote it"},
+    {"not supported for learner", LEARNER_ADVICE},
     {"--max-client-bytes-per-second",
      "let the client read and write less, or raise that limit on all members"},
     {"space exceeded", "make room in the member's quota, or raise --quota-backend-bytes"},
@@ -93,7 +98,6 @@ void triage_say_refusal(const struct model *model, struct model_finding *finding
 /* Tokens expire as a matter of course, and so do leases before they are revoked. */
 bool triage_keeps_refusing(const struct model *model, const char *method)
 {
-    enum { SEVERAL = 4 };
     const Cetcdpb__Refusal *most = commonest_of_all(model, method);
     return most != NULL && most->weight >= SEVERAL && most->code != GRPC_UNAUTHENTICATED &&
            strcmp(method, "LeaseRevoke") != 0;
@@ -134,8 +138,33 @@ void rule_calls_refused(struct triage *triage)
         triage_command_to(finding, member, "endpoint status -w table");
         triage_blame(triage, finding, MEASURE_ERRORS);
         if (names.count > 1) finding->member = 0;
+        if (member->is_learner && names.count == 1 && code == GRPC_FAILED_PRECONDITION) {
+            SAY(finding, cause, "it is a learner, which serves only serializable reads");
+            SAY(finding, advice, LEARNER_ADVICE);
+        }
         say_refusal(finding, refusal);
         SAY(finding, check, "this finding disappears");
+    }
+}
+
+/* No metric and no account counts these. */
+void rule_http_refused(struct triage *triage)
+{
+    for (size_t i = 0; i < triage->model->member_count; i++) {
+        const struct model_member *member = triage->model->members[i];
+        for (size_t k = 0; member->report != NULL && k < member->report->n_refusals; k++) {
+            const Cetcdpb__Refusal *refusal = member->report->refusals[k];
+            if (strcmp(refusal->method, "HTTP") != 0 || refusal->weight < SEVERAL) continue;
+            struct model_finding *finding =
+                triage_add(triage, MODEL_WARNING, member->serial, "%s refuses the HTTP requests of a client",
+                           LABEL(member));
+            triage_show(finding, "about %" PRIu32 " in the last ten seconds", refusal->weight);
+            SAY(finding, cause, "%s", refusal->error);
+            SAY(finding, advice,
+                "correct the flag or the client; ss -tan on the member's host shows who calls");
+            SAY(finding, check, "this finding disappears within a minute");
+            break;
+        }
     }
 }
 

@@ -189,6 +189,30 @@ struct model_finding *triage_find_lease_storm(struct triage *triage)
     return finding;
 }
 
+/* A member may be behind its client for a moment, so the revision must have been awaited at the last refresh. */
+void rule_watch_ahead(struct triage *triage)
+{
+    const struct model *model = triage->model;
+    const Cetcdpb__ClientListResponse *now = model->clients.now, *before = model->clients.before;
+    if (now == NULL || before == NULL || model->verdict.reads != MODEL_YES) return;
+    for (size_t i = 0; i < now->n_clients; i++) {
+        uint64_t awaited = now->clients[i]->load->awaited_revision;
+        if (awaited <= (uint64_t)model->revision + 1 || awaited != before->load->awaited_revision) continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, 0,
+                       "a watch gets no events until revision %s, and the cluster is at %s",
+                       units_grouped((int64_t)awaited).text, units_grouped(model->revision).text);
+        triage_say_error(finding, "",
+                         "the client has its revision from before a restore, or from another cluster");
+        SAY(finding, advice,
+            "restart the client, so that it reads the keys anew; after a restore, all clients that watch. A "
+            "restore with --bump-revision and --mark-compacted avoids this");
+        SAY(finding, check, "this finding disappears");
+        blame(triage, finding, now->clients[i], MEASURE_WATCHERS);
+        return;
+    }
+}
+
 bool triage_may_leak_connections(const struct model *model)
 {
     const Cetcdpb__Client *client = model->clients.most_connected;

@@ -359,6 +359,7 @@ void rule_member_unreachable(struct triage *triage)
                 ? "check that its host is up, then check the network path to it"
                 : "check that its host is up, then check the network path to it. If the host is gone for "
                   "good, replace the member (operator.md)");
+        if (!is_name) silent_say_cause(finding, member);
     }
     which = silent_members(triage, MODEL_OTHER_TROUBLE) & ~masked_members(model);
     for (const struct model_member *member; (member = next_silent(triage, which)) != NULL;) {

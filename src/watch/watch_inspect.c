@@ -9,10 +9,22 @@ static uint64_t revisions_behind(const struct watcher *watcher)
     return watcher->state == WATCHER_SYNCED || behind < 0 ? 0 : (uint64_t)behind;
 }
 
+static uint64_t revision_awaited(const struct watch_stream *stream)
+{
+    enum { LOOKED_AT = 64 };
+    const int64_t next = stream->hub->revision + 1;
+    const struct watcher *watcher = stream->latest_start > next ? stream->watchers : NULL;
+    for (size_t i = 0; watcher != NULL && i < LOOKED_AT; watcher = watcher->hh.next, i++)
+        if (watcher->start > next) return (uint64_t)watcher->start;
+    return 0;
+}
+
 struct watch_backlog watch_stream_backlog(const struct watch_stream *stream)
 {
     const struct watcher *first = TAILQ_FIRST(&stream->blocked);
-    struct watch_backlog backlog = {.watchers = HASH_COUNT(stream->watchers), .bytes = stream->unsent_bytes};
+    struct watch_backlog backlog = {.watchers = HASH_COUNT(stream->watchers),
+                                    .bytes = stream->unsent_bytes,
+                                    .awaited = revision_awaited(stream)};
     if (first == NULL) return backlog;
     backlog.slow_watchers = backlog.watchers - stream->synced_count;
     backlog.revisions = revisions_behind(first);

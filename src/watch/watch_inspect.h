@@ -12,6 +12,7 @@ struct watch_backlog {
     uint64_t slow_watchers; /* those that wait until the client reads */
     uint64_t bytes;         /* not yet delivered */
     uint64_t revisions;     /* by which the first of the slow ones is behind */
+    uint64_t awaited; /* a revision beyond the next, at which one of the first watchers starts; 0: none */
 };
 
 /* Takes the same time for any number of watchers. */

@@ -373,6 +373,13 @@ def test_a_member_that_waits_passes_on_why_another_does_not_start(sandbox):
     assert "address already in use" in finding["cause"]
 
 
+@pytest.mark.soak
+def test_a_member_behind_a_firewall_is_not_said_to_hang(sandbox):
+    rules = "add table ip t; add chain ip t i { type filter hook input priority 0; }; add rule ip t i tcp dport 2379 drop"
+    finding = bare_report(sandbox, f"etcd 2>log & serves log; {installed('nft')} '{rules}'")["findings"][0]
+    assert "a firewall drops" in finding["cause"]
+
+
 def test_a_second_process_on_a_data_directory_is_named(sandbox):
     done = in_own_host(sandbox, """
         etcd 2>log & echo $! > pid

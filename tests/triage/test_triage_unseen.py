@@ -74,5 +74,23 @@ def test_connections_pile_up(sandbox):
 @pytest.mark.soak
 def test_connections_that_are_reset_are_not_hidden_by_retries(sandbox):
     cluster = sandbox.cluster([OURS], network=sandbox.network()).start()
-    firewall(cluster[0], "input", "meta length 75-125 numgen inc mod 5 4 reject with tcp reset")
+    firewall(cluster[0], "input", "meta length 120-140 numgen inc mod 3 2 reject with tcp reset")
     wait_for("the symptom", lambda: "of reads at m1 fail" in str(look(cluster, interval="1s")["findings"]))
+
+
+def test_a_watch_from_before_a_restore(sandbox):
+    member = sandbox.member().start()
+    stream = member.client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key", start_revision=1503))])
+    assert next(stream).created
+    comes([member], says="no events until revision 1,503")
+    stream.cancel()
+    goes("watch-ahead", [member])
+
+
+@pytest.mark.parametrize(("gateway", "path", "says"), [("false", "/v3/kv/put", "--enable-grpc-gateway"), ("true", "/v2/keys/a", "/v2"),
+                                                       ("true", "/v3/kv/put", "base64")])
+def test_http_requests_that_become_no_call(sandbox, gateway, path, says):
+    member = sandbox.member(f"--enable-grpc-gateway={gateway}").start()
+    for _ in range(50):
+        member.http(path, b'{"key": "not encoded!"}')
+    first_is("http-refused", [member], says=says)

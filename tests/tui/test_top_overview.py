@@ -29,7 +29,7 @@ def test_the_first_frame_waits_for_no_answer(etcdtop, member):
 
 @pytest.mark.quick
 def test_the_overview_shows_the_member(top, server):
-    top.wait("m1", server.address, "★ leader", "leader m1", "all is well", like(r"rev +\d+ +term +\d+"))
+    top.wait("m1", server.address, "★ leader", "leader m1", like(r"rev +\d+ +term +\d+"))
     top.wait(like(r"put +\d[\d.k]*/s +range +\d"))
 
 
@@ -153,7 +153,10 @@ def test_a_finding_is_explained_and_its_next_command_runs(degraded):
     degraded.send("q").wait("triage  1 finding")
 
 
-def test_triage_says_that_nothing_is_wrong(top):
+def test_triage_says_that_nothing_is_wrong(etcdtop, member):
+    """On a new member, since one remembers for minutes that a busy machine has stalled it."""
+    top = etcdtop(on=member.address)
+    top.wait("● HEALTHY", "all is well")
     top.send("t").wait("triage  0 findings", "nothing is wrong that can be seen from here")
 
 
