@@ -245,6 +245,17 @@ static void report_descriptors(const struct server *server, Cetcdpb__Report *rep
     }
 }
 
+static void warn_of_drops(const struct server *server)
+{
+    for (size_t i = 0; i < server->bound_count && !server->is_stopping; i++) {
+        uint32_t drops = listener_take_drops(server->bound[i].listener);
+        if (drops > 0 && server->vitals.is_serving)
+            log_warn(server->logger,
+                     "the kernel has dropped new connections, as when its queue for them is full",
+                     LOG_STRING("address", server->bound[i].address), LOG_UINT("dropped", drops));
+    }
+}
+
 void vitals_measure(struct server *server)
 {
     struct vitals *vitals = &server->vitals;
@@ -272,6 +283,7 @@ void vitals_measure(struct server *server)
     report.throttled_percent = vitals->throttled_percent;
     report_memory(vitals, &report, now);
     report_descriptors(server, &report);
+    warn_of_drops(server);
     conditions_set_vitals(&report);
     arena_free(arena);
     vitals->measured_at = now;

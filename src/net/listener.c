@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <linux/sock_diag.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -33,6 +34,7 @@ struct listener {
     void *context;
     const struct logger *logger;
     int descriptor;
+    uint32_t drops; /* as the kernel last counted them */
     char *address;
     char *unix_path; /* removed on close */
     struct count *count;
@@ -320,6 +322,15 @@ void listener_close(struct listener *listener)
 const char *listener_address(const struct listener *listener)
 {
     return listener->address;
+}
+
+uint32_t listener_take_drops(struct listener *listener)
+{
+    uint32_t counters[SK_MEMINFO_VARS] = {0}, before = listener->drops;
+    socklen_t size = sizeof(counters);
+    if (getsockopt(listener->descriptor, SOL_SOCKET, SO_MEMINFO, counters, &size) == 0)
+        listener->drops = counters[SK_MEMINFO_DROPS];
+    return listener->drops - before;
 }
 
 size_t listener_connections(struct listener *listener)

@@ -44,6 +44,9 @@ void listener_close(struct listener *listener);
 /* Returns the bound address, such as "127.0.0.1:2379", with the actual port if 0 was given; "[::]:2379" for
  * dual-stack. */
 const char *listener_address(const struct listener *listener);
+/* How many attempts to connect the kernel has dropped since the last call, as it does while its backlog is full. On
+ * the listener's loop. */
+uint32_t listener_take_drops(struct listener *listener);
 /* Any thread. */
 size_t listener_connections(struct listener *listener);
 

@@ -482,7 +482,12 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL || adopt_metrics_port(model, member, scrape->server_id)) return;
     /* Behind a load balancer, the page may be that of any member. */
-    if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) return;
+    if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) {
+        if (!member->status.good || model_find(model, scrape->server_id) != NULL) return;
+        member->intruder = scrape->server_id;
+        member->intruded_at = scrape->at;
+        return;
+    }
     answered(&member->metrics, scrape->at);
     take_start(model, member, scrape->started);
     double moves =

@@ -132,6 +132,8 @@ struct model_member {
     size_t scrape_count, scrape_next;
     /* Bit i: i pages ago, one took as long as a second attempt to connect. */
     uint8_t late_pages;
+    uint64_t intruder;   /* the id in the last page that was no known member's; 0: none */
+    int64_t intruded_at; /* monotonic */
 
     double starts[MODEL_STARTS_MAX]; /* of its process, as seen here, newest first; seconds since 1970 */
     size_t start_count;

@@ -10,6 +10,39 @@
 
 #define SUCCESSOR_NEWS (10 * MINUTE)
 
+static void say_shared_address(struct model_finding *finding, const struct model_member *member)
+{
+    finding->resource = RESOURCE(SETTINGS);
+    SAY(finding, cause,
+        "%s itself works with the others, so a second etcd has its port or address, or a proxy, name or NAT "
+        "rule leads to one",
+        LABEL(member));
+    SAY(finding, advice,
+        "leave %s running. Find the other one with ss -ltnp on that host or in the proxy's settings, and "
+        "take it away: its clients see other data",
+        LABEL(member));
+}
+
+/* It answers some of the connections to a member's address. */
+static void report_intruders(struct triage *triage)
+{
+    for (size_t i = 0; i < triage->model->member_count; i++) {
+        const struct model_member *member = triage->model->members[i];
+        if (!member->is_up || !member->listed || member->intruder == 0 ||
+            triage->model->now - member->intruded_at > MINUTE ||
+            model_member_by_id(triage->model, member->intruder) != NULL)
+            continue;
+        struct model_finding *finding =
+            triage_add(triage, MODEL_WARNING, member->serial,
+                       "two clusters: some connections to the address of %s lead to a stranger",
+                       LABEL(member));
+        triage_show(finding, "%" PRIx64 ", which is no member, has answered at %s", member->intruder,
+                    member->endpoint);
+        say_shared_address(finding, member);
+        SAY(finding, check, "this finding disappears within a minute");
+    }
+}
+
 /* If the stranger answers at the URL of one of our members, the endpoints are right. */
 static void blame_data_directory(struct triage *triage, struct model_finding *finding,
                                  const struct model_member *stranger)
@@ -27,6 +60,7 @@ static void blame_data_directory(struct triage *triage, struct model_finding *fi
             "it was started on another cluster's data directory, or on an empty one with other flags");
         SAY(finding, advice,
             "stop it, since its clients see other data; keep that directory, and start it on its own");
+        if (silent_runs(triage->model, member)) say_shared_address(finding, member);
         triage_explain(triage, i);
     }
 }
@@ -74,6 +108,7 @@ void rule_two_clusters(struct triage *triage)
 {
     const struct model *model = triage->model;
     report_successor(triage);
+    report_intruders(triage);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!member->is_foreign || triage_is_explained(triage, i)) continue;

@@ -51,14 +51,15 @@ static void add_difference_details(struct triage *triage, struct model_finding *
     }
     if (member != NULL) finding->member = member->serial;
     SAY(finding, cause,
-        "a disk that corrupted data, a data directory that was copied or restored, or a bug; what a client "
+        "one of: a disk, memory or a network without TLS that corrupted data, a data directory that was "
+        "copied or restored, or a bug; what a client "
         "reads depends on the member it asks");
     if (member != NULL)
         SAY(finding, advice,
             "keep a copy of every data directory. Then run member remove %" PRIx64
             " and member add, move its data directory away, start it with the settings that member add "
-            "prints, and finally run alarm disarm",
-            member->id);
+            "prints%s",
+            member->id, model->alarm_count > 0 ? ", and finally run alarm disarm" : "");
     else
         SAY(finding, advice,
             "keep a copy of every data directory, then find out which member has the correct data");

@@ -265,7 +265,8 @@ void rule_nothing_reachable(struct triage *triage)
         "systemctl status etcd, or etcdctl diagnose without --endpoints");
     if ((which & silent_members(triage, MODEL_HANGS)) != 0)
         SAY(finding, advice,
-            "%srun etcdctl diagnose without --endpoints on a member's host, where it reads the member's log",
+            "%srun etcdctl diagnose without --endpoints on a member's host, where it reads the member's log. "
+            "If all is well there, ss -ltnp at the endpoint names the proxy",
             (which & silent_members(triage, MODEL_REFUSED)) != 0
                 ? "start the members whose hosts refuse connections. If that does not help, "
                 : "");

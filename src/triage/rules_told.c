@@ -9,6 +9,7 @@
 /* Times are in seconds. */
 #define REPORTED_WINDOW 60
 #define REPEATED_WINDOW 10
+#define BACKOFF_LONGEST 150 /* of gRPC's clients, with its jitter */
 
 enum { REPEATED = 3, QUOTES_MAX = 2 };
 
@@ -76,6 +77,9 @@ static const struct {
 } advice_by_message[] = {
     {"--max-concurrent-streams", "raise that limit, or let the client at that address put its watches on one "
                                  "stream or on more connections"},
+    {"has dropped new connections",
+     "compare Recv-Q and Send-Q in ss -ltn on its host. Raise sysctl net.core.somaxconn and restart it, or "
+     "let the clients keep their connections"},
     {"pings too often", "let the client at that address ping less often than --grpc-keepalive-min-time, and "
                         "only during calls; or lower that flag"},
     {"exceeds a limit of HTTP/2", "find the client or proxy at that address, and upgrade or stop it"},
@@ -147,11 +151,22 @@ static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
     return triage_tally(condition->recent, condition->n_recent, seconds, 0).count;
 }
 
+/* Clients that are refused try ever more rarely, and jobs have their periods. So it goes on until the next time is long overdue. */
+static bool goes_on(const Cetcdpb__Condition *condition)
+{
+    if (times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0) return true;
+    if (condition->n_recent <= REPEATED) return false;
+    double last = condition->recent[0]->age, span = condition->recent[condition->n_recent - 1]->age - last;
+    return span >= 3000 && last < 1.5 * (condition->recent[REPEATED]->age - last) &&
+           last < BACKOFF_LONGEST * 1000;
+}
+
 static bool is_worth_telling(const Cetcdpb__Condition *condition)
 {
     if (condition->is_effect || condition->n_recent == 0) return false;
     /* These do not mend themselves, so they count for as long as the member remembers them. */
     if (is_grave(condition) || strstr(condition->message, "cannot use the new") != NULL) return true;
+    if (goes_on(condition)) return true;
     /* Any stranger or typing error causes one refusal. */
     if (resource_of(condition) == RESOURCE(CLIENTS) || resource_of(condition) == RESOURCE(CERTIFICATES))
         return times_within(condition, REPEATED_WINDOW) >= REPEATED;
@@ -161,9 +176,9 @@ static bool is_worth_telling(const Cetcdpb__Condition *condition)
 static enum model_severity severity_of(const Cetcdpb__Condition *condition)
 {
     if (may_be_of_a_stranger(condition)) return MODEL_NOTE;
-    bool goes_on = times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0;
-    return goes_on || (is_grave(condition) && times_within(condition, REPORTED_WINDOW) > 0) ? MODEL_WARNING
-                                                                                            : MODEL_NOTE;
+    return goes_on(condition) || (is_grave(condition) && times_within(condition, REPORTED_WINDOW) > 0)
+               ? MODEL_WARNING
+               : MODEL_NOTE;
 }
 
 static bool is_worse(const Cetcdpb__Condition *a, const Cetcdpb__Condition *b)

@@ -196,10 +196,12 @@ static void list_candidates(const struct model *model, struct model_finding *fin
             "shows whether etcd is busy or kept waiting, and its log names slow requests",
             name.text);
     } else if (!experience_has_waits(experience)) {
-        triage_say_error(finding, "the calls that succeed are quick",
+        triage_say_error(finding, "the member answers our reads quickly",
                          "clients that give up or hang up early, a few expensive requests or logins, a proxy "
                          "that ends calls");
-        SAY(finding, advice, "compare the clients' timeouts with the slow requests in the log of %s",
+        SAY(finding, advice,
+            "compare the clients' timeouts with the times that calls take at %s. A write that has timed out "
+            "may still be applied",
             name.text);
     } else if (!suspect->experience.reads_are_bad) {
         SAY(finding, cause,

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from harness.certificates import Authority, Certificates
 from harness.options import each_seed, scale
-from harness.programs import ETCD35, OURS, run
+from harness.programs import ETCD35, OURS, installed, run
 from harness.sandbox import Sandbox
 from harness.terminal import ENTER, TAB, UP, like
 from hosts import Host, as_flags, as_variables, as_yaml

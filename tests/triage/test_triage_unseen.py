@@ -1,4 +1,7 @@
 """Clients suffer where or when the tool's own reads do not. Only our members can tell of it."""
+import contextlib
+import socket
+
 import pytest
 from diagnosis import comes, first_is, goes, look
 from faults import Scene, firewall, inject
@@ -94,3 +97,14 @@ def test_http_requests_that_become_no_call(sandbox, gateway, path, says):
     for _ in range(50):
         member.http(path, b'{"key": "not encoded!"}')
     first_is("http-refused", [member], says=says)
+
+
+def test_a_full_queue_of_connections(sandbox):
+    member = sandbox.member(place=sandbox.network().place())
+    run(*member.place.command, "sh", "-c", "echo 4 > /proc/sys/net/core/somaxconn")
+    member.start().freeze()
+    with contextlib.ExitStack() as held, pytest.raises(TimeoutError):
+        for _ in range(20):
+            held.enter_context(socket.create_connection((member.host, member.port), timeout=0.3))
+    member.thaw()
+    comes([member], says="net.core.somaxconn")

@@ -707,6 +707,41 @@ static void one_pause_at_the_first_look_is_no_firewall(void **state)
     model_free(model);
 }
 
+static void a_refused_client_counts_while_it_backs_off(void **state)
+{
+    (void)state;
+    Cetcdpb__Occurrence times[4], *recent[4];
+    Cetcdpb__Condition logged = CETCDPB__CONDITION__INIT, *conditions[] = {&logged};
+    Cetcdpb__Report report = healthy_report(2);
+    struct model *model = new_cluster();
+    logged.message = TEXT("rejected connection on client endpoint");
+    logged.resource = CETCDPB__RESOURCE__CERTIFICATES;
+    logged.recent = recent;
+    logged.n_recent = 4;
+    report.conditions = conditions;
+    report.n_conditions = 1;
+    for (uint32_t last = 8000; last < 100000; last += 60000) {
+        for (uint32_t i = 0; i < 4; i++) {
+            cetcdpb__occurrence__init(recent[i] = &times[i]);
+            times[i].age = last + 7000 * i;
+        }
+        hear(model, &report);
+        assert_int_equal(model->verdict.health, last == 8000 ? MODEL_DEGRADED : MODEL_HEALTHY);
+    }
+    model_free(model);
+}
+
+static void a_stranger_that_shares_a_members_port_is_named(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct scrape scrape;
+    refresh(model);
+    scrape_read(&scrape, BYTES_LITERAL("etcd_server_id{server_id=\"bad\"} 1\n"), now);
+    model_apply_metrics(model, 2, &scrape);
+    finds(model, "two-clusters", "address of m2 lead to a stranger");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -750,6 +785,8 @@ int main(void)
         cmocka_unit_test(an_error_of_this_machine_is_not_blamed_on_the_way),
         cmocka_unit_test(short_waits_do_not_hide_a_long_one_before_them),
         cmocka_unit_test(one_pause_at_the_first_look_is_no_firewall),
+        cmocka_unit_test(a_refused_client_counts_while_it_backs_off),
+        cmocka_unit_test(a_stranger_that_shares_a_members_port_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
