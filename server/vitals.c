@@ -249,7 +249,7 @@ static void warn_of_drops(const struct server *server)
 {
     for (size_t i = 0; i < server->bound_count && !server->is_stopping; i++) {
         uint32_t drops = listener_take_drops(server->bound[i].listener);
-        if (drops > 0 && server->vitals.is_serving)
+        if (drops > 0 && server->vitals.is_serving && server->bound[i].traffic != TRAFFIC_PEER)
             log_warn(server->logger,
                      "the kernel has dropped new connections, as when its queue for them is full",
                      LOG_STRING("address", server->bound[i].address), LOG_UINT("dropped", drops));

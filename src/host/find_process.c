@@ -191,6 +191,9 @@ static void take_process(const struct process *process, const struct words *comm
     member.group = (gid_t)status_number(status, "\nGid:");
     member.is_strangers = !is_units && member.user != 0 && member.user != geteuid();
     member.is_stopped = status.data != NULL && strcasestr((const char *)status.data, "\nState:\tT") != NULL;
+    const char *waits_in = (const char *)host_read(arena, file_of(process, "wchan")).data;
+    member.is_frozen =
+        waits_in != NULL && (strstr(waits_in, "refrigerator") != NULL || strstr(waits_in, "freezer") != NULL);
     member.tracer = member.is_stopped ? (int)status_number(status, "\nTracerPid:") : 0;
     member.pid = member.last_pid = process->pid;
     member.program = arena_printf(member.arena, "%.15s", host_base_name(word_string(command, 0)));

@@ -54,6 +54,7 @@ struct host_member {
     const char *log_pattern;              /* of a container's log files, for host_glob */
     const char *program;                  /* as the kernel names it */
     bool is_pod;
+    bool is_frozen;  /* by its control group */
     bool is_stopped; /* its process, by a signal or a debugger */
     int tracer;      /* the debugger that holds it; 0: none does */
     int pid;         /* 0: it does not run */

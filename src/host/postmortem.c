@@ -550,10 +550,10 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
     int pid = inquest->member->pid;
     const struct member_log_line *waits = subject->may_wait ? sign_of_waiting(inquest) : NULL;
     const struct hindrance *hindrance = waits == NULL ? NULL : find_hindrance(inquest, &waits);
-    inquest->state = inquest->member->is_stopped ? "stopped"
-                     : waits != NULL             ? "waits"
-                     : subject->is_refused       ? "closed"
-                                                 : "silent";
+    inquest->state = inquest->member->is_stopped || inquest->member->is_frozen ? "stopped"
+                     : waits != NULL                                           ? "waits"
+                     : subject->is_refused                                     ? "closed"
+                                                                               : "silent";
     if (inquest->log.count > 0)
         show_line(inquest, waits != NULL ? "it logged" : "last line",
                   waits != NULL ? waits : &inquest->log.lines[inquest->log.count - 1]);
@@ -565,6 +565,10 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
                                              "let that detach, or end it: ps -f -p %d shows whose it is",
                                              inquest->member->tracer),
                                 false};
+    if (inquest->member->is_frozen)
+        return (struct verdict){
+            arena_printf(arena, "hangs: its process %d is frozen", pid), "its container or unit was paused",
+            "unless somebody is working on it, let it go on: docker unpause, or systemctl thaw", false};
     if (inquest->member->is_stopped)
         return (struct verdict){
             arena_printf(arena, "hangs: its process %d is stopped", pid), "SIGSTOP or Control-Z",
@@ -593,7 +597,7 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
         struct verdict restarted = judge_restarted(inquest);
         if (restarted.text != NULL) return restarted;
     }
-    if (subject->is_guess && subject->is_mute && subject->is_unreachable) {
+    if (subject->lacks_witness && subject->is_mute && subject->is_unreachable) {
         inquest->state = "away";
         return (struct verdict){
             arena_printf(arena, "is unreachable, though its process %d runs on this host", pid),
@@ -605,7 +609,7 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
                 pid),
             false};
     }
-    if (subject->is_guess && subject->is_mute && subject->is_late)
+    if (subject->lacks_witness && subject->is_mute && subject->is_late)
         return (struct verdict){
             arena_printf(arena, "hangs or waits: its process %d runs on this host, but does not answer", pid),
             "one of: it is still starting, it waits for a majority of the members, its data directory is "
@@ -774,6 +778,8 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
         .is_refused = is_silent && refuses,
         .is_guess = is_silent && member->from_user && model->members_up == 0};
     subject.may_wait = model->members_up == 0 && subject.is_late;
+    subject.lacks_witness = subject.is_guess && error_sign_of(member)->text == NULL;
+    for (size_t i = 0; i < model->member_count; i++) subject.lacks_witness &= !model->members[i]->status.good;
     subject.is_unstarted = member->listed && member->endpoint[0] == 0;
     subject.is_silent |= subject.is_unstarted;
     memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));

@@ -20,6 +20,7 @@ struct postmortem_subject {
     bool is_refused;       /* nothing listens there */
     bool is_mute;          /* something does, but it has never answered as a member does */
     bool is_unreachable;   /* no connection comes about, and none is refused */
+    bool lacks_witness;    /* no member answers, and the error tells no cause */
     bool is_late;          /* what listens there says nothing at all */
     bool may_wait;         /* no member answers, and this one may be waiting for the others after its start */
     bool is_unstarted;     /* it is in the member list, and has never served */

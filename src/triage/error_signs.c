@@ -93,7 +93,7 @@ static const struct error_sign of_others[] = {
      false},
     {"lookup ", "unknown name", "the name does not resolve",
      "it is mistyped, it is known only inside another network, or the name server does not answer",
-     "run getent hosts with the name, or give an address", false},
+     "run time getent hosts with the name, and look at /etc/resolv.conf; or give an address", false},
     {"server preface|handshake failed", "no member there", "the port takes connections, but closes them",
      "a load balancer, gateway or tunnel that reaches no member; a member that is stopping; or another "
      "program",

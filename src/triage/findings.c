@@ -573,6 +573,8 @@ static unsigned patience_with(const struct model *model, const struct model_memb
         is_unclear || is_filling(model, member) || is_connecting || may_restart ||
         triage_watchers_grow(member) > 0)
         return PATIENCE_MOST;
+    /* Its pages have been those of other members: a load balancer, whose backends are all worth a look. */
+    if (member->is_up && member->metrics.answered == 0 && !member->metrics.asked) return PATIENCE_MOST;
     if (is_original && model->voters > 2) return LINKS_WATCH_SECONDS;
     return member->experience.is_bad || is_original || member->trouble == MODEL_LOGIN_SLOW ||
                    model_member_waits(member) || (member->trouble == MODEL_REFUSED && member->is_connected)

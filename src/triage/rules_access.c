@@ -38,7 +38,11 @@ static void report_intruders(struct triage *triage)
                        LABEL(member));
         triage_show(finding, "%" PRIx64 ", which is no member, has answered at %s", member->intruder,
                     member->endpoint);
-        say_shared_address(finding, member);
+        SAY(finding, cause,
+            "a load balancer, name or NAT rule with a wrong backend, or two etcds on one port");
+        SAY(finding, advice,
+            "find them in the balancer's settings or with ss -ltnp, and run member list at each. Take the "
+            "cluster that is not meant away from this address; it may be the one that is shown here");
         SAY(finding, check, "this finding disappears within a minute");
     }
 }

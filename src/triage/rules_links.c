@@ -39,7 +39,8 @@ static const struct {
               "run getent hosts NAME on the host that reports the error"},
     [CUT] = {"the links are cut",
              "a firewall or a routing problem between the peer URLs, an interface that is down or flaps",
-             "on the host at each end, connect to the other's peer URL: curl PEER-URL/version; dmesg and ip "
+             "on the host at each end, connect to the other's peer URL, as in curl PEER-URL/version; dmesg "
+             "and ip "
              "-s -s link show an interface that flaps"},
     [NOT_DIALED] =
         {"new connections fail",
@@ -411,6 +412,14 @@ static void say_why(const struct model *model, struct model_finding *finding, en
         SAY(finding, advice,
             "compare the peer URL in the member list with --listen-peer-urls, and correct it with member "
             "update; if a proxy is between them, read its log");
+    } else if (is_blocked && strstr(error, "nothing was heard") != NULL) {
+        triage_say_error(finding, error,
+                         "a firewall, a route or an interface that has just failed; a proxy that buffers the "
+                         "streams; MTUs that differ");
+        SAY(finding, advice,
+            "%s. If curl gets an answer, turn off the buffering of a proxy in between, or try ping -M do -s "
+            "1472",
+            words[fault].advice);
     } else if (is_blocked && is_taken(error)) {
         triage_say_error(finding, error,
                          "a proxy or firewall that takes the connections and then ends or alters them, "
@@ -529,6 +538,16 @@ static void show_lesser_faults(const struct triage *triage, struct model_finding
                     triage_names_of(triage->model, links).text);
 }
 
+/* The advice has a placeholder, since it serves for any member. */
+static void name_peer_url(struct model_finding *finding, const char *url)
+{
+    char advice[sizeof(finding->advice)];
+    memcpy(advice, finding->advice, sizeof(advice));
+    const char *at = strstr(advice, "PEER-URL");
+    if (at != NULL && strstr(advice, "for another member") == NULL && triage_is_word(bytes_from_string(url)))
+        SAY(finding, advice, "%.*s%s%s", (int)(at - advice), advice, url, at + strlen("PEER-URL"));
+}
+
 static struct model_finding *report(struct triage *triage, size_t at, enum fault fault)
 {
     const struct model *model = triage->model;
@@ -557,7 +576,7 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
         show_link(model, finding, member, model->members[i]);
         if (others.count == 1) show_logged(finding, model->members[i], member);
     }
-    if (fault >= CUT) triage_show(finding, "the peer URL of %s is %s", LABEL(member), member->peer_url);
+    if (fault >= LOSSY) triage_show(finding, "the peer URL of %s is %s", LABEL(member), member->peer_url);
     if (fault == CUT || fault == LOSSY) show_lesser_faults(triage, finding, at, fault);
     say_what(finding, fault, member, others.text, is_dialed);
     say_why(model, finding, fault, best_complaint(model, member, links));
@@ -571,6 +590,7 @@ static struct model_finding *report(struct triage *triage, size_t at, enum fault
         if (fault == CERTIFICATE) say_known_error(finding, link_of(model, model->members[i], member).error);
     }
     if (fault == OTHER_CLUSTER && member->client_url[0] == 0) triage_say_never_joined(finding, member);
+    name_peer_url(finding, member->peer_url);
     if (!is_told && member->is_up && fault >= CUT) {
         finding->resource = RESOURCE(UNSPECIFIED);
         SAY(finding, cause, "%s; or names or peer certificates. Which one, etcd says only in its log",

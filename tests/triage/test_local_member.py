@@ -18,6 +18,7 @@ from harness.options import each_seed, scale
 from harness.programs import ETCD35, OURS, installed, run
 from harness.sandbox import Sandbox
 from harness.terminal import ENTER, TAB, UP, like
+from harness.waiting import wait_for
 from hosts import Host, as_flags, as_variables, as_yaml
 
 
@@ -378,6 +379,23 @@ def test_a_member_behind_a_firewall_is_not_said_to_hang(sandbox):
     rules = "add table ip t; add chain ip t i { type filter hook input priority 0; }; add rule ip t i tcp dport 2379 drop"
     finding = bare_report(sandbox, f"etcd 2>log & serves log; {installed('nft')} '{rules}'")["findings"][0]
     assert "a firewall drops" in finding["cause"]
+
+
+def test_a_paused_container_is_named(sandbox):
+    host, member = Host(sandbox.path("paused")), sandbox.member().start()
+    host.process(4711, ["etcd", f"--listen-client-urls={member.endpoint}", f"--advertise-client-urls={member.endpoint}"])
+    host.write("/proc/4711/wchan", "do_freezer_trap")
+    member.freeze()
+    assert "its process 4711 is frozen" in host.ctl("--endpoints", member.endpoint, "diagnose", status=1).stdout
+
+
+def test_the_hosts_guess_gives_way_to_what_other_members_see(sandbox):
+    host, cluster = Host(sandbox.path("guess")), sandbox.cluster(3).start()
+    victim = cluster.followers()[0]
+    host.process(4711, ["etcd", f"--listen-client-urls={victim.endpoint}", f"--advertise-client-urls={victim.endpoint}"])
+    victim.freeze()
+    wait_for("their word", lambda: "[member-hangs" in host.ctl("--endpoints", cluster.endpoints, "diagnose", status=1).stdout)
+    victim.thaw()
 
 
 def test_a_second_process_on_a_data_directory_is_named(sandbox):

@@ -88,6 +88,7 @@ static void flags_and_network_are_told_apart(void **state)
         {"http://0.0.0.0:2379", "answered with status 403", "squid:3128", "through the proxy squid:3128"},
         {"http://0.0.0.0:2379", "EOF", "", "ends or alters them"},
         {"http://0.0.0.0:1", "EOF", "", "does not pass the connections on"},
+        {"http://0.0.0.0:2379", "nothing was heard for too long", "", "buffers the streams"},
         /* Its port has been forwarded until now. */
         {"http://0.0.0.0:1", "dial tcp h3:2379: i/o timeout", "", "candidates: a firewall"},
     };
