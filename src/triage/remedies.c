@@ -27,7 +27,8 @@ static const struct remedy remedies[] = {
     {"disk quota exceeded", "its user's quota on the file system is used up",
      "raise that quota, or remove other files of that user or project (repquota -a); --quota-backend-bytes "
      "has no part in this"},
-    {"no space", "its disk is full", "look at df on its host; free space or enlarge the disk"},
+    {"no space", "its disk is full",
+     "look at df on its host; free space or enlarge the disk, or the thin pool below it if df shows room"},
     {"input/output error", "its disk fails",
      "look at dmesg on its host for the reason; mend the disk or the way to it"},
     {"stale file", "its files on a network file system have gone stale",

@@ -109,6 +109,12 @@ void rule_endpoint_dead(struct triage *triage)
         SAY(finding, advice,
             "remove it from --endpoints: clients lose time trying it. If it should be a member, add it again "
             "with member add and an empty data directory");
+        if (member->trouble == MODEL_HANGS) {
+            triage_say_error(
+                finding, "it takes connections",
+                "a proxy that is stuck, full or reaches no member; an etcd that waits for another cluster");
+            SAY(finding, advice, "ss -ltnp on that host names the program; read its log");
+        }
         if (model->member_list.answered == 0) {
             SAY(finding, text, "nothing answers at %.100s", member->endpoint);
             SAY(finding, cause, "%s: the member list could not be read",
@@ -217,7 +223,7 @@ void rule_client_url_wrong(struct triage *triage)
         if (member->advertised.good) suspect_forwarding(finding, member);
         suspect_copy(finding, member);
         triage_command(triage, finding, "member list -w table");
-        SAY(finding, check, "endpoint health --cluster lists it as healthy");
+        SAY(finding, check, "endpoint status --cluster shows each member's id once");
         if (!member->is_up && silent_runs(model, member)) triage_explain(triage, i);
     }
 }

@@ -1,5 +1,6 @@
 /* What members say in their own words: the warnings and errors that they log, and their answers to questions that
  * they refuse. These rules know no causes, so that nothing is lost for want of a rule. */
+#include "triage/error_signs.h"
 #include "triage/remedies.h"
 #include "triage/rules.h"
 
@@ -55,13 +56,22 @@ static bool may_be_of_a_stranger(const Cetcdpb__Condition *condition)
 
 static void explain_refusal(struct model_finding *finding, const Cetcdpb__Condition *condition)
 {
+    if (error_sign_matches(condition->detail, "unsupported versions|no cipher suite")) {
+        SAY(finding, cause, "no TLS version or cipher suite suits both sides (303 is TLS 1.2, 304 is 1.3)");
+        SAY(finding, advice,
+            "upgrade the program at the address in the evidence, or widen --tls-min-version, "
+            "--tls-max-version or --cipher-suites");
+        return;
+    }
     if (!may_be_of_a_stranger(condition)) {
         SAY(finding, cause, "%s",
             strstr(condition->detail, "remote error") != NULL
                 ? "the caller refuses the member's certificate: it lacks the authority, or uses a name that "
                   "is not in it"
                 : "the member refuses the caller's certificate, as the error says");
-        SAY(finding, advice, "find the program at the address in the evidence, and correct its settings");
+        SAY(finding, advice,
+            "find the program at the address in the evidence, and correct its settings; if the member's "
+            "certificate or authorities have just changed, compare them with the old ones");
         return;
     }
     SAY(finding, cause, "a port scanner, a health check, or a program that %s",

@@ -108,3 +108,15 @@ def test_a_full_queue_of_connections(sandbox):
             held.enter_context(socket.create_connection((member.host, member.port), timeout=0.3))
     member.thaw()
     comes([member], says="net.core.somaxconn")
+
+
+def test_a_client_with_too_old_a_version_of_tls(sandbox):
+    member = sandbox.member()
+    url = f"https://127.0.0.1:{sandbox.port()}"
+    member.start("--auto-tls", "--tls-min-version=TLS1.3", f"--listen-client-urls={member.endpoint},{url}")
+
+    def is_a_warning():
+        run(installed("curl"), "--insecure", "--tls-max", "1.2", url, status=35)
+        return any(finding["severity"] == "warning" and "--tls-min-version" in finding["advice"]
+                   for finding in look([member])["findings"])
+    wait_for("a warning", is_a_warning)
