@@ -509,7 +509,7 @@ void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
     bool is_silent = member->status.failures > 0 && (member->status.answered != 0 || !model->is_glance);
     bool is_late = took >= SECOND || (model->generation == 1 && member->late_pages == 0 &&
                                       ring_at(&member->round_trip_history, 0) >= 1);
-    member->late_pages = is_silent ? 0 : (uint8_t)(member->late_pages << 1 | is_late);
+    member->late_pages = (uint8_t)(is_silent ? 0 : member->late_pages << 1 | is_late);
 }
 
 void model_fail_metrics(struct model *model, uint64_t serial, struct model_failure failure)
