@@ -5,6 +5,7 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "server/conditions/conditions.h"
+#include "server/conditions/tcp_counters.h"
 #include "server/process/descriptors.h"
 #include "server/server_internal.h"
 
@@ -245,13 +246,17 @@ static void report_descriptors(const struct server *server, Cetcdpb__Report *rep
     }
 }
 
-static void warn_of_drops(const struct server *server)
+/* A listener's drops include handshakes that the caller resets, as health checks do. The count of overflows does not, but is for all listeners. */
+static void warn_of_drops(struct server *server)
 {
+    const uint64_t before = server->vitals.overflows;
     for (size_t i = 0; i < server->bound_count && !server->is_stopping; i++) {
         uint32_t drops = listener_take_drops(server->bound[i].listener);
-        if (drops > 0 && server->vitals.is_serving && server->bound[i].traffic != TRAFFIC_PEER)
+        if (drops == 0) continue;
+        server->vitals.overflows = tcp_counters_overflows();
+        if (server->vitals.overflows > before && server->vitals.is_serving)
             log_warn(server->logger,
-                     "the kernel has dropped new connections, as when its queue for them is full",
+                     "the kernel has dropped new connections, since its queue for them was full",
                      LOG_STRING("address", server->bound[i].address), LOG_UINT("dropped", drops));
     }
 }
@@ -309,6 +314,7 @@ static void on_pulse(struct loop *loop, struct loop_timer *timer)
 void vitals_start(struct server *server)
 {
     struct vitals *vitals = &server->vitals;
+    vitals->overflows = tcp_counters_overflows();
     vitals->folder = inode_of(server->member.directory.snap);
     runs_begin(&vitals->runs, server->member.directory.member, server->metrics.started_at / SECOND,
                read_named_number("/proc/vmstat", "oom_kill "));

@@ -15,6 +15,7 @@ struct vitals {
     struct loop_timer pulse; /* how late it is shows how long the process did not run */
     int64_t pulse_due, measured_at, warned_at;
     long page_faults;
+    uint64_t overflows; /* of listeners' queues, as last read */
     int64_t group_read_at;
     uint64_t memory_limit, throttled; /* as base/cgroup.h gave them then */
     uint32_t throttled_percent;

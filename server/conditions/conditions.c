@@ -39,7 +39,7 @@ struct refusal {
     const char *method, *error; /* NULL: the row is free */
     unsigned code;
     double weight; /* at that time */
-    int64_t at;
+    int64_t at, since;
 };
 
 /* A report with the memory that holds it. */
@@ -300,7 +300,8 @@ void conditions_add_refusal(const char *method, unsigned code, const char *error
             if (weight_of(other, now) < weight_of(row, now)) row = other;
         row->weight = 0;
     }
-    *row = (struct refusal){method, error, code, weight_of(row, now) + 1, now};
+    int64_t since = row->weight > 0 && (double)(now - row->at) < REFUSALS_MEMORY ? row->since : now;
+    *row = (struct refusal){method, error, code, weight_of(row, now) + 1, now, since};
     pthread_mutex_unlock(&state.mutex);
 }
 
@@ -398,6 +399,7 @@ static void list_refusals(Cetcdpb__Report *report, int64_t now, struct arena *ar
         Cetcdpb__Refusal *told = (Cetcdpb__Refusal *)message_new(&cetcdpb__refusal__descriptor, arena);
         told->method = arena_printf(arena, "%s", row->method);
         told->error = arena_printf(arena, "%s", row->error);
+        told->span = conditions_milliseconds(row->at - row->since);
         told->code = row->code;
         told->weight = (uint32_t)(weight_of(row, now) + 0.5);
         report->refusals[report->n_refusals++] = told;

@@ -2,6 +2,9 @@
 
 #include <linux/tcp.h>
 #include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 
 bool tcp_counters_read(int socket, struct tcp_counters *counters)
@@ -22,4 +25,23 @@ bool tcp_counters_read(int socket, struct tcp_counters *counters)
                                       .round_trip_us = info.tcpi_rtt,
                                       .is_retransmitting = info.tcpi_retransmits > 0};
     return true;
+}
+
+/* The first line has the names of the counters, and the second their values. */
+uint64_t tcp_counters_overflows(void)
+{
+    char *names = NULL, *values = NULL;
+    size_t names_size = 0, values_size = 0;
+    uint64_t count = 0;
+    FILE *file = fopen("/proc/self/net/netstat", "re");
+    if (file == NULL) return 0;
+    if (getline(&names, &names_size, file) > 0 && getline(&values, &values_size, file) > 0)
+        for (char *name = names, *value = values; name != NULL && value != NULL;) {
+            const char *number = strsep(&value, " ");
+            if (strcmp(strsep(&name, " "), "ListenOverflows") == 0) count = strtoull(number, NULL, 10);
+        }
+    free(names);
+    free(values);
+    (void)fclose(file);
+    return count;
 }

@@ -1,4 +1,4 @@
-/* tcp_counters: what the kernel knows about a TCP connection. Its header for this conflicts with libuv's. */
+/* tcp_counters: what the kernel knows about TCP connections. Its header for this conflicts with libuv's. */
 #ifndef SERVER_CONDITIONS_TCP_COUNTERS_H
 #define SERVER_CONDITIONS_TCP_COUNTERS_H
 
@@ -18,5 +18,7 @@ struct tcp_counters {
 
 /* Returns false if the descriptor is no TCP socket. */
 bool tcp_counters_read(int socket, struct tcp_counters *counters);
+/* How often the queue of any listener in this network namespace has been full; 0 also if that cannot be read. */
+uint64_t tcp_counters_overflows(void);
 
 #endif

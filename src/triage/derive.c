@@ -179,6 +179,7 @@ static void derive_member(struct model *model, struct model_member *member)
 {
     member->is_foreign = model_member_is_foreign(model, member);
     member->is_fresh = !member->is_foreign && model_is_fresh(model, &member->status);
+    if (model_find(model, member->intruder) != NULL) member->intruder = 0;
     member->is_up = member->is_fresh;
     member->trouble = model_trouble_of(member);
     derive_metrics(model, member);

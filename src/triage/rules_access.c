@@ -29,8 +29,7 @@ static void report_intruders(struct triage *triage)
     for (size_t i = 0; i < triage->model->member_count; i++) {
         const struct model_member *member = triage->model->members[i];
         if (!member->is_up || !member->listed || member->intruder == 0 ||
-            triage->model->now - member->intruded_at > MINUTE ||
-            model_member_by_id(triage->model, member->intruder) != NULL)
+            triage->model->now - member->intruded_at > MINUTE)
             continue;
         struct model_finding *finding =
             triage_add(triage, MODEL_WARNING, member->serial,

@@ -147,17 +147,18 @@ void rule_calls_refused(struct triage *triage)
     }
 }
 
-/* No metric and no account counts these. */
+/* No metric and no account counts these. One burst may be a scanner. */
 void rule_http_refused(struct triage *triage)
 {
+    enum { LASTING_MS = 4000 };
     for (size_t i = 0; i < triage->model->member_count; i++) {
         const struct model_member *member = triage->model->members[i];
         for (size_t k = 0; member->report != NULL && k < member->report->n_refusals; k++) {
             const Cetcdpb__Refusal *refusal = member->report->refusals[k];
             if (strcmp(refusal->method, "HTTP") != 0 || refusal->weight < SEVERAL) continue;
             struct model_finding *finding =
-                triage_add(triage, MODEL_WARNING, member->serial, "%s refuses the HTTP requests of a client",
-                           LABEL(member));
+                triage_add(triage, refusal->span >= LASTING_MS ? MODEL_WARNING : MODEL_NOTE, member->serial,
+                           "%s refuses the HTTP requests of a client", LABEL(member));
             triage_show(finding, "about %" PRIu32 " in the last ten seconds", refusal->weight);
             SAY(finding, cause, "%s", refusal->error);
             SAY(finding, advice,

@@ -223,11 +223,13 @@ bool triage_may_leak_connections(const struct model *model)
 
 void rule_connection_leak(struct triage *triage)
 {
-    enum { GAINS_LEAST = 4 };
+    enum { GAINS_LEAST = 4, USUAL_MOST = 200 };
     const struct model_clients *clients = &triage->model->clients;
     if (__builtin_popcount(clients->gains) < GAINS_LEAST) return;
     struct model_finding *finding =
-        triage_add(triage, MODEL_WARNING, 0, "connections pile up: %s, and more each second",
+        triage_add(triage,
+                   clients->most_connected->connection_count > USUAL_MOST ? MODEL_WARNING : MODEL_NOTE, 0,
+                   "connections pile up: %s, and more each second",
                    units_count((double)clients->most_connected->connection_count).text);
     triage_say_error(finding, "",
                      "a client that does not close them; a firewall, NAT or load balancer that ends them on "

@@ -5,11 +5,13 @@
 #include "triage/rules.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 /* Times are in seconds. */
 #define REPORTED_WINDOW 60
 #define REPEATED_WINDOW 10
+#define BURSTS_APART    3   /* one command may try several times */
 #define BACKOFF_LONGEST 150 /* of gRPC's clients, with its jitter */
 
 enum { REPEATED = 3, QUOTES_MAX = 2 };
@@ -165,10 +167,13 @@ static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
 static bool goes_on(const Cetcdpb__Condition *condition)
 {
     if (times_within(condition, REPEATED_WINDOW) >= REPEATED && times_within(condition, 3) > 0) return true;
-    if (condition->n_recent <= REPEATED) return false;
-    double last = condition->recent[0]->age, span = condition->recent[condition->n_recent - 1]->age - last;
-    return span >= 3000 && last < 1.5 * (condition->recent[REPEATED]->age - last) &&
-           last < BACKOFF_LONGEST * 1000;
+    Cetcdpb__Occurrence *const *recent = condition->recent;
+    for (size_t i = 1, bursts = 1; i < condition->n_recent; i++) {
+        bursts += recent[i]->age - recent[i - 1]->age >= BURSTS_APART * 1000;
+        if (bursts == REPEATED)
+            return recent[0]->age < fmin(2.0 * (recent[i]->age - recent[0]->age), BACKOFF_LONGEST * 1000);
+    }
+    return false;
 }
 
 static bool is_worth_telling(const Cetcdpb__Condition *condition)

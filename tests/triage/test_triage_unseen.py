@@ -1,6 +1,7 @@
 """Clients suffer where or when the tool's own reads do not. Only our members can tell of it."""
 import contextlib
 import socket
+import struct
 
 import pytest
 from diagnosis import comes, first_is, goes, look
@@ -84,7 +85,9 @@ def test_connections_that_are_reset_are_not_hidden_by_retries(sandbox):
 def test_a_watch_from_before_a_restore(sandbox):
     member = sandbox.member().start()
     stream = member.client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key", start_revision=1503))])
+    of_a_proxy = member.client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"key", start_revision=2**63 - 3))])
     assert next(stream).created
+    assert next(of_a_proxy).created
     comes([member], says="no events until revision 1,503")
     stream.cancel()
     goes("watch-ahead", [member])
@@ -94,9 +97,12 @@ def test_a_watch_from_before_a_restore(sandbox):
                                                        ("true", "/v3/kv/put", "base64")])
 def test_http_requests_that_become_no_call(sandbox, gateway, path, says):
     member = sandbox.member(f"--enable-grpc-gateway={gateway}").start()
-    for _ in range(50):
-        member.http(path, b'{"key": "not encoded!"}')
-    first_is("http-refused", [member], says=says)
+
+    def is_a_warning():
+        for _ in range(5):
+            member.http(path, b'{"key": "not encoded!"}')
+        return any(finding["severity"] == "warning" and says in finding["cause"] for finding in look([member])["findings"])
+    wait_for("a warning", is_a_warning)
 
 
 def test_a_full_queue_of_connections(sandbox):
@@ -108,6 +114,17 @@ def test_a_full_queue_of_connections(sandbox):
             held.enter_context(socket.create_connection((member.host, member.port), timeout=0.3))
     member.thaw()
     comes([member], says="net.core.somaxconn")
+
+
+def test_a_health_check_that_resets_its_handshake_is_no_full_queue(sandbox):
+    member = sandbox.member(place=sandbox.network().place()).start()
+    for _ in range(3):
+        with socket.socket() as check:
+            check.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 0)
+            check.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            check.connect((member.host, member.port))
+        look([member], interval="1s")  # the member measures once a second
+    assert "dropped new connections" not in member.log()
 
 
 def test_a_client_with_too_old_a_version_of_tls(sandbox):

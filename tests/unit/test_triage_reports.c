@@ -729,6 +729,10 @@ static void a_refused_client_counts_while_it_backs_off(void **state)
         hear(model, &report);
         assert_int_equal(model->verdict.health, last == 8000 ? MODEL_DEGRADED : MODEL_HEALTHY);
     }
+    /* Two mistyped commands, each of which has tried twice. */
+    for (uint32_t i = 0; i < 4; i++) times[i].age = 8000 + 1000 * i + 20000 * (i / 2);
+    hear(model, &report);
+    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
     model_free(model);
 }
 
