@@ -299,6 +299,12 @@ static void derive_sums(struct model *model)
         model->fsync_worst = member->fsync;
         model->fsync_worst_member = member;
     }
+    /* A member that catches up applies more than is written. */
+    const struct model_member *leader = model_find(model, model->leader);
+    if (leader != NULL && !isnan(leader->put_rate)) {
+        model->put_rate = leader->put_rate;
+        model->proposal_rate = leader->proposal_rate;
+    }
     ring_push(&model->put_history, model->put_rate);
     ring_push(&model->range_rate_history, model->range_rate);
     ring_push(&model->proposal_history, model->proposal_rate);

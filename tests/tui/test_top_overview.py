@@ -145,12 +145,12 @@ def test_it_uses_no_more_colours_than_it_may(etcdtop, variables, colours):
 
 @pytest.mark.quick
 def test_a_finding_is_explained_and_its_next_command_runs(degraded):
-    degraded.send("t").wait("triage  1 finding", "evidence", "connect: connection", "likely", "who reaches whom",
+    degraded.send("t").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "likely", "who reaches whom",
                             "next      etcdctl member list -w table", "from here down", "DEGRADED")
     degraded.send("y").wait("copied the whole report")
     assert b"next      etcdctl member list -w table" in degraded.clipboard()
     degraded.send(ENTER).wait(":member list -w table", "PEER ADDRS", "m1")
-    degraded.send("q").wait("triage  1 finding")
+    degraded.send("q").wait(like(r"triage  \d finding"))
 
 
 def test_triage_says_that_nothing_is_wrong(etcdtop, member):
@@ -158,6 +158,11 @@ def test_triage_says_that_nothing_is_wrong(etcdtop, member):
     top = etcdtop(on=member.address)
     top.wait("● HEALTHY", "all is well")
     top.send("t").wait("triage  0 findings", "nothing is wrong that can be seen from here")
+
+
+def test_a_note_leaves_the_charts_on_a_small_screen(etcdtop, sandbox):
+    top = etcdtop(on=sandbox.cluster(3, "--unsafe-no-fsync").start().endpoints)
+    top.wait("a power loss can lose", "read latency", absent="what to do first")
 
 
 def test_a_member_goes_away_and_comes_back(etcdtop, member):

@@ -747,6 +747,18 @@ static void a_stranger_that_shares_a_members_port_is_named(void **state)
     finds(model, "two-clusters", "address of m2 lead to a stranger");
 }
 
+static void a_member_that_catches_up_is_no_burst_of_writes(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[0].puts = 5;
+    told[2].puts = 60;
+    refresh(model);
+    refresh(model);
+    assert_true(model->put_rate == 5);
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -792,6 +804,7 @@ int main(void)
         cmocka_unit_test(one_pause_at_the_first_look_is_no_firewall),
         cmocka_unit_test(a_refused_client_counts_while_it_backs_off),
         cmocka_unit_test(a_stranger_that_shares_a_members_port_is_named),
+        cmocka_unit_test(a_member_that_catches_up_is_no_burst_of_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

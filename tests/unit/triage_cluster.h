@@ -41,7 +41,7 @@ static struct told {
     const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
     bool is_closed;         /* its certificate has expired, and only old connections still work */
     double clock_ahead, certificate_days, started, leader_changes, sent, ranges, slow_watchers, disk_space,
-        log_wait, leader_moves, keys, defragmenting;
+        log_wait, leader_moves, keys, defragmenting, puts;
 } told[MEMBERS];
 
 static struct histogram syncs[MEMBERS]; /* counted since the start, as in a member's metrics */
@@ -145,6 +145,7 @@ static inline void tell_metrics(struct model *model, size_t i)
     scrape.disk_space = told[i].disk_space;
     scrape.log_wait = told[i].log_wait;
     scrape.defragmenting = told[i].defragmenting;
+    scrape.puts = told[i].puts > 0 ? told[i].puts * rounds : NAN;
     scrape.keys = told[i].keys;
     scrape.has_leader = told[i].leader != 0;
     scrape.calls[GRPC_OK] = scrape.calls[GRPC_INVALID_ARGUMENT] = told[i].refused * rounds;

@@ -69,8 +69,9 @@ int panel_findings_height(const struct model *model, int width)
 {
     int inside = panel_inside((struct panel){.width = width}).width;
     if (model->finding_count == 0) return 1 + PANEL_FRAME;
-    return (int)model->finding_count + has_second_row(model, inside) + advice_height(model, inside) +
-           PANEL_FRAME;
+    /* The advice for a note must not take the place of the charts. */
+    int advice = model->findings[0].severity == MODEL_NOTE ? 0 : advice_height(model, inside);
+    return (int)model->finding_count + has_second_row(model, inside) + advice + PANEL_FRAME;
 }
 
 static void draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
