@@ -3,7 +3,7 @@ import re
 import shutil
 
 import pytest
-from harness.programs import BUILD, SOURCE, run
+from harness.programs import BUILD, SOURCE, installed, run
 from installation import OWN_MAKE
 
 
@@ -61,10 +61,11 @@ def test_quickstart_installs_what_is_offered_and_lets_systemd_start_nothing(quic
 
 
 def test_git_that_converts_line_ends_leaves_our_files_alone(tmp_path):
-    if not (SOURCE / ".git").exists():
-        pytest.skip("this is no clone")
-    run("git", "-c", "core.autocrlf=true", "checkout-index", f"--prefix={tmp_path}/", "quickstart", cwd=SOURCE)
-    assert b"\r" not in (tmp_path / "quickstart").read_bytes()
+    for name in ".gitattributes", "quickstart":
+        shutil.copy(SOURCE / name, tmp_path)
+    for command in "init", "add .", "checkout-index --prefix=out/ quickstart":
+        run(installed("git"), "-c", "core.autocrlf=true", *command.split(), cwd=tmp_path)
+    assert b"\r" not in (tmp_path / "out/quickstart").read_bytes()
 
 
 @pytest.mark.parametrize("arguments, takes_all", [
