@@ -543,6 +543,26 @@ static int64_t stopping_since(const struct member_log *log)
 
 #define STOP_USUAL (10 * SECOND)
 
+/* For a process that is stopped or frozen. */
+static struct verdict judge_held(struct arena *arena, const struct host_member *member)
+{
+    int pid = member->pid;
+    if (member->is_stopped && member->tracer > 0)
+        return (
+            struct verdict){arena_printf(arena, "hangs: its process %d is stopped", pid),
+                            arena_printf(arena, "a debugger or tracer holds it: process %d", member->tracer),
+                            arena_printf(arena, "let that detach, or end it: ps -f -p %d shows whose it is",
+                                         member->tracer),
+                            false};
+    if (member->is_frozen)
+        return (struct verdict){
+            arena_printf(arena, "hangs: its process %d is frozen", pid), "its container or unit was paused",
+            "unless somebody is working on it, let it go on: docker unpause, or systemctl thaw", false};
+    return (struct verdict){
+        arena_printf(arena, "hangs: its process %d is stopped", pid), "SIGSTOP or Control-Z",
+        arena_printf(arena, "unless somebody is working on it, let it go on: kill -CONT %d", pid), false};
+}
+
 /* For a member whose process is there. The text is NULL if the host tells nothing. */
 static struct verdict judge_running(struct inquest *inquest, const struct postmortem_subject *subject)
 {
@@ -550,29 +570,15 @@ static struct verdict judge_running(struct inquest *inquest, const struct postmo
     int pid = inquest->member->pid;
     const struct member_log_line *waits = subject->may_wait ? sign_of_waiting(inquest) : NULL;
     const struct hindrance *hindrance = waits == NULL ? NULL : find_hindrance(inquest, &waits);
-    inquest->state = inquest->member->is_stopped || inquest->member->is_frozen ? "stopped"
-                     : waits != NULL                                           ? "waits"
-                     : subject->is_refused                                     ? "closed"
-                                                                               : "silent";
+    bool is_held = inquest->member->is_stopped || inquest->member->is_frozen;
+    inquest->state = is_held               ? "stopped"
+                     : waits != NULL       ? "waits"
+                     : subject->is_refused ? "closed"
+                                           : "silent";
     if (inquest->log.count > 0)
         show_line(inquest, waits != NULL ? "it logged" : "last line",
                   waits != NULL ? waits : &inquest->log.lines[inquest->log.count - 1]);
-    if (inquest->member->is_stopped && inquest->member->tracer > 0)
-        return (struct verdict){arena_printf(arena, "hangs: its process %d is stopped", pid),
-                                arena_printf(arena, "a debugger or tracer holds it: process %d",
-                                             inquest->member->tracer),
-                                arena_printf(arena,
-                                             "let that detach, or end it: ps -f -p %d shows whose it is",
-                                             inquest->member->tracer),
-                                false};
-    if (inquest->member->is_frozen)
-        return (struct verdict){
-            arena_printf(arena, "hangs: its process %d is frozen", pid), "its container or unit was paused",
-            "unless somebody is working on it, let it go on: docker unpause, or systemctl thaw", false};
-    if (inquest->member->is_stopped)
-        return (struct verdict){
-            arena_printf(arena, "hangs: its process %d is stopped", pid), "SIGSTOP or Control-Z",
-            arena_printf(arena, "unless somebody is working on it, let it go on: kill -CONT %d", pid), false};
+    if (is_held) return judge_held(arena, inquest->member);
     const struct member_log *log = &inquest->log;
     const char *database = arena_printf(arena, "%s/member/snap/db", inquest->member->settings[HOST_DATA_DIR]);
     const char *rival = host_find_locker(inquest->host, arena, database, pid);
