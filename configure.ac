@@ -35,6 +35,8 @@ AC_DEFUN([NEED_LIBRARY], [PKG_CHECK_MODULES([$1], [$2], [], [AC_MSG_ERROR([$2 is
 NEED_LIBRARY([UV], [libuv >= 1.40], [libuv1-dev])
 NEED_LIBRARY([NGHTTP2], [libnghttp2 >= 1.50], [libnghttp2-dev])
 NEED_LIBRARY([ZLIB], [zlib], [zlib1g-dev])
+NEED_LIBRARY([ZSTD], [libzstd >= 1.4], [libzstd-dev])
+NEED_LIBRARY([SECCOMP], [libseccomp >= 2.5], [libseccomp-dev])
 NEED_LIBRARY([PROTOBUF_C], [libprotobuf-c >= 1.3], [libprotobuf-c-dev])
 NEED_LIBRARY([OPENSSL], [openssl >= 1.1.1], [libssl-dev])
 NEED_LIBRARY([JANSSON], [jansson], [libjansson-dev])
@@ -73,6 +75,25 @@ AS_CASE([$SANITIZERS], [*address*], [
 ])
 AC_SUBST([SANITIZER_CFLAGS])
 AC_SUBST([SANITIZER_LDFLAGS])
+
+dnl What the compiler offers of OpenSSF's "Compiler Options Hardening Guide for C and C++". Sanitizers check more, and the fortified
+dnl functions would hide accesses from them. CFLAGS and LDFLAGS come later on the command line, so they can override each of these.
+AC_ARG_ENABLE([hardening], [AS_HELP_STRING([--disable-hardening], [compile without stack protector, FORTIFY_SOURCE and the like])])
+AS_IF([test "x$enable_hardening" != xno && test -z "$SANITIZERS"], [
+  AX_APPEND_COMPILE_FLAGS([-fPIE -fstack-protector-strong -fstack-clash-protection -fcf-protection=full -mbranch-protection=standard \
+    -ftrivial-auto-var-init=zero -fstrict-flex-arrays=3 -fno-delete-null-pointer-checks -fno-strict-overflow -fno-strict-aliasing \
+    -Wformat-security -Wtrampolines], [HARDENING_CFLAGS], [-Wall -Werror])
+  dnl A packager's own level stands. Without optimization, or with an old compiler, glibc warns of a level that it cannot give.
+  AS_CASE(["$CPPFLAGS $CFLAGS"], [*_FORTIFY_SOURCE*], [], [
+    for level in 3 2; do
+      AX_CHECK_COMPILE_FLAG([-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=$level],
+        [HARDENING_CFLAGS="$HARDENING_CFLAGS -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=$level"; break], [], [-Werror],
+        [AC_LANG_PROGRAM([[#include <string.h>]])])
+    done])
+  AX_APPEND_LINK_FLAGS([-pie -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack -Wl,-z,separate-code -Wl,--as-needed], [HARDENING_LDFLAGS], [-fPIE])
+])
+AC_SUBST([HARDENING_CFLAGS])
+AC_SUBST([HARDENING_LDFLAGS])
 
 dnl server/process/allocator.h gives the reason for jemalloc. Sanitizers bring their own allocator.
 AC_ARG_WITH([jemalloc], [AS_HELP_STRING([--without-jemalloc], [let the server use the malloc of glibc, which is slower])])

@@ -97,8 +97,8 @@ build() {
     PKG_CONFIG_LIBDIR=$libraries/pkgconfig PKG_CONFIG_SYSROOT_DIR=$root "$source/configure" --quiet --with-jemalloc \
         JEMALLOC_LIBS="-ljemalloc ${unwinder[0]} -ldl" \
         CC="gcc --sysroot=$root -B$libraries" PKG_CONFIG="pkg-config --static" LIBS="$work/newer_glibc.o" \
-        CFLAGS="-O2 -g -fstack-protector-strong -D_FORTIFY_SOURCE=2 -ffile-prefix-map=$source/=" \
-        LDFLAGS="-Wl,-z,relro,-z,now,-Map=$work/maps"
+        CFLAGS="-O2 -g -ffile-prefix-map=$source/=" \
+        LDFLAGS="-Wl,-Map=$work/maps"
     make -s -j"$(nproc)" all
     check_names
 }
