@@ -1,5 +1,6 @@
 /* etcdctl: runs one command from the command line, or the interactive shell. */
 #include "base/standard_streams.h"
+#include "shell/base/advice.h"
 #include "shell/base/help.h"
 #include "shell/base/shell.h"
 #include "shell/repl/repl.h"
@@ -8,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <termios.h>
 #include <unistd.h>
 
 enum { INPUT_CHUNK = 64 * 1024 };
@@ -29,15 +31,27 @@ static void handle_signals(void (*handler)(int))
     sigaction(SIGTERM, &action, NULL);
 }
 
+static bool confirm(void *context, const char *question)
+{
+    struct shell *shell = context;
+    struct buf line = {0};
+    tcflush(STDIN_FILENO, TCIFLUSH); /* what was typed ahead is no answer */
+    shell_print_error(shell, "%s [y/N] ", question);
+    bool yes = shell_read_line(shell, &line) && advice_is_listed("y\n yes\n", buf_bytes(&line), true);
+    buf_deinit(&line);
+    return yes;
+}
+
 /* Some commands clean up when they are interrupted. All others end with the process. */
 static int run_command(struct shell *shell, const struct words *words)
 {
-    struct command_path path;
-    struct words rest;
-    struct bytes unknown;
-    if (!command_find(&command_root, words, shell->arena, &path, &rest, &unknown) ||
-        (command_of(&path)->properties & COMMAND_HANDLES_SIGNALS) == 0)
-        return shell_run(shell, words);
+    struct invocation line;
+    unsigned properties = command_parse(words, shell->arena, &line) ? invocation_traits(&line).properties : 0;
+    if ((properties & COMMAND_ASKS) != 0 && isatty(STDIN_FILENO) && isatty(STDERR_FILENO)) {
+        shell->streams.confirm = confirm;
+        shell->streams.context = shell;
+    }
+    if ((properties & COMMAND_HANDLES_SIGNALS) == 0) return shell_run(shell, words);
     signaled_shell = shell;
     handle_signals(interrupt_shell);
     int status = shell_run(shell, words);

@@ -456,8 +456,8 @@ struct error *dashboard_run(struct options *options, int *status)
                                   .route_timer.run = on_route_timer};
     const struct collect_handler collect = {&dashboard, on_round, on_answer};
     const struct ask_handler answers = {&dashboard, on_key_answer, on_change_done};
-    const struct runner_handler runner = {&dashboard, on_command_output, on_command_question,
-                                          on_command_secret, on_command_end};
+    const struct runner_handler runner = {&dashboard,        on_command_output, on_command_question,
+                                          on_command_secret, on_command_end,    NULL};
     const struct app_edges edges = {.change = edge_change,
                                     .command = edge_command,
                                     .stop_command = edge_stop_command,

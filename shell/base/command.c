@@ -123,6 +123,27 @@ const char *command_path_text(const struct command_path *path, struct arena *are
     return text;
 }
 
+/* The words in <> outside of []. */
+size_t command_words_least(const struct command *command)
+{
+    size_t count = 0, depth = 0;
+    for (const char *at = command->usage; *at != 0; at++) {
+        depth += (size_t)(*at == '[') - (size_t)(*at == ']');
+        count += depth == 0 && *at == '<';
+    }
+    return count;
+}
+
+size_t command_words_most(const struct command *command)
+{
+    const char *usage = command->usage;
+    size_t count = 0;
+    for (const char *at = usage; *at != 0; at++)
+        count +=
+            (*at == '<' || *at == '[') && (at == usage || at[-1] == ' ') && strncmp(at, "[options]", 9) != 0;
+    return strstr(usage, "...") != NULL ? SIZE_MAX : count;
+}
+
 void command_flags(const struct command_path *path, struct arena *arena, bool globals, struct flag_set *set)
 {
     const struct command *command = command_of(path);
@@ -144,6 +165,35 @@ void invocation_separate(struct invocation *line, const struct words *rest, stru
         else if (line->has_separator)
             words_add(&line->separated, arena, rest->items[i]);
     }
+}
+
+bool command_parse(const struct words *words, struct arena *arena, struct invocation *line)
+{
+    struct command_path path;
+    struct words rest;
+    struct bytes unknown;
+    *line = (struct invocation){.path = ""};
+    if (!command_find(&command_root, words, arena, &path, &rest, &unknown) || command_of(&path)->run == NULL)
+        return false;
+    struct buf reason = {0};
+    command_flags(&path, arena, true, &line->flags);
+    enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, &reason);
+    buf_deinit(&reason);
+    if (outcome != FLAG_PARSED) return false;
+    line->command = command_of(&path);
+    line->path = command_path_text(&path, arena);
+    invocation_separate(line, &rest, arena);
+    return true;
+}
+
+struct command_traits invocation_traits(const struct invocation *line)
+{
+    if (line->command == NULL) return (struct command_traits){0};
+    struct command_traits traits = {.properties = line->command->properties};
+    if (line->command->refine != NULL) line->command->refine(line, &traits);
+    const struct flag_value *dry_run = flag_find(&line->flags, "dry-run");
+    if (dry_run != NULL && dry_run->boolean) traits.properties |= COMMAND_ONLY_READS;
+    return traits;
 }
 
 static void visit_below(struct command_path *path, void (*visit)(void *, const struct command_path *),

@@ -33,8 +33,25 @@ enum command_property {
     COMMAND_HANDLES_SIGNALS = 2, /* cleans up when interrupted; other commands simply end with the process */
     COMMAND_RUNS_DRY = 4,        /* writes only through shell_call or a plan, so a dry run may run it */
     COMMAND_WHOLE_NAME = 8, /* is never abbreviated, so that abbreviations of older commands stay unique */
-    COMMAND_FINDS_CLUSTER = 16, /* without endpoints, it takes the current context or the local member */
+    COMMAND_FINDS_CLUSTER = 16,    /* without endpoints, it takes the current context or the local member */
+    COMMAND_ONLY_READS = 32,       /* changes nothing in a cluster, so etcdtop --read-only allows it */
+    COMMAND_TAKES_SECRETS = 64,    /* its words may hold a password, so it stays out of histories */
+    COMMAND_NEEDS_TERMINAL = 128,  /* reads what is typed, or runs a program that may */
+    COMMAND_IS_LOCAL = 256,        /* does not connect, whatever its options say */
+    COMMAND_CHANGES_CLUSTER = 512, /* in a session, the following commands go to the context that it names */
+    COMMAND_NEEDS_JOURNAL = 1024,  /* a file with this command must remember its changes */
+    COMMAND_ASKS = 2048, /* on a terminal also as a one-shot command, which those of etcd never do */
 };
+
+/* What one line does. */
+struct command_traits {
+    unsigned properties;
+    size_t logins;        /* passwords that it asks for to log in, besides that of --user */
+    size_t new_passwords; /* lines that it reads for a user's new password */
+};
+
+/* Those of the command, as the line's words and flags modify them. With --dry-run, any command only reads. */
+struct command_traits invocation_traits(const struct invocation *line);
 
 /* What a positional word names. Completion offers the existing ones. */
 enum word_kind {
@@ -47,6 +64,10 @@ enum word_kind {
     WORD_PERMISSION,
     WORD_FILE,
     WORD_COMMAND,
+    WORD_VALUE,
+    WORD_TTL,
+    WORD_REVISION,
+    WORD_PROGRAM, /* and the words after it are the program's */
 };
 
 enum { COMMAND_WORDS_MAX = 4 };
@@ -68,7 +89,11 @@ struct command {
     int (*run)(struct shell *shell, const struct invocation *line);
     enum command_topic topic;
     unsigned properties;
+    /* Adjusts the traits that depend on words or flags. May be NULL. */
+    void (*refine)(const struct invocation *line, struct command_traits *traits);
     enum word_kind takes[COMMAND_WORDS_MAX]; /* kinds of the positional words, in order */
+    size_t range_end;                        /* the index of the word that ends a range of keys; 0: none */
+    const char *const *variables; /* that it reads besides those of flags; NULL terminated, or NULL */
 };
 
 enum { COMMAND_DEPTH_MAX = 3 };
@@ -97,6 +122,8 @@ static inline const struct command *command_of(const struct command_path *path)
  * unknown, and stores it in *unknown. */
 bool command_find(const struct command *root, const struct words *words, struct arena *arena,
                   struct command_path *path, struct words *rest, struct bytes *unknown);
+/* Finds the command and parses its flags. Returns false, with line->command NULL, unless the words run a command. */
+bool command_parse(const struct words *words, struct arena *arena, struct invocation *line);
 /* The child with this name, or the only one whose name begins with it. NULL if there is none. */
 const struct command *command_child(const struct command *parent, struct bytes name);
 /* `unknown command "x" for "etcdctl"` with suggestions. */
@@ -106,6 +133,9 @@ void command_explain_unknown(struct buf *out, const struct command *root, struct
 size_t command_distance(const char *a, struct bytes b);
 /* "lease grant": the names below the root, separated by blanks. */
 const char *command_path_text(const struct command_path *path, struct arena *arena);
+/* The numbers of positional words that the command's usage line asks for and allows. */
+size_t command_words_least(const struct command *command);
+size_t command_words_most(const struct command *command);
 /* All flags that apply to the command, with or without the global ones. */
 void command_flags(const struct command_path *path, struct arena *arena, bool globals, struct flag_set *set);
 

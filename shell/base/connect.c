@@ -17,7 +17,6 @@
 #include <unistd.h>
 
 /* These variables are read by `watch` itself. */
-static const char *const watch_variables[] = {"ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END", NULL};
 
 /* Options that determine where and how to connect. A line that has one of them gets its own client. */
 static const char *const connection_flags[] = {
@@ -47,10 +46,10 @@ static const char *const connection_flags[] = {
 
 static int read_environment(struct shell *shell, const struct invocation *line)
 {
-    bool watches = strcmp(line->path, "watch") == 0;
     struct environment_report report;
     struct flag_set *flags = (struct flag_set *)(uintptr_t)&line->flags;
-    environment_apply(flags, shell->environment, watches ? watch_variables : NULL, &report);
+    environment_apply(flags, shell->environment, line->command != NULL ? line->command->variables : NULL,
+                      &report);
     if (report.conflict != NULL) {
         const struct log_field field = LOG_STRING("environment-variable", report.conflict);
         shell_log(

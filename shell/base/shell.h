@@ -77,6 +77,8 @@ struct shell_streams {
     /* Edits an interactive transaction. Returns true with the lines of the transaction, in three blocks as on
      * standard input, or false if the user cancels. May be NULL. */
     bool (*edit_transaction)(void *context, struct buf *text);
+    /* Runs a line of /bin/sh on the terminal, and returns whether it succeeded. NULL: the process has the terminal. */
+    bool (*run_editor)(void *context, const char *line);
     void *context;
     enum shell_manner manner;
     bool follows_context; /* the owner moves the session to the cluster that `context use` names */

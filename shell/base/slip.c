@@ -170,7 +170,7 @@ bool slip_is_command(struct bytes line)
     while (size < line.size && line.data[size] != ' ' && line.data[size] != '\t') size++;
     struct bytes name = bytes_of(line.data, size);
     /* Other names of commands are ordinary words, too. */
-    if (advice_is_listed("txn defrag ls exit quit \\q \\undo", name, false)) return true;
+    if (advice_is_listed("txn defrag ls exit quit undo \\q \\undo", name, false)) return true;
     if (size == line.size) return false;
     for (size_t i = 0; command_root.children[i] != NULL; i++)
         if (advice_is_listed(command_root.children[i]->name, name, true)) return true;

@@ -143,7 +143,8 @@ static const struct command auth_disable = {.name = "disable",
 static const struct command auth_status = {.name = "status",
                                            .usage = "",
                                            .summary = "Tells whether clients must log in",
-                                           .run = run_status};
+                                           .run = run_status,
+                                           .properties = COMMAND_ONLY_READS};
 static const struct command *const auth_children[] = {&auth_enable, &auth_disable, &auth_status, NULL};
 
 const struct command command_auth = {
@@ -355,11 +356,27 @@ static int run_user_revoke_role(struct shell *shell, const struct invocation *li
                                &present_user_revoke_role, &detail);
 }
 
+static void refine_new_password(const struct invocation *line, struct command_traits *traits)
+{
+    bool asks = flag_bool(&line->flags, "interactive");
+    traits->new_passwords = asks ? 2 : 1;
+    if (!asks) traits->properties |= COMMAND_NEEDS_TERMINAL;
+}
+
+static void refine_user_add(const struct invocation *line, struct command_traits *traits)
+{
+    if (line->words.count == 1 && strchr(word_string(&line->words, 0), ':') == NULL &&
+        !flag_bool(&line->flags, "no-password") && flag_string(&line->flags, "new-user-password")[0] == 0)
+        refine_new_password(line, traits);
+}
+
 static const struct command user_add = {.name = "add",
                                         .usage = "<user name>[:<password>] [options]",
                                         .summary = "Creates a user, who has no roles yet",
                                         .flags = user_add_flags,
-                                        .run = run_user_add};
+                                        .run = run_user_add,
+                                        .properties = COMMAND_TAKES_SECRETS,
+                                        .refine = refine_user_add};
 static const struct command user_delete = {.name = "delete",
                                            .usage = "<user name>",
                                            .summary = "Removes a user for good",
@@ -370,17 +387,21 @@ static const struct command user_get = {.name = "get",
                                         .summary = "Shows the roles of a user",
                                         .flags = user_get_flags,
                                         .run = run_user_get,
-                                        .takes = {WORD_USER}};
+                                        .takes = {WORD_USER},
+                                        .properties = COMMAND_ONLY_READS};
 static const struct command user_list = {.name = "list",
                                          .usage = "",
                                          .summary = "Prints the name of each user",
-                                         .run = run_user_list};
+                                         .run = run_user_list,
+                                         .properties = COMMAND_ONLY_READS};
 static const struct command user_passwd = {.name = "passwd",
                                            .usage = "<user name> [options]",
                                            .summary = "Gives a user a new password",
                                            .flags = passwd_flags,
                                            .run = run_user_passwd,
-                                           .takes = {WORD_USER}};
+                                           .takes = {WORD_USER},
+                                           .properties = COMMAND_TAKES_SECRETS,
+                                           .refine = refine_new_password};
 static const struct command user_grant_role = {.name = "grant-role",
                                                .usage = "<user name> <role name>",
                                                .summary = "Gives a user the permissions of a role",
@@ -552,11 +573,13 @@ static const struct command role_get = {.name = "get",
                                         .usage = "<role name>",
                                         .summary = "Shows which keys a role may read and write",
                                         .run = run_role_get,
-                                        .takes = {WORD_ROLE}};
+                                        .takes = {WORD_ROLE},
+                                        .properties = COMMAND_ONLY_READS};
 static const struct command role_list = {.name = "list",
                                          .usage = "",
                                          .summary = "Prints the name of each role",
-                                         .run = run_role_list};
+                                         .run = run_role_list,
+                                         .properties = COMMAND_ONLY_READS};
 static const struct command role_grant = {.name = "grant-permission",
                                           .usage =
                                               "[options] <role name> <read|write|readwrite> <key> [endkey]",
@@ -564,7 +587,8 @@ static const struct command role_grant = {.name = "grant-permission",
                                           .flags = permission_flags,
                                           .check = check_role_grant,
                                           .run = run_role_grant,
-                                          .takes = {WORD_ROLE, WORD_PERMISSION, WORD_KEY, WORD_KEY}};
+                                          .takes = {WORD_ROLE, WORD_PERMISSION, WORD_KEY, WORD_KEY},
+                                          .range_end = 3};
 static const struct command role_revoke = {.name = "revoke-permission",
                                            .usage = "<role name> <key> [endkey]",
                                            .summary = "Takes away a role's permission for a key or a range",

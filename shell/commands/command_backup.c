@@ -35,7 +35,7 @@ static const struct command backup_follow = {
         "continues where it has stopped. `etcdutl snapshot restore --from DIRECTORY --at TIME` restores.",
     .flags = follow_flags,
     .run = run_follow,
-    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS,
+    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS | COMMAND_ONLY_READS,
     .takes = {WORD_FILE},
 };
 

@@ -332,19 +332,22 @@ static const struct command client_list = {
         "wait for the client, BEHIND the revisions that its slowest watcher lacks. Clients that have left\n"
         "have no connections; \"others\" adds up those that the members have forgotten.",
     .flags = list_flags,
-    .run = run_list};
+    .run = run_list,
+    .properties = COMMAND_ONLY_READS};
 static const struct command client_get = {
     .name = "get",
     .usage = "<id>",
     .summary = "Shows the requests, connections, watchers and leases of a client",
     .flags = get_flags,
-    .run = run_get};
+    .run = run_get,
+    .properties = COMMAND_ONLY_READS};
 static const struct command client_requests = {
     .name = "requests",
     .usage = "[options]",
     .summary = "Lists what all clients ask for, by method and prefix of the keys",
     .flags = requests_flags,
-    .run = run_requests};
+    .run = run_requests,
+    .properties = COMMAND_ONLY_READS};
 static const struct command client_kill = {
     .name = "kill",
     .usage = "<id | host | host:port>",
@@ -371,5 +374,5 @@ const struct command command_slow_log = {
         "Each member keeps the eight slowest of every ten seconds, if they took a millisecond or more.",
     .flags = slow_log_flags,
     .run = run_slow_log,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_WHOLE_NAME | COMMAND_ONLY_READS,
 };

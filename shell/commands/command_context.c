@@ -197,13 +197,15 @@ static int run_delete(struct shell *shell, const struct invocation *line)
 static const struct command context_list = {.name = "list",
                                             .usage = "",
                                             .summary = "Prints the contexts; * marks the current one",
-                                            .run = run_list};
+                                            .run = run_list,
+                                            .properties = COMMAND_ONLY_READS | COMMAND_IS_LOCAL};
 static const struct command context_set = {
     .name = "set",
     .usage = "<name> [options]",
     .summary = "Makes or changes a context from --endpoints, --cacert, --cert, --key and --user",
     .description = "An empty value removes the option. A password is never kept, but asked for.",
-    .run = run_set};
+    .run = run_set,
+    .properties = COMMAND_IS_LOCAL};
 static const struct command context_use = {
     .name = "use",
     .usage = "<name>",
@@ -211,15 +213,18 @@ static const struct command context_use = {
     .description =
         "Within the interactive shell or a file of commands, it also holds for the lines that follow.\n"
         "Other commands use a context only with --context or ETCDCTL_CONTEXT.",
-    .run = run_use};
+    .run = run_use,
+    .properties = COMMAND_IS_LOCAL | COMMAND_CHANGES_CLUSTER};
 static const struct command context_unset = {.name = "unset",
                                              .usage = "",
                                              .summary = "Makes no context the current one",
-                                             .run = run_leave};
+                                             .run = run_leave,
+                                             .properties = COMMAND_IS_LOCAL};
 static const struct command context_delete = {.name = "delete",
                                               .usage = "<name>",
                                               .summary = "Deletes a context",
-                                              .run = run_delete};
+                                              .run = run_delete,
+                                              .properties = COMMAND_IS_LOCAL};
 
 static const struct command *const children[] = {&context_list,  &context_set,    &context_use,
                                                  &context_unset, &context_delete, NULL};

@@ -99,7 +99,7 @@ const struct command command_diagnose = {
         "see\n"
         "that it worked. Ends with 0 when the cluster is healthy, else with 1. -w json is for scripts.",
     .run = run_diagnose,
-    .properties = COMMAND_FINDS_CLUSTER,
+    .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS,
 };
 
 /* ---- bundle ---- */
@@ -273,5 +273,5 @@ const struct command command_bundle = {
         "Passwords and values of keys are not in it; names of keys that are busy or large may be. Prints the "
         "file's name.",
     .run = run_bundle,
-    .properties = COMMAND_FINDS_CLUSTER,
+    .properties = COMMAND_FINDS_CLUSTER | COMMAND_ONLY_READS,
 };

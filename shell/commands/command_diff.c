@@ -269,4 +269,5 @@ const struct command command_diff = {
     .flags = diff_flags,
     .run = run_diff,
     .takes = {WORD_KEY, WORD_KEY},
+    .properties = COMMAND_ONLY_READS,
 };

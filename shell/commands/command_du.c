@@ -189,4 +189,5 @@ const struct command command_du = {
     .flags = du_flags,
     .run = run_du,
     .takes = {WORD_KEY},
+    .properties = COMMAND_ONLY_READS,
 };

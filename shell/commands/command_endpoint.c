@@ -244,7 +244,8 @@ static const struct command endpoint_health = {
     .name = "health",
     .usage = "",
     .summary = "Tells for each endpoint whether it answers a read and is free of alarms",
-    .run = run_health};
+    .run = run_health,
+    .properties = COMMAND_ONLY_READS};
 static const struct command endpoint_status = {
     .name = "status",
     .usage = "",
@@ -253,13 +254,15 @@ static const struct command endpoint_status = {
         "The simple format's columns are: endpoint, ID, version, storage version, db size, in use,\n"
         "percentage not in use, quota, is leader, is learner, raft term, raft index, raft applied index,\n"
         "errors, downgrade target version, downgrade enabled.",
-    .run = run_status};
+    .run = run_status,
+    .properties = COMMAND_ONLY_READS};
 static const struct command endpoint_hash = {
     .name = "hashkv",
     .usage = "",
     .summary = "Prints a hash of each endpoint's keys and their history, to compare members",
     .flags = hash_flags,
-    .run = run_hash};
+    .run = run_hash,
+    .properties = COMMAND_ONLY_READS};
 
 static const struct command *const endpoint_children[] = {&endpoint_health, &endpoint_status, &endpoint_hash,
                                                           NULL};

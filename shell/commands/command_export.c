@@ -173,4 +173,5 @@ const struct command command_export = {
     .check = check_export,
     .run = run_export,
     .takes = {WORD_KEY},
+    .properties = COMMAND_ONLY_READS,
 };

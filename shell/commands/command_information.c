@@ -17,6 +17,7 @@ const struct command command_version = {
     .usage = "",
     .summary = "Tells which release this program is",
     .run = run_version,
+    .properties = COMMAND_ONLY_READS,
 };
 
 static int run_completion(struct shell *shell, const struct invocation *line)
@@ -45,6 +46,7 @@ const struct command command_completion = {
                    "Zsh:   source <(etcdctl completion zsh)\n"
                    "Fish:  etcdctl completion fish | source",
     .run = run_completion,
+    .properties = COMMAND_ONLY_READS,
 };
 
 static int run_options(struct shell *shell, const struct invocation *line)
@@ -63,6 +65,7 @@ const struct command command_options = {
     .usage = "",
     .summary = "Prints the options that every command takes",
     .run = run_options,
+    .properties = COMMAND_ONLY_READS,
 };
 
 static int run_help(struct shell *shell, const struct invocation *line)
@@ -91,4 +94,5 @@ const struct command command_help = {
     .summary = "Explains a command and its options",
     .run = run_help,
     .takes = {WORD_COMMAND, WORD_COMMAND},
+    .properties = COMMAND_ONLY_READS,
 };

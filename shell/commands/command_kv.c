@@ -101,6 +101,11 @@ static int run_put(struct shell *shell, const struct invocation *line)
     return status;
 }
 
+static void refine_put(const struct invocation *line, struct command_traits *traits)
+{
+    if (kv_put_wants_input(line)) traits->properties |= COMMAND_NEEDS_TERMINAL;
+}
+
 const struct command command_put = {
     .name = "put",
     .topic = TOPIC_KEYS,
@@ -116,7 +121,8 @@ const struct command command_put = {
     .check = check_put,
     .run = run_put,
     .properties = COMMAND_RUNS_DRY,
-    .takes = {WORD_KEY},
+    .takes = {WORD_KEY, WORD_VALUE},
+    .refine = refine_put,
 };
 
 /* ---- get ---- */
@@ -263,8 +269,9 @@ const struct command command_get = {
     .flags = kv_get_flags,
     .check = check_get,
     .run = run_get,
-    .properties = COMMAND_RUNS_DRY,
+    .properties = COMMAND_RUNS_DRY | COMMAND_ONLY_READS,
     .takes = {WORD_KEY, WORD_KEY},
+    .range_end = 1,
 };
 
 /* ---- del ---- */
@@ -343,6 +350,7 @@ const struct command command_del = {
     .run = run_del,
     .properties = COMMAND_RUNS_DRY,
     .takes = {WORD_KEY, WORD_KEY},
+    .range_end = 1,
 };
 
 /* ---- compaction ---- */
@@ -382,4 +390,5 @@ const struct command command_compaction = {
     .summary = "Discards the history before a revision",
     .flags = compaction_flags,
     .run = run_compaction,
+    .takes = {WORD_REVISION},
 };

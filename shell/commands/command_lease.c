@@ -184,7 +184,8 @@ static const struct command lease_grant = {
     .usage = "<ttl>",
     .summary = "Creates a lease that ends after ttl seconds unless it is renewed",
     .run = run_grant,
-    .properties = COMMAND_RUNS_DRY};
+    .properties = COMMAND_RUNS_DRY,
+    .takes = {WORD_TTL}};
 static const struct command lease_revoke = {.name = "revoke",
                                             .usage = "<leaseID>",
                                             .summary = "Ends a lease now and deletes its keys",
@@ -196,11 +197,13 @@ static const struct command lease_time_to_live = {.name = "timetolive",
                                                   .summary = "Tells how many seconds a lease has left",
                                                   .flags = time_to_live_flags,
                                                   .run = run_time_to_live,
-                                                  .takes = {WORD_LEASE}};
+                                                  .takes = {WORD_LEASE},
+                                                  .properties = COMMAND_ONLY_READS};
 static const struct command lease_list = {.name = "list",
                                           .usage = "",
                                           .summary = "Prints the id of each lease",
-                                          .run = run_list};
+                                          .run = run_list,
+                                          .properties = COMMAND_ONLY_READS};
 static const struct command lease_keep_alive = {.name = "keep-alive",
                                                 .usage = "[options] <leaseID>",
                                                 .summary = "Renews a lease until interrupted",

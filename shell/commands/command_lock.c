@@ -97,7 +97,8 @@ const struct command command_lock = {
         "environment, and ends with its status. Without: holds the lock until interrupted.",
     .flags = lock_flags,
     .run = run_lock,
-    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS,
+    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS | COMMAND_NEEDS_TERMINAL,
+    .takes = {WORD_TEXT, WORD_PROGRAM},
 };
 
 /* ---- elect ---- */
@@ -179,5 +180,6 @@ const struct command command_elect = {
     .summary = "Stands in an election among clients, or follows who leads it",
     .flags = elect_flags,
     .run = run_elect,
-    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS,
+    .properties = COMMAND_ENDLESS | COMMAND_HANDLES_SIGNALS | COMMAND_NEEDS_TERMINAL,
+    .takes = {WORD_TEXT, WORD_VALUE},
 };

@@ -51,7 +51,8 @@ static const struct command alarm_list = {.name = "list",
                                           .usage = "",
                                           .summary =
                                               "Shows which members have raised an alarm, and which one",
-                                          .run = run_alarm_list};
+                                          .run = run_alarm_list,
+                                          .properties = COMMAND_ONLY_READS};
 static const struct command alarm_disarm = {.name = "disarm",
                                             .usage = "",
                                             .summary =
@@ -252,7 +253,8 @@ static const struct command downgrade_validate = {
     .name = "validate",
     .usage = "<TARGET_VERSION>",
     .summary = "Tells whether the cluster can go back to this version, and changes nothing",
-    .run = run_downgrade_validate};
+    .run = run_downgrade_validate,
+    .properties = COMMAND_ONLY_READS};
 static const struct command downgrade_enable = {
     .name = "enable",
     .usage = "<TARGET_VERSION>",

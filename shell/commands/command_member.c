@@ -277,7 +277,8 @@ static const struct command member_list = {.name = "list",
                                            .usage = "",
                                            .summary = "Shows the id, name and URLs of each member",
                                            .flags = list_flags,
-                                           .run = run_list};
+                                           .run = run_list,
+                                           .properties = COMMAND_ONLY_READS};
 static const struct command member_promote = {.name = "promote",
                                               .usage = "<memberID>",
                                               .summary = "Gives a vote to a learner that has caught up",

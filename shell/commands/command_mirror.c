@@ -311,6 +311,14 @@ static int run_make_mirror(struct shell *shell, const struct invocation *line)
     return shell_fail_call(shell, SHELL_FAILED, error);
 }
 
+static void refine_mirror(const struct invocation *line, struct command_traits *traits)
+{
+    const struct flag_set *flags = &line->flags;
+    if (flag_changed(flags, "dest-user")) traits->properties |= COMMAND_TAKES_SECRETS;
+    traits->logins = flag_changed(flags, "dest-user") && !flag_changed(flags, "dest-password") &&
+                     strchr(flag_string(flags, "dest-user"), ':') == NULL;
+}
+
 const struct command command_make_mirror = {
     .name = "make-mirror",
     .usage = "[options] <destination>",
@@ -318,4 +326,5 @@ const struct command command_make_mirror = {
     .flags = mirror_flags,
     .run = run_make_mirror,
     .properties = COMMAND_ENDLESS,
+    .refine = refine_mirror,
 };

@@ -269,7 +269,8 @@ static const struct command snapshot_save = {
     .description = "With - as the file, the snapshot goes to the standard output.",
     .flags = save_flags,
     .run = run_save,
-    .takes = {WORD_FILE}};
+    .takes = {WORD_FILE},
+    .properties = COMMAND_ONLY_READS};
 
 /* ---- what has moved to etcdutl ---- */
 
@@ -285,6 +286,7 @@ static const struct command snapshot_status = {
     .summary = "Deprecated name of etcdutl snapshot status",
     .run = run_status,
     .takes = {WORD_FILE},
+    .properties = COMMAND_ONLY_READS,
 };
 
 static int run_restore(struct shell *shell, const struct invocation *line)

@@ -314,6 +314,15 @@ static int run_watch(struct shell *shell, const struct invocation *line)
     return status;
 }
 
+static void refine_watch(const struct invocation *line, struct command_traits *traits)
+{
+    /* Nobody knows what the program after -- does, or one on a line that is yet to be typed. */
+    if (line->has_separator || flag_bool(&line->flags, "interactive"))
+        traits->properties = (traits->properties | COMMAND_NEEDS_TERMINAL) & ~(unsigned)COMMAND_ONLY_READS;
+}
+
+static const char *const watch_variables[] = {"ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END", NULL};
+
 const struct command command_watch = {
     .name = "watch",
     .topic = TOPIC_KEYS,
@@ -323,6 +332,9 @@ const struct command command_watch = {
                    "ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE (quoted) in its environment.",
     .flags = watch_flags,
     .run = run_watch,
-    .properties = COMMAND_ENDLESS,
+    .properties = COMMAND_ENDLESS | COMMAND_ONLY_READS,
     .takes = {WORD_KEY, WORD_KEY},
+    .range_end = 1,
+    .refine = refine_watch,
+    .variables = watch_variables,
 };

@@ -24,6 +24,8 @@ extern const struct command command_du;
 extern const struct command command_client, command_slow_log;
 /* command_copy.c, command_revert.c */
 extern const struct command command_cp, command_mv, command_revert;
+/* command_edit.c, command_undo.c */
+extern const struct command command_edit, command_undo;
 /* command_diagnose.c */
 extern const struct command command_diagnose, command_bundle;
 /* command_backup.c */

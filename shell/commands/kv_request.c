@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "shell/base/at.h"
 #include "shell/base/shell.h"
+#include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
 
 #include <stdlib.h>
@@ -67,19 +68,19 @@ static int refuse(struct buf *reason, int code, const char *text)
 const char *kv_check_words(const struct invocation *line)
 {
     const struct words *words = &line->words;
-    const char *name = line->path;
-    if (strcmp(name, "put") == 0 && words->count > 2)
+    if (line->command == &command_put && words->count > 2)
         return arena_printf(
             line->flags.arena,
             "put takes one key and one value: quote a value with blanks, as in put %s '%s %s%s'",
             word_string(words, 0), word_string(words, 1), word_string(words, 2),
             words->count > 3 ? " ..." : "");
-    if (strcmp(name, "get") != 0 && strcmp(name, "del") != 0) return NULL;
+    if (line->command != &command_get && line->command != &command_del) return NULL;
     if (words->count > 2)
         return arena_printf(line->flags.arena,
-                            "%s takes one key, or two for all keys from the first up to the second", name);
+                            "%s takes one key, or two for all keys from the first up to the second",
+                            line->path);
     if (words->count > 0) return NULL;
-    if (name[0] == 'd') return "del needs a key; del --prefix /a/ deletes all that begin so";
+    if (line->command == &command_del) return "del needs a key; del --prefix /a/ deletes all that begin so";
     bool takes_all = flag_bool(&line->flags, "prefix") || flag_bool(&line->flags, "from-key");
     return takes_all ? NULL : "get needs a key; get --prefix /a/ shows all that begin so";
 }

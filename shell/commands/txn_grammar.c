@@ -3,7 +3,7 @@
 #include "api/message.h"
 #include "base/text.h"
 #include "shell/base/help.h"
-#include "shell/base/shell.h"
+#include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
 
 #include <assert.h>
@@ -314,7 +314,7 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
         return SHELL_BAD_INPUT;
     }
     *request = (Etcdserverpb__RequestOp)ETCDSERVERPB__REQUEST_OP__INIT;
-    if (strcmp(line->command->name, "put") == 0) {
+    if (line->command == &command_put) {
         request->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
         request->request_put = arena_alloc(arena, sizeof(*request->request_put));
         if (flag_changed(&line->flags, "ttl")) {
@@ -323,7 +323,7 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
         }
         return kv_put_request(line, BYTES_EMPTY, request->request_put, reason);
     }
-    if (strcmp(line->command->name, "get") == 0) {
+    if (line->command == &command_get) {
         if (flag_changed(&line->flags, "at")) {
             buf_append_string(reason, "within a transaction, get takes --rev but not --at");
             return SHELL_BAD_ARGUMENTS;
@@ -332,7 +332,7 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
         request->request_range = arena_alloc(arena, sizeof(*request->request_range));
         return kv_get_request(line, arena, request->request_range, reason);
     }
-    assert(strcmp(line->command->name, "del") == 0);
+    assert(line->command == &command_del);
     request->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     request->request_delete_range = arena_alloc(arena, sizeof(*request->request_delete_range));
     return kv_del_request(line, arena, request->request_delete_range, &operation->warns, reason);

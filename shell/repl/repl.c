@@ -52,8 +52,10 @@ static bool takes_password(const struct words *words, struct arena *arena)
     struct bytes unknown;
     if (!command_find(&command_root, words, arena, &path, &rest, &unknown) || command_of(&path)->run == NULL)
         return has_colon(words);
-    const char *name = command_path_text(&path, arena);
-    return strcmp(name, "user add") == 0 || strcmp(name, "user passwd") == 0;
+    struct invocation line;
+    unsigned properties = command_parse(words, arena, &line) ? invocation_traits(&line).properties
+                                                             : command_of(&path)->properties;
+    return (properties & COMMAND_TAKES_SECRETS) != 0;
 }
 
 bool repl_may_have_password(const struct line_statement *statement)

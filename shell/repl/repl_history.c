@@ -1,10 +1,9 @@
-/* Commands of the interactive shell about keys: listing, earlier values, editing. */
+/* Commands of the interactive shell about keys: listing, and earlier values. */
 #include "shell/repl/completions.h"
 
 #include "accounting/summary.h"
 #include "api/message.h"
 #include "base/duration.h"
-#include "base/memory.h"
 #include "base/moment.h"
 #include "base/text.h"
 #include "client/times.h"
@@ -13,13 +12,8 @@
 #include "shell/base/values.h"
 #include "shell/present/difference.h"
 #include "shell/present/present_value.h"
-#include "shell/transfer/journal.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* ---- \ls: what Tab would offer ---- */
 
@@ -284,130 +278,4 @@ int repl_show_history(struct repl *repl, const struct words *words)
     }
     arena_free(history.arena);
     return error == NULL ? SHELL_OK : SHELL_FAILED;
-}
-
-/* ---- \e: edit a value in an editor ---- */
-
-static bool write_file(const char *path, struct bytes content)
-{
-    int descriptor = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
-    bool good = descriptor >= 0 && write(descriptor, content.data, content.size) == (ssize_t)content.size;
-    if (descriptor >= 0) close(descriptor);
-    return good;
-}
-
-static bool read_file(const char *path, struct buf *content)
-{
-    enum { CHUNK = 64 * 1024 };
-    int descriptor = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = -1;
-    while (descriptor >= 0 && (size = read(descriptor, buf_reserve(content, CHUNK), CHUNK)) > 0)
-        content->size += (size_t)size;
-    if (descriptor >= 0) close(descriptor);
-    return size == 0;
-}
-
-static const char *editor(void)
-{
-    static const char *const variables[] = {"VISUAL", "EDITOR"};
-    for (size_t i = 0; i < 2; i++) {
-        const char *program = getenv(variables[i]);
-        if (program != NULL && program[0] != 0) return program;
-    }
-    return "vi";
-}
-
-/* Puts the value if the key has not changed. `before` is NULL if the key did not exist. *kept is set to false
- * if somebody else changed it first. */
-static struct client_error *put_if_unchanged(struct repl *repl, struct bytes key,
-                                             const Mvccpb__KeyValue *before, struct bytes value,
-                                             struct arena *arena, bool *kept)
-{
-    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares[] = {&compare};
-    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    compare.key = message_binary(key);
-    compare.mod_revision = before != NULL ? before->mod_revision : 0;
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    put.key = message_binary(key);
-    put.value = message_binary(value);
-    put.ignore_lease = before != NULL;
-    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT, *operations[] = {&operation};
-    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    operation.request_put = &put;
-    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-    request.n_compare = request.n_success = 1;
-    request.compare = compares;
-    request.success = operations;
-    Etcdserverpb__TxnResponse *response = NULL;
-    struct client_error *error = repl_call(repl, CLIENT_TXN, &request.base, 0, arena, &response);
-    *kept = error == NULL && response->succeeded;
-    const struct paced paced = {repl->shell->session,
-                                flag_int(&repl->shell->session_flags, "command-timeout")};
-    if (*kept && repl->shell->journal != NULL)
-        journal_add_call(repl->shell->journal, paced, &request.base, &response->base);
-    return error;
-}
-
-static int put_back(struct repl *repl, struct bytes key, const Mvccpb__KeyValue *before, struct bytes value,
-                    struct arena *arena, const char *path)
-{
-    struct bytes old = before != NULL ? message_bytes(before->value) : BYTES_EMPTY;
-    /* Editors add a final newline that the value may not have had. */
-    bool had_end = old.size > 0 && old.data[old.size - 1] == '\n';
-    if (!had_end && value.size > 0 && value.data[value.size - 1] == '\n') value.size--;
-    if (bytes_equal(old, value)) {
-        repl_print(repl, "not changed\n");
-        unlink(path);
-        return SHELL_OK;
-    }
-    bool kept;
-    struct client_error *error = put_if_unchanged(repl, key, before, value, arena, &kept);
-    if (kept) {
-        repl_print(repl, "OK\n");
-        unlink(path);
-        return SHELL_OK;
-    }
-    int status = error != NULL
-                     ? repl_fail_call(repl, error)
-                     : repl_fail(repl, "somebody else has changed the key meanwhile: nothing was put");
-    repl_print(repl, "Your text is kept in %s\n", path);
-    return status;
-}
-
-int repl_edit_key(struct repl *repl, const struct words *words)
-{
-    struct arena *arena = arena_new();
-    struct bytes key = words->items[1];
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    Etcdserverpb__RangeResponse *response = NULL;
-    request.key = message_binary(key);
-    struct client_error *error = repl_call(repl, CLIENT_RANGE, &request.base, 0, arena, &response);
-    if (error != NULL) {
-        arena_free(arena);
-        return repl_fail_call(repl, error);
-    }
-    const Mvccpb__KeyValue *before = response->n_kvs > 0 ? response->kvs[0] : NULL;
-    if (before != NULL && !values_of_session(repl->shell).shows_secrets &&
-        value_holds_secret(key, message_bytes(before->value))) {
-        arena_free(arena);
-        return repl_fail(repl, "editing would show the Secret: \\secrets on allows it");
-    }
-    const char *folder = getenv("TMPDIR");
-    char *path = arena_printf(arena, "%s/etcdctl-XXXXXX", folder != NULL && folder[0] != 0 ? folder : "/tmp");
-    int descriptor = mkstemp(path), status = SHELL_FAILED;
-    if (descriptor >= 0) close(descriptor);
-    struct buf value = {0};
-    if (descriptor < 0 || (before != NULL && !write_file(path, message_bytes(before->value))))
-        repl_fail(repl, "%s: %s", path, strerror(errno));
-    else if (system(arena_printf(arena, "%s %s", editor(), path)) !=
-             0) /* NOLINT(cert-env33-c): the user's own editor */
-        repl_fail(repl, "the editor (%s) failed: nothing was put", editor());
-    else if (!read_file(path, &value))
-        repl_fail(repl, "%s: %s", path, strerror(errno));
-    else
-        status = put_back(repl, key, before, buf_bytes(&value), arena, path);
-    buf_deinit(&value);
-    arena_free(arena);
-    return status;
 }

@@ -194,10 +194,11 @@ const char *repl_meta_full_name(const char *name);
 /* The kind of argument that the command takes, or its choices (separated by blanks, or NULL). */
 enum word_kind repl_meta_takes(const char *name);
 const char *repl_meta_choices(const char *name);
+/* The command of the table for which this is another name, or NULL. */
+const struct command *repl_meta_command(const char *name);
 int repl_show_history(struct repl *repl, const struct words *words);
 /* Lists the keys below a prefix, one path segment deep. */
 int repl_list(struct repl *repl, const struct words *words);
-int repl_edit_key(struct repl *repl, const struct words *words);
 
 /* Installs readline's completion. */
 void repl_completion_install(struct repl *repl);

@@ -5,8 +5,8 @@
 #include "base/text.h"
 #include "shell/base/advice.h"
 #include "shell/base/values.h"
+#include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
-#include "shell/transfer/journal.h"
 
 #include <string.h>
 #include <time.h>
@@ -227,21 +227,17 @@ static int set_variable(struct repl *repl, const struct words *words)
     return SHELL_OK;
 }
 
-static int run_undo(struct shell *shell, const struct invocation *line)
+static int run_command(struct repl *repl, const struct words *words)
 {
-    int status = shell_open(shell, line);
-    return status != SHELL_OK ? status : journal_undo(shell, flag_bool(&line->flags, "dry-run"));
-}
-
-/* It needs a client as the commands of the table do, so it has a table of its own. */
-static int undo(struct repl *repl, const struct words *words)
-{
-    static const struct flag flags[] = {DRY_RUN_FLAG, {0}};
-    static const struct command command = {
-        .name = "\\undo", .usage = "", .summary = "", .flags = flags, .run = run_undo};
-    static const struct command *const children[] = {&command, NULL};
-    static const struct command root = {.name = "", .inherited = command_global_flags, .children = children};
-    return shell_run_from(repl->shell, &root, words);
+    struct arena *arena = arena_new();
+    struct words renamed = {0};
+    words_add(&renamed, arena, bytes_from_string(repl_meta_command(word_string(words, 0))->name));
+    /* A key may begin with a dash. */
+    if (repl_meta_takes(word_string(words, 0)) == WORD_KEY) words_add(&renamed, arena, BYTES_LITERAL("--"));
+    for (size_t i = 1; i < words->count; i++) words_add(&renamed, arena, words->items[i]);
+    int status = shell_run(repl->shell, &renamed);
+    arena_free(arena);
+    return status;
 }
 
 static int list_watches(struct repl *repl, const struct words *words)
@@ -281,35 +277,37 @@ static const struct meta {
     int (*run)(struct repl *repl, const struct words *words);
     enum word_kind takes;
     const char *choices;
+    const struct command *command; /* of the table, for which this is another name */
 } metas[] = {
-    {"\\?", "", "this list; help lists etcdctl's commands", help, WORD_TEXT, NULL},
-    {"\\ls", "[PREFIX]", "keys one path segment deep (also ls)", repl_list, WORD_KEY, NULL},
+    {"\\?", "", "this list; help lists etcdctl's commands", help, WORD_TEXT, NULL, NULL},
+    {"\\ls", "[PREFIX]", "keys one path segment deep (also ls)", repl_list, WORD_KEY, NULL, NULL},
     {"\\history", "KEY", "every value of a key that is still kept, with what changed", repl_show_history,
-     WORD_KEY, NULL},
-    {"\\e", "KEY", "edit a value in $EDITOR; it is put back if nobody else changed it", repl_edit_key,
-     WORD_KEY, NULL},
-    {"\\undo", "[--dry-run]", "take back the last change of keys; again for the one before", undo, WORD_TEXT,
-     "--dry-run"},
+     WORD_KEY, NULL, NULL},
+    {"\\e", "KEY", "edit a value in $EDITOR, see what changed, put it back (also edit)", run_command,
+     WORD_KEY, NULL, &command_edit},
+    {"\\undo", "[--dry-run]", "take back the last change of keys (also undo)", run_command, WORD_TEXT,
+     "--dry-run", &command_undo},
     {"\\dry-run", "[on|off]", "lines and pastes only show what they would change", set_dry_run, WORD_TEXT,
-     "on off"},
+     "on off", NULL},
     {"\\set", "[NAME TEXT]", "list the variables, or set one (also NAME=TEXT, NAME=$(COMMAND))", set_variable,
-     WORD_TEXT, NULL},
-    {"\\watch", "[SECONDS]", "run the last command again and again", watch, WORD_TEXT, NULL},
-    {"\\watches", "", "watches in the background (started by: watch ... &)", list_watches, WORD_TEXT, NULL},
-    {"\\unwatch", "N", "end one of them", stop_watch, WORD_TEXT, NULL},
+     WORD_TEXT, NULL, NULL},
+    {"\\watch", "[SECONDS]", "run the last command again and again", watch, WORD_TEXT, NULL, NULL},
+    {"\\watches", "", "watches in the background (started by: watch ... &)", list_watches, WORD_TEXT, NULL,
+     NULL},
+    {"\\unwatch", "N", "end one of them", stop_watch, WORD_TEXT, NULL, NULL},
     {"\\i", "FILE", "run the commands in a file; with --dry-run, show what they would change", run_file,
-     WORD_FILE, NULL},
+     WORD_FILE, NULL, NULL},
     {"\\format", "[FORMAT]", "simple, fields, json, protobuf or table for all commands", set_format,
-     WORD_TEXT, "simple fields json protobuf table"},
+     WORD_TEXT, "simple fields json protobuf table", NULL},
     {"\\x", "[on|off|auto]", "show tables record by record: always, never, if too wide", set_expanded,
-     WORD_TEXT, "on off auto"},
-    {"\\pager", "[on|off]", "long output goes through $PAGER", set_pager, WORD_TEXT, "on off"},
+     WORD_TEXT, "on off auto", NULL},
+    {"\\pager", "[on|off]", "long output goes through $PAGER", set_pager, WORD_TEXT, "on off", NULL},
     {"\\secrets", "[on|off]", "show the values of Kubernetes' Secrets instead of masking them", set_secrets,
-     WORD_TEXT, "on off"},
-    {"\\timing", "[on|off]", "show how long each command took", set_timing, WORD_TEXT, "on off"},
-    {"\\endpoints", "[LIST]", "show or change where commands go", set_endpoints, WORD_TEXT, NULL},
-    {"\\login", "[USER]", "become another user; asks for the password", login, WORD_USER, NULL},
-    {"\\q", "[STATUS]", "leave (also exit, Ctrl-D)", quit, WORD_TEXT, NULL},
+     WORD_TEXT, "on off", NULL},
+    {"\\timing", "[on|off]", "show how long each command took", set_timing, WORD_TEXT, "on off", NULL},
+    {"\\endpoints", "[LIST]", "show or change where commands go", set_endpoints, WORD_TEXT, NULL, NULL},
+    {"\\login", "[USER]", "become another user; asks for the password", login, WORD_USER, NULL, NULL},
+    {"\\q", "[STATUS]", "leave (also exit, Ctrl-D)", quit, WORD_TEXT, NULL, NULL},
 };
 
 enum { METAS = sizeof(metas) / sizeof(metas[0]) };
@@ -369,6 +367,13 @@ enum word_kind repl_meta_takes(const char *name)
     return meta != NULL ? meta->takes : WORD_TEXT;
 }
 
+const struct command *repl_meta_command(const char *name)
+{
+    size_t matches;
+    const struct meta *meta = find(name, &matches);
+    return meta != NULL ? meta->command : NULL;
+}
+
 const char *repl_meta_choices(const char *name)
 {
     size_t matches;
@@ -395,11 +400,11 @@ static const char *check_arguments(const struct meta *meta, const struct words *
     bool is_known = count > 0 && strchr(word, '$') == NULL;
     int code = 0;
     if (meta->run == set_variable) return check_set(words);
-    for (size_t i = 1; i < words->count && (meta->run == run_file || meta->run == undo); i++)
+    for (size_t i = 1; i < words->count && (meta->run == run_file || meta->command == &command_undo); i++)
         if (strcmp(word_string(words, i), "--dry-run") == 0) count--;
     if (meta->run == run_file)
         return count != 1 || words->count > 3 ? "\\i needs a file, and may have --dry-run" : NULL;
-    if (meta->run == undo)
+    if (meta->command == &command_undo)
         return count > 0 ? "\\undo takes back one command at a time, and may have --dry-run" : NULL;
     if (meta->run == repl_list && (count > 1 || word[0] == '-'))
         return "ls takes one prefix and no options; get --prefix --keys-only lists all keys below it";

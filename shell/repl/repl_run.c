@@ -100,15 +100,14 @@ static int read_file(struct repl *repl, const char *path, struct bytes start, st
     return status;
 }
 
-/* NULL for the shell's own commands. */
+/* NULL for the shell's own commands, unless they are other names for those of the table. */
 static const struct command *command_in(const struct words *words, struct arena *arena)
 {
     struct command_path path;
     struct words rest;
     struct bytes unknown;
-    if (script_is_own(words) || !command_find(&command_root, words, arena, &path, &rest, &unknown))
-        return NULL;
-    return command_of(&path);
+    if (script_is_own(words)) return repl_meta_command(word_string(words, 0));
+    return command_find(&command_root, words, arena, &path, &rest, &unknown) ? command_of(&path) : NULL;
 }
 
 static const char *with_home(const char *path, struct arena *arena)
@@ -312,8 +311,7 @@ static bool trim_for_dry_run(struct run *run, struct line_statement *statement, 
 {
     bool runs = command != NULL
                     ? (command->properties & COMMAND_RUNS_DRY) != 0 && !statement->in_background
-                    : !is_named(statement, "\\undo") && (run->name == NULL || !is_named(statement, "\\ls")) &&
-                          !is_named(statement, "\\e") && !is_named(statement, "\\watch");
+                    : (run->name == NULL || !is_named(statement, "\\ls")) && !is_named(statement, "\\watch");
     const char *shown =
         repl_may_have_password(statement) ? "(a command that may have a password)" : statement->text;
     if (!runs) repl_print(run->repl, "line %zu would run: %s\n", run->number, shown);
@@ -352,11 +350,7 @@ struct bearing {
 
 static struct bearing bearing_of(const struct line_statement *statement, struct arena *arena)
 {
-    struct command_path path;
-    struct words rest, words = {0};
-    struct bytes unknown;
-    if (script_is_own(&statement->words) ||
-        !command_find(&command_root, &statement->words, arena, &path, &rest, &unknown)) {
+    if (script_is_own(&statement->words)) {
         /* \endpoints and \login USER connect by themselves. */
         bool has_word = statement->words.count > 1, is_endpoints = is_named(statement, "\\endpoints");
         bool connects = is_endpoints || (has_word && is_named(statement, "\\login"));
@@ -365,16 +359,14 @@ static struct bearing bearing_of(const struct line_statement *statement, struct 
         return (struct bearing){.needs_session = !connects && !is_local,
                                 .changes_cluster = is_endpoints && has_word};
     }
-    struct flag_set flags;
-    struct buf reason = {0};
-    command_flags(&path, arena, true, &flags);
-    bool is_parsed = flag_set_parse(&flags, &rest, &words, &reason) == FLAG_PARSED;
-    buf_deinit(&reason);
-    if (!is_parsed || path.depth == 1) return (struct bearing){0};
-    if (path.steps[1] != &command_context)
-        return (struct bearing){.needs_session = flag_string(&flags, "context")[0] == 0};
-    bool uses = strcmp(command_of(&path)->name, "use") == 0 && words.count == 1 && words.items[0].size > 0;
-    return (struct bearing){.changes_cluster = uses, .context = uses ? word_string(&words, 0) : NULL};
+    struct invocation line;
+    if (!command_parse(&statement->words, arena, &line)) return (struct bearing){0};
+    unsigned properties = invocation_traits(&line).properties;
+    if ((properties & COMMAND_IS_LOCAL) == 0)
+        return (struct bearing){.needs_session = flag_string(&line.flags, "context")[0] == 0};
+    bool uses =
+        (properties & COMMAND_CHANGES_CLUSTER) != 0 && line.words.count == 1 && line.words.items[0].size > 0;
+    return (struct bearing){.changes_cluster = uses, .context = uses ? word_string(&line.words, 0) : NULL};
 }
 
 static int run_expanded(struct run *run, struct line_statement *statement, struct bytes answers,
@@ -521,11 +513,17 @@ static int run_statements(struct run *run)
     return run->first_failure;
 }
 
-static bool has_statement(const struct script *script, const char *name)
+static bool needs_journal(const struct script *script)
 {
-    for (size_t i = 0; i < script->count; i++)
-        if (is_named(&script->statements[i].line, name)) return true;
-    return false;
+    struct arena *arena = arena_new();
+    bool needs = false;
+    for (size_t i = 0; i < script->count && !needs; i++) {
+        const struct command *command = command_in(&script->statements[i].line.words, arena);
+        needs = command != NULL && (command->properties & COMMAND_NEEDS_JOURNAL) != 0;
+        arena_reset(arena);
+    }
+    arena_free(arena);
+    return needs;
 }
 
 static int run_script(struct run *run, bool is_dry)
@@ -538,7 +536,7 @@ static int run_script(struct run *run, bool is_dry)
     for (size_t i = 0; i < script->warning_count; i++)
         say_remark(repl, script, run->name, &script->warnings[i]);
     /* The journal costs a call for each write, which a file does not pay without need. */
-    if (repl->shell->journal == NULL && repl->shell->dry_run == NULL && has_statement(script, "\\undo"))
+    if (repl->shell->journal == NULL && repl->shell->dry_run == NULL && needs_journal(script))
         journal_begin(repl->shell);
     if (!is_dry || repl->shell->dry_run != NULL) return run_statements(run);
     struct variables real = repl->variables;
@@ -560,9 +558,9 @@ static int run_script(struct run *run, bool is_dry)
 int repl_run_typed(struct repl *repl, const struct script *script, bool is_pasted)
 {
     struct run run = {.repl = repl, .script = script, .keeps_going = script->is_one_line && !is_pasted};
-    bool is_setting = script->count == 1 && script_is_own(&script->statements[0].line.words) &&
-                      !has_statement(script, "\\i") && !has_statement(script, "\\undo") &&
-                      !has_statement(script, "\\e");
+    const struct line_statement *only = script->count == 1 ? &script->statements[0].line : NULL;
+    bool is_setting = only != NULL && script_is_own(&only->words) && !is_named(only, "\\i") &&
+                      repl_meta_command(word_string(&only->words, 0)) == NULL;
     return run_script(&run, repl->is_dry && script->count > 0 && !is_setting);
 }
 

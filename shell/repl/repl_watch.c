@@ -14,6 +14,7 @@
 #include "client/times.h"
 #include "net/loop.h"
 #include "shell/base/values.h"
+#include "shell/commands/commands.h"
 #include "shell/present/present_value.h"
 
 #include <errno.h>
@@ -204,7 +205,7 @@ static bool read_request(struct repl *repl, struct repl_watch *watch, const stru
     bool refusable;
     for (size_t i = 0; i < words->count; i++) words_add(&copy, watch->arena, words->items[i]);
     bool is_watch = command_find(&command_root, &copy, watch->arena, &path, &rest, &unknown) &&
-                    strcmp(command_of(&path)->name, "watch") == 0;
+                    command_of(&path) == &command_watch;
     if (!is_watch) {
         repl_fail(repl, "only watch runs in the background");
         return false;

@@ -117,18 +117,6 @@ static bool asks_to_log_in(struct script_parser *parser, const char *user, bool 
     return asks;
 }
 
-/* The number of lines that the command reads for a user's new password. */
-static size_t count_new_passwords(const struct invocation *line)
-{
-    if (line->command == NULL) return 0;
-    const struct flag_set *flags = &line->flags;
-    bool adds = strcmp(line->path, "user add") == 0 && line->words.count == 1 &&
-                strchr(word_string(&line->words, 0), ':') == NULL && !flag_bool(flags, "no-password") &&
-                flag_string(flags, "new-user-password")[0] == 0;
-    if (!adds && strcmp(line->path, "user passwd") != 0) return 0;
-    return flag_bool(flags, "interactive") ? 2 : 1;
-}
-
 static size_t count_logins(struct script_parser *parser, const struct words *words,
                            const struct invocation *line)
 {
@@ -137,15 +125,12 @@ static size_t count_logins(struct script_parser *parser, const struct words *wor
                        bytes_starts_with(BYTES_LITERAL("\\login"), words->items[0]);
         return logs_in && asks_to_log_in(parser, word_string(words, 1), false);
     }
-    /* `context set --user` only saves the name. */
-    if (bytes_starts_with(bytes_from_string(line->path), BYTES_LITERAL("context "))) return 0;
+    struct command_traits traits = invocation_traits(line);
+    if ((traits.properties & COMMAND_IS_LOCAL) != 0) return 0;
     const struct flag_set *flags = &line->flags;
-    size_t count = flag_changed(flags, "user") && flag_string(flags, "user")[0] != 0 &&
-                   asks_to_log_in(parser, flag_string(flags, "user"), flag_changed(flags, "password"));
-    if (line->command == &command_make_mirror)
-        count += flag_changed(flags, "dest-user") && !flag_changed(flags, "dest-password") &&
-                 strchr(flag_string(flags, "dest-user"), ':') == NULL;
-    return count;
+    return traits.logins +
+           (flag_changed(flags, "user") && flag_string(flags, "user")[0] != 0 &&
+            asks_to_log_in(parser, flag_string(flags, "user"), flag_changed(flags, "password")));
 }
 
 static struct bytes take_line(struct script_parser *parser)
@@ -162,7 +147,7 @@ static bool take_passwords(struct script_parser *parser, struct script_statement
 {
     size_t start = parser->at;
     size_t logins = count_logins(parser, &statement->line.words, line);
-    size_t count = logins + (statement->line.input_file == NULL ? count_new_passwords(line) : 0);
+    size_t count = logins + (statement->line.input_file == NULL ? invocation_traits(line).new_passwords : 0);
     struct bytes password = BYTES_EMPTY;
     for (size_t i = 0; i < count; i++) {
         struct bytes before = password;
@@ -205,7 +190,7 @@ static bool complete_statement(struct script_parser *parser, struct script_state
     if (!script_check_command(parser, typed, &line)) return false;
     if (!parser->context->is_typed && !take_passwords(parser, statement, &line)) return false;
     parser->asks = parser->context->is_typed &&
-                   count_logins(parser, &typed->words, &line) + count_new_passwords(&line) > 0;
+                   count_logins(parser, &typed->words, &line) + invocation_traits(&line).new_passwords > 0;
     bool is_edited = parser->context->is_typed && parser->script->is_one_line;
     if (line.command == &command_txn && typed->parts == NULL && typed->input_file == NULL && !is_edited &&
         !script_read_blocks(parser, typed))
@@ -398,9 +383,10 @@ static const char *expand_command(struct line_statement *statement, const struct
                                   struct arena *arena)
 {
     if (statement->words.count == 0) return NULL;
-    const char *name = word_string(&statement->words, 0);
-    return expand_words(statement, strcmp(name, "put") == 0 || strcmp(name, "\\set") == 0,
-                        !script_is_own(&statement->words), variables, arena);
+    const struct command *command = command_child(&command_root, statement->words.items[0]);
+    bool takes_value = command != NULL ? command->takes[1] == WORD_VALUE
+                                       : strcmp(word_string(&statement->words, 0), "\\set") == 0;
+    return expand_words(statement, takes_value, !script_is_own(&statement->words), variables, arena);
 }
 
 static const char *expand_path(const char **path, const struct variables *variables, struct arena *arena)

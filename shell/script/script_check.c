@@ -224,20 +224,20 @@ static void warn_of_value(struct check *check, size_t index)
         warn(check, index, slip_in_blanks(word, check->parser->scratch));
 }
 
-static bool has_range(const struct check *check)
+/* The positional words that are not those of a program. */
+static size_t count_own_words(const struct invocation *line)
 {
-    const struct invocation *line = &check->line;
-    if (line->command == &command_del) return !flag_bool(&line->flags, "range");
-    return line->command == &command_get || line->command == &command_watch;
+    for (size_t i = 0; i < line->words.count && i < COMMAND_WORDS_MAX; i++)
+        if (line->command->takes[i] == WORD_PROGRAM) return i;
+    return line->words.count - (line->command == &command_watch ? line->separated.count : 0);
 }
 
-/* The index among the positional words of the one that would end a range; 0: none. */
-static size_t range_end_of(const struct check *check)
+/* The index among the positional words of the one that would end a range; 0: none, or --range says that it is meant. */
+static size_t range_end_of(const struct invocation *line)
 {
-    const struct invocation *line = &check->line;
-    size_t end = has_range(check) ? 1 : strcmp(line->path, "role grant-permission") == 0 ? 3 : 0;
-    size_t own = line->words.count - (line->command == &command_watch ? line->separated.count : 0);
-    return end < own ? end : 0;
+    const struct flag_value *is_meant = flag_find(&line->flags, "range");
+    if (is_meant != NULL && is_meant->boolean) return 0;
+    return line->command->range_end < count_own_words(line) ? line->command->range_end : 0;
 }
 
 /* Finds `--prev-kv true`, whose second word is not the option's. */
@@ -287,16 +287,12 @@ static bool check_slips(struct check *check)
 {
     const struct invocation *line = &check->line;
     struct arena *arena = check->parser->scratch;
-    size_t end = range_end_of(check);
-    /* The words behind the name of a lock, and behind the -- of a watch, are those of a program. */
-    size_t count = line->command == &command_lock    ? 1
-                   : line->command == &command_watch ? end + 1
-                                                     : COMMAND_WORDS_MAX;
-    for (size_t i = 0; i < line->words.count && i < count; i++) {
+    size_t end = range_end_of(line), count = count_own_words(line);
+    for (size_t i = 0; i < count && i < COMMAND_WORDS_MAX; i++) {
         struct bytes word = line->words.items[i];
         size_t index = index_of(check, word);
         if (!is_bare(check, index)) continue;
-        bool is_value = i == 1 && (line->command == &command_put || line->command == &command_elect);
+        bool is_value = line->command->takes[i] == WORD_VALUE;
         if (is_value && line->words.count == 2) warn_of_value(check, index);
         const char *slip = is_value && line->words.count == 2 ? slip_in_value(word, &line->flags, arena)
                                                               : slip_in_word(word, &line->flags, arena);
@@ -306,27 +302,6 @@ static bool check_slips(struct check *check)
 }
 
 /* ---- The number of words, and the request ---- */
-
-/* The words in <> that a usage line has outside of []. */
-static size_t required_words(const char *usage)
-{
-    size_t count = 0, depth = 0;
-    for (; *usage != 0; usage++) {
-        depth += (size_t)(*usage == '[') - (size_t)(*usage == ']');
-        count += depth == 0 && *usage == '<';
-    }
-    return count;
-}
-
-/* The words that a usage line allows at most. */
-static size_t allowed_words(const char *usage)
-{
-    size_t count = 0;
-    for (const char *at = usage; *at != 0; at++)
-        count +=
-            (*at == '<' || *at == '[') && (at == usage || at[-1] == ' ') && strncmp(at, "[options]", 9) != 0;
-    return strstr(usage, "...") != NULL ? SIZE_MAX : count;
-}
 
 /* An option with a few choices is misspelled if its value is none of them. */
 static bool check_choices(const struct check *check)
@@ -381,12 +356,12 @@ static const char *check_number(const struct invocation *line, struct arena *are
     if (line->words.count == 0) return NULL;
     const char *word = word_string(&line->words, 0);
     int64_t number = 0;
-    if (strcmp(line->path, "lease grant") == 0 && !kv_parse_ttl(word, &number))
+    if (line->command->takes[0] == WORD_TTL && !kv_parse_ttl(word, &number))
         return arena_printf(arena, KV_NO_TTL, word);
     if (line->command->takes[0] == WORD_LEASE && !text_parse_int64(word, 16, &number, NULL))
         return arena_printf(arena, "bad lease ID \"%s\": it is a hexadecimal number, as lease list shows it",
                             word);
-    if (line->command == &command_compaction && !text_parse_int64(word, 10, &number, NULL))
+    if (line->command->takes[0] == WORD_REVISION && !text_parse_int64(word, 10, &number, NULL))
         return arena_printf(arena, "bad revision \"%s\": it is a decimal number", word);
     return NULL;
 }
@@ -411,11 +386,11 @@ static bool check_words(struct check *check, struct buf *reason)
             "a transaction is written txn if ... then ... else ... end, with nothing but options besides";
     if (mistake == NULL && line->command->check != NULL && !check->is_unsure)
         mistake = line->command->check(line);
-    if (mistake == NULL && !is_alone && line->words.count < required_words(line->command->usage) &&
+    if (mistake == NULL && !is_alone && line->words.count < command_words_least(line->command) &&
         !has_own_flag(&line->flags))
         mistake = arena_printf(parser->scratch, "a word is missing: %s %s", line->path, line->command->usage);
     if (mistake == NULL && line->command != &command_help &&
-        line->words.count > allowed_words(line->command->usage))
+        line->words.count > command_words_most(line->command))
         mistake = arena_printf(parser->scratch, "there is a word too many: %s %s", line->path,
                                line->command->usage[0] != 0 ? line->command->usage : "takes only options");
     if (mistake == NULL && !check->is_unsure) mistake = check_number(line, parser->scratch);

@@ -29,7 +29,7 @@ struct entry {
 struct journal {
     TAILQ_HEAD(entries, entry) entries; /* the newest first */
     size_t bytes;
-    bool has_forgotten;
+    bool has_forgotten, has_last_command;
     struct buf name;
 };
 
@@ -100,6 +100,7 @@ static void keep(struct journal *journal, struct entry *entry, struct error *err
         journal->has_forgotten = true;
     }
     journal->bytes += size;
+    journal->has_last_command = entry->obstacle == NULL;
     TAILQ_INSERT_HEAD(&journal->entries, entry, link);
 }
 
@@ -108,8 +109,14 @@ void journal_name(struct journal *journal, const char *command)
     size_t size = strcspn(command, "\n");
     if (size > NAME_SHOWN_MAX) size = NAME_SHOWN_MAX;
     while (size > 0 && ((uint8_t)command[size] & 0xc0) == 0x80) size--;
+    journal->has_last_command = false;
     buf_clear(&journal->name);
     buf_printf(&journal->name, "%.*s%s", (int)size, command, command[size] != 0 ? " ..." : "");
+}
+
+bool journal_has_last_command(const struct journal *journal)
+{
+    return journal->has_last_command;
 }
 
 void journal_add_plan(struct journal *journal, const struct plan *plan, uint64_t cluster)
@@ -334,7 +341,7 @@ int journal_undo(struct shell *shell, bool only_shows)
         return shell_fail(shell, SHELL_FAILED, "there is nothing to undo%s",
                           journal->has_forgotten ? ": older changes are no longer remembered" : "");
     const char *next =
-        only_shows || TAILQ_NEXT(entry, link) == NULL ? "" : "; the next \\undo goes further back";
+        only_shows || TAILQ_NEXT(entry, link) == NULL ? "" : "; the next undo goes further back";
     if (entry->obstacle != NULL) {
         shell_fail(shell, SHELL_FAILED, "`%s` cannot be undone: %s%s", entry->name, entry->obstacle, next);
         if (!only_shows) drop(journal, entry);

@@ -16,6 +16,8 @@ void journal_begin(struct shell *shell);
 void journal_end(struct shell *shell);
 /* Names the command that runs next. The text is copied. */
 void journal_name(struct journal *journal, const char *command);
+/* Whether that command has made changes that can be taken back. */
+bool journal_has_last_command(const struct journal *journal);
 
 /* Notes a successful put, delete or transaction that did not go through shell_call. */
 void journal_add_call(struct journal *journal, struct paced paced, const ProtobufCMessage *request,

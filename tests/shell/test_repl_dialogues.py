@@ -26,24 +26,6 @@ def test_a_transaction_asks_before_it_deletes_a_range(shell, server):
     assert server.client.everything().count == 1
 
 
-def test_a_value_is_edited_and_put_back(start_shell, server):
-    server.client.put(b"doc", b"old")
-    shell = start_shell(EDITOR="sed -i s/old/new/")
-    assert shell.run("\\e doc") == "OK\n"
-    assert server.client.get(b"doc").kvs[0].value == b"new"
-    assert shell.run("\\e doc") == "not changed\n"
-
-
-def test_an_edited_value_is_kept_aside_if_the_key_has_changed(start_shell, server):
-    server.client.put(b"doc", b"old")
-    put = " ".join(map(str, server.ctl_command("put", "doc", "meanwhile")))
-    shell = start_shell(EDITOR=f"sh -c '{put} >/dev/null; echo mine > $0'")
-    shown = shell.run("\\e doc")
-    assert "somebody else has changed the key meanwhile" in shown
-    assert Path(re.search(r"kept in (\S+)", shown)[1]).read_text() == "mine\n"
-    assert shell.run("get doc") == "doc\nmeanwhile\n"
-
-
 @pytest.mark.quick
 def test_a_transaction_is_checked_shown_and_sent(shell):
     shell.run("put flag old")

@@ -67,7 +67,7 @@ shell/repl       base api value accounting fs mvcc net client shell/present shel
 shell            base shell/base shell/repl
 tui/screen       base net triage
 tui/data         base api value host fs net client triage shell/present shell/commands tui/screen
-tui/app          base api value host fs net http client triage shell/base shell/commands tui/screen tui/data
+tui/app          base api value host fs net http client triage shell/base shell/transfer shell/commands tui/screen tui/data
 tui/views        base api value host accounting triage shell/present tui/screen tui/data tui/app
 tui/lab/words    base shell/base
 tui/lab/frame    base api raft cluster tui/screen tui/lab/words

@@ -369,9 +369,10 @@ static void commands_that_read_from_a_terminal_get_one(void **state)
 static void read_only_refuses_writes(void **state)
 {
     (void)state;
-    static const char *const refused[] = {"put a b", "put a",           "del a",     "txn",
-                                          "lock x",  "watch a -- rm x", "user add b"};
-    static const char *const allowed[] = {"get a", "watch a", "member list", "put --help", "nonsense"};
+    static const char *const refused[] = {"put a b",         "put a",      "del a",  "txn",  "lock x",
+                                          "watch a -- rm x", "user add b", "edit a", "undo", "watch -i"};
+    static const char *const allowed[] = {"get a", "watch a",  "member list", "put --help",     "nonsense",
+                                          "du",    "diff a b", "export",      "del --dry-run a"};
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
         assert_non_null(runner_refuses(refused[i], true));
         assert_null(runner_refuses(refused[i], false));

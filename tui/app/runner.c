@@ -3,10 +3,10 @@
 #include "base/memory.h"
 #include "base/moment.h"
 #include "net/loop.h"
-#include "shell/base/command.h"
-#include "shell/base/shell.h"
+#include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/watch.h"
+#include "shell/transfer/journal.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -16,6 +16,8 @@ enum {
     OUTPUT_HIGH = 1024 * 1024, /* the command waits while more than this is unread */
     UNFINISHED_MAX = 256,
 };
+
+enum question_kind { QUESTION_YES_OR_NO, QUESTION_SECRET, QUESTION_EDITOR };
 
 struct runner {
     struct loop *loop;
@@ -33,7 +35,8 @@ struct runner {
     pthread_cond_t changed;
     struct buf output;
     char *question;
-    bool question_is_told, question_is_secret, answered, answer;
+    enum question_kind question_kind;
+    bool question_is_told, answered, answer;
     struct buf input;      /* what the command reads */
     struct buf unfinished; /* the last line of output if it has no newline: it may be a question */
     bool stopping, ended;
@@ -60,24 +63,33 @@ static void write_output(void *context, struct bytes text)
 }
 
 /* Asks on the loop's thread and waits for the answer. The mutex is locked. */
-static bool ask(struct runner *runner, const char *question, bool is_secret)
+static bool ask(struct runner *runner, const char *question, enum question_kind kind)
 {
     free(runner->question);
     runner->question = mem_strdup(question);
-    runner->question_is_secret = is_secret;
+    runner->question_kind = kind;
     runner->question_is_told = runner->answered = runner->answer = false;
     uv_async_send(&runner->wake);
     while (!runner->answered && !runner->stopping) pthread_cond_wait(&runner->changed, &runner->mutex);
     return runner->answered;
 }
 
-static bool confirm(void *context, const char *question)
+static bool is_answered_with_yes(struct runner *runner, const char *question, enum question_kind kind)
 {
-    struct runner *runner = context;
     pthread_mutex_lock(&runner->mutex);
-    bool yes = ask(runner, question, false) && runner->answer;
+    bool yes = ask(runner, question, kind) && runner->answer;
     pthread_mutex_unlock(&runner->mutex);
     return yes;
+}
+
+static bool confirm(void *context, const char *question)
+{
+    return is_answered_with_yes(context, question, QUESTION_YES_OR_NO);
+}
+
+static bool run_editor(void *context, const char *line)
+{
+    return is_answered_with_yes(context, line, QUESTION_EDITOR);
 }
 
 /* If a command prints a prompt such as "Password: " and then reads, the user is asked. Otherwise its input
@@ -87,7 +99,7 @@ static long read_input(void *context, void *at, size_t size)
     struct runner *runner = context;
     pthread_mutex_lock(&runner->mutex);
     if (runner->input.size == 0 && runner->unfinished.size > 0 && !runner->stopping)
-        (void)ask(runner, buf_string(&runner->unfinished), true);
+        (void)ask(runner, buf_string(&runner->unfinished), QUESTION_SECRET);
     buf_clear(&runner->unfinished);
     if (size > runner->input.size) size = runner->input.size;
     if (size > 0) memcpy(at, runner->input.data, size);
@@ -123,6 +135,7 @@ static int run_line(struct runner *runner)
         shell_fail(&runner->shell, SHELL_FAILED, "a quoted text is malformed");
     else
         status = connect_session(runner);
+    journal_name(runner->shell.journal, runner->line);
     if (status == SHELL_OK) status = shell_run(&runner->shell, &words);
     arena_free(arena);
     return status;
@@ -142,6 +155,20 @@ static void *run_thread(void *context)
 
 /* ---- On the loop's ---- */
 
+static void pass_question(struct runner *runner, char *question, enum question_kind kind)
+{
+    const struct runner_handler *handler = &runner->handler;
+    char program[] = "/bin/sh", option[] = "-c";
+    if (kind == QUESTION_YES_OR_NO)
+        handler->on_question(handler->context, question);
+    else if (kind == QUESTION_SECRET)
+        handler->on_secret(handler->context, question);
+    else if (handler->on_editor != NULL)
+        handler->on_editor(handler->context, (char *[]){program, option, question, NULL});
+    else
+        runner_answer(runner, false);
+}
+
 static void on_wake(uv_async_t *wake)
 {
     struct runner *runner = wake->data;
@@ -151,16 +178,13 @@ static void on_wake(uv_async_t *wake)
     char *question =
         runner->question != NULL && !runner->question_is_told ? mem_strdup(runner->question) : NULL;
     runner->question_is_told = true;
-    bool is_secret = runner->question_is_secret;
+    enum question_kind kind = runner->question_kind;
     bool ended = runner->ended;
     int status = runner->status;
     pthread_cond_broadcast(&runner->changed);
     pthread_mutex_unlock(&runner->mutex);
     if (output.size > 0) runner->handler.on_output(runner->handler.context, buf_bytes(&output));
-    if (question != NULL && is_secret)
-        runner->handler.on_secret(runner->handler.context, question);
-    else if (question != NULL)
-        runner->handler.on_question(runner->handler.context, question);
+    if (question != NULL) pass_question(runner, question, kind);
     buf_deinit(&output);
     free(question);
     if (!ended || !runner->is_running) return;
@@ -185,10 +209,12 @@ struct runner *runner_new(struct loop *loop, const char *const *connection, size
     struct shell_streams streams = {.out = {write_output, runner},
                                     .err = {write_output, runner},
                                     .in = {.read = read_input, .context = runner, .descriptor = -1},
-                                    .confirm = confirm,
+
+                                    .run_editor = run_editor,
                                     .context = runner,
                                     .manner = SHELL_CONVERSING};
     shell_init(&runner->shell, streams, environment);
+    journal_begin(&runner->shell);
     return runner;
 }
 
@@ -212,6 +238,7 @@ void runner_free(struct runner *runner)
     if (runner == NULL) return;
     runner_stop(runner);
     if (runner->is_running) pthread_join(runner->thread, NULL);
+    journal_end(&runner->shell);
     shell_deinit(&runner->shell);
     pthread_mutex_destroy(&runner->mutex);
     pthread_cond_destroy(&runner->changed);
@@ -229,6 +256,7 @@ void runner_start(struct runner *runner, const char *endpoints, const char *line
 {
     assert(!runner->is_running);
     bool for_people = columns > 0;
+    runner->shell.streams.confirm = for_people ? confirm : NULL;
     runner->shell.streams.style = (struct output_style){.readable = for_people,
                                                         .for_people = for_people,
                                                         .on_terminal = for_people,
@@ -249,6 +277,16 @@ void runner_start(struct runner *runner, const char *endpoints, const char *line
         runner->handler.on_output(runner->handler.context, BYTES_LITERAL("Error: no thread for it\n"));
         runner->handler.on_end(runner->handler.context, SHELL_FAILED);
     }
+}
+
+bool runner_comparisons_failed(const struct runner *runner)
+{
+    return runner->shell.comparisons_failed;
+}
+
+bool runner_can_undo(const struct runner *runner)
+{
+    return journal_has_last_command(runner->shell.journal);
 }
 
 void runner_answer(struct runner *runner, bool yes)
@@ -272,73 +310,37 @@ void runner_give(struct runner *runner, struct bytes line)
 
 /* ---- What may be run ---- */
 
-static const char *const harmless[] = {
-    "get",        "watch",           "endpoint health",  "endpoint status", "endpoint hashkv", "member list",
-    "alarm list", "version",         "lease timetolive", "lease list",      "user list",       "user get",
-    "role list",  "role get",        "auth status",      "diagnose",        "options",         "help",
-    "completion", "snapshot status", "client list",      "client get",      "client requests", "slowlog",
-};
-
-static bool is_in(const char *const *list, size_t count, const char *path)
+/* line->command is NULL if the text runs none. */
+static struct invocation parse(const char *text, struct arena *arena)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(list[i], path) == 0) return true;
-    return false;
+    struct words words;
+    struct invocation line = {.path = ""};
+    if (txn_split_words(bytes_from_string(text), arena, &words)) (void)command_parse(&words, arena, &line);
+    return line;
 }
 
-/* The parsed command line. */
-struct parsed {
-    const char *path; /* "" if it names no command, or its arguments are invalid */
-    bool is_unknown;  /* there is no such command */
-    struct words words;
-    struct flag_set flags;
-    bool has_separator;
-};
-
-static struct parsed parse(const char *line, struct arena *arena)
+static bool is_unknown(const char *text, struct arena *arena)
 {
-    struct parsed parsed = {.path = ""};
-    struct words words = {.items = NULL}, rest;
+    struct words words, rest;
     struct command_path path;
     struct bytes unknown;
-    struct buf reason = {0};
-    if (!txn_split_words(bytes_from_string(line), arena, &words)) return parsed;
-    parsed.is_unknown = !command_find(&command_root, &words, arena, &path, &rest, &unknown);
-    if (parsed.is_unknown || command_of(&path)->run == NULL) return parsed;
-    command_flags(&path, arena, true, &parsed.flags);
-    if (flag_set_parse(&parsed.flags, &rest, &parsed.words, &reason) == FLAG_PARSED)
-        parsed.path = command_path_text(&path, arena);
-    buf_deinit(&reason);
-    for (size_t i = 0; i < words.count; i++)
-        parsed.has_separator |= strcmp(word_string(&words, i), "--") == 0;
-    return parsed;
+    return txn_split_words(bytes_from_string(text), arena, &words) &&
+           !command_find(&command_root, &words, arena, &path, &rest, &unknown);
 }
 
-static enum app_place place_of(const struct parsed *parsed)
+static enum app_place place_of(const struct invocation *line)
 {
-    static const char *const terminal[] = {"lock", "elect"};
-    const char *path = parsed->path;
-    const struct flag_value *interactive = flag_find(&parsed->flags, "interactive");
-    bool is_interactive = interactive != NULL && flag_bool(&parsed->flags, "interactive");
-    if (strcmp(path, "txn") == 0) return APP_FORM;
-    if (is_in(terminal, sizeof(terminal) / sizeof(terminal[0]), path)) return APP_TERMINAL;
-    if (strcmp(path, "watch") == 0 && (is_interactive || parsed->has_separator)) return APP_TERMINAL;
+    if (line->command == &command_txn) return APP_FORM;
+    if ((invocation_traits(line).properties & COMMAND_NEEDS_TERMINAL) != 0) return APP_TERMINAL;
     /* If another output format is requested, the text is wanted and not a stream. */
-    if (strcmp(path, "watch") == 0 && !flag_changed(&parsed->flags, "write-out")) return APP_WATCH;
-    if (strcmp(path, "put") == 0 && parsed->words.count == 1 && !flag_bool(&parsed->flags, "ignore-value"))
-        return APP_TERMINAL;
-    /* With --interactive=false, `user add` reads the password from its input. */
-    if (strncmp(path, "user ", 5) == 0 && interactive != NULL && !is_interactive) return APP_TERMINAL;
-    return APP_HERE;
+    return line->command == &command_watch && !flag_changed(&line->flags, "write-out") ? APP_WATCH : APP_HERE;
 }
 
 enum app_place runner_place(const char *line)
 {
     struct arena *arena = arena_new();
-    struct parsed parsed = parse(line, arena);
-    enum app_place place = parsed.is_unknown     ? APP_NOWHERE
-                           : parsed.path[0] == 0 ? APP_HERE
-                                                 : place_of(&parsed);
+    struct invocation parsed = parse(line, arena);
+    enum app_place place = is_unknown(line, arena) ? APP_NOWHERE : place_of(&parsed);
     arena_free(arena);
     return place;
 }
@@ -361,14 +363,13 @@ static bool read_start_time(const struct flag_set *flags, struct stream *stream,
 struct stream *runner_read_watch(const char *line, struct buf *reason)
 {
     struct arena *arena = arena_new();
-    struct parsed parsed = parse(line, arena);
-    const struct invocation invocation = {.path = parsed.path, .flags = parsed.flags, .words = parsed.words};
+    struct invocation parsed = parse(line, arena);
     struct watch_request request;
     bool refusable;
     struct stream *stream = NULL;
-    if (parsed.path[0] == 0)
+    if (parsed.command != &command_watch || parsed.has_separator)
         buf_append_string(reason, "this is no watch: KEY, or --prefix KEY, or --rev=REVISION KEY");
-    else if (watch_request_read(&invocation, NULL, arena, &request, &refusable, reason) == SHELL_OK)
+    else if (watch_request_read(&parsed, NULL, arena, &request, &refusable, reason) == SHELL_OK)
         stream = stream_new(request.options.key, request.options.range_end, request.options.start_revision);
     if (stream != NULL && flag_changed(&parsed.flags, "at") &&
         !read_start_time(&parsed.flags, stream, reason)) {
@@ -379,14 +380,27 @@ struct stream *runner_read_watch(const char *line, struct buf *reason)
     return stream;
 }
 
+bool runner_writes(const char *line)
+{
+    struct arena *arena = arena_new();
+    struct invocation parsed = parse(line, arena);
+    bool writes = parsed.command != NULL && (invocation_traits(&parsed).properties & COMMAND_ONLY_READS) == 0;
+    arena_free(arena);
+    return writes;
+}
+
+bool runner_is_complete(const char *line)
+{
+    struct arena *arena = arena_new();
+    struct invocation parsed = parse(line, arena);
+    bool is_complete = parsed.command != NULL && parsed.words.count >= command_words_least(parsed.command) &&
+                       parsed.words.count <= command_words_most(parsed.command);
+    arena_free(arena);
+    return is_complete;
+}
+
 const char *runner_refuses(const char *line, bool read_only)
 {
-    if (!read_only) return NULL;
-    struct arena *arena = arena_new();
-    struct parsed parsed = parse(line, arena);
-    bool refused =
-        parsed.path[0] != 0 && !is_in(harmless, sizeof(harmless) / sizeof(harmless[0]), parsed.path);
-    bool runs_program = strcmp(parsed.path, "watch") == 0 && parsed.has_separator;
-    arena_free(arena);
-    return refused || runs_program ? "commands that may change something are off: --read-only" : NULL;
+    return read_only && runner_writes(line) ? "commands that may change something are off: --read-only"
+                                            : NULL;
 }

@@ -1,0 +1,29 @@
+/* undo: takes back what the journal of the session remembers. */
+#include "shell/commands/commands.h"
+#include "shell/transfer/dry_run.h"
+#include "shell/transfer/journal.h"
+
+static int run_undo(struct shell *shell, const struct invocation *line)
+{
+    if (line->words.count > 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "undo takes no words");
+    if (shell->journal == NULL)
+        return shell_fail(
+            shell, SHELL_FAILED,
+            "only the shell and etcdtop remember their changes; revert brings back earlier values");
+    int status = shell_open(shell, line);
+    return status != SHELL_OK ? status : journal_undo(shell, flag_bool(&line->flags, "dry-run"));
+}
+
+static const struct flag undo_flags[] = {DRY_RUN_FLAG, {0}};
+
+const struct command command_undo = {
+    .name = "undo",
+    .topic = TOPIC_KEYS,
+    .usage = "[options]",
+    .summary = "In the shell and in etcdtop, takes back the last change of keys",
+    .description =
+        "Each further undo goes one command back. A key that somebody has changed since is left alone.",
+    .flags = undo_flags,
+    .run = run_undo,
+    .properties = COMMAND_WHOLE_NAME | COMMAND_NEEDS_JOURNAL,
+};

@@ -1,0 +1,45 @@
+"""edit: a value in the user's editor."""
+import re
+from pathlib import Path
+
+import pytest
+from harness.programs import OURS
+
+QUESTION = r"Put the new value\? \[y/N\] "
+
+
+@pytest.mark.parametrize("command", ["edit", "\\e"])
+def test_a_value_is_put_back_after_its_changes_were_shown(start_shell, server, command):
+    lease = server.ctl("lease", "grant", "600").stdout.split()[1]
+    server.ctl("put", "doc", "old", f"--lease={lease}")
+    shell = start_shell(EDITOR="sed -i s/old/new/")
+    assert re.search(r"- ?old\s+\+ ?new", shell.enter(f"{command} doc").expect(QUESTION))
+    assert server.client.get(b"doc").kvs[0].value == b"old"
+    assert shell.run("y") == "OK\n"
+    stored = server.client.get(b"doc").kvs[0]
+    assert (stored.value, stored.lease) == (b"new", int(lease, 16))
+    assert shell.run(f"{command} doc") == "not changed\n"
+    shell.enter("undo").expect(r"\[y/N\] ")
+    shell.run("y")
+    assert server.client.get(b"doc").kvs[0].value == b"old"
+
+
+def test_an_edited_value_is_kept_aside_if_the_key_has_changed(start_shell, server):
+    server.client.put(b"doc", b"old")
+    shell = start_shell(EDITOR="echo mine >")
+    shell.enter("edit doc").expect(QUESTION)
+    server.client.put(b"doc", b"meanwhile")
+    shown = shell.run("y")
+    assert "somebody else has changed the key meanwhile" in shown
+    assert Path(re.search(r"kept in (\S+)", shown)[1]).read_text() == "mine\n"
+    assert shell.run("get doc") == "doc\nmeanwhile\n"
+
+
+@pytest.mark.parametrize("name, value", [("JSON", b'{"a": [1]}'), ("YAML", b"a: [1]\nb: 2\n")])
+def test_a_broken_format_leads_back_to_the_editor(terminal, server, name, value):
+    server.client.put(b"doc", value)
+    screen = terminal(OURS.etcdctl, f"--endpoints={server.address}", "edit", "doc", EDITOR="sed -i 's/1]/@/;t;s/@/2]/'")
+    screen.expect(rf"no longer valid {name}: line 1, column \d+(?s:.*)Go back to the editor\? \[y/N\] ")
+    screen.send("y\n").expect(QUESTION)
+    assert screen.send("y\n").ended() == 0
+    assert server.client.get(b"doc").kvs[0].value == value.replace(b"1", b"2")
