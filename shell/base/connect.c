@@ -323,6 +323,7 @@ static int prepare(struct shell *shell, const struct invocation *line)
     *options = options_from_flags(shell, flags);
     status = discover(shell, flags, options);
     if (status == SHELL_OK) status = check_tls_texts(shell, flags);
+    if (status == SHELL_OK) status = context_guard(shell, line, options);
     if (status != SHELL_OK) return status;
     read_login(shell, flags, options);
     status = check_format(shell, flags);

@@ -242,6 +242,11 @@ static struct error *take_local(struct shell *shell, struct flag_set *flags, boo
     host_init(&host, environment_get(shell->environment, HOST_ROOT_VARIABLE));
     host_scan(&host);
     bool is_found = host_choose(&host, usual, is_asked, shell->arena, &access);
+    host_pin_certificates(&access, shell->arena);
+    bool is_strangers = access.member != NULL && access.member->is_strangers;
+    shell->guess = (struct shell_guess){.stranger = is_strangers ? access.member->user.id : 0};
+    snprintf(shell->guess.endpoint, sizeof(shell->guess.endpoint), "%s",
+             access.endpoint[0] != 0 ? access.endpoint : usual);
     host_deinit(&host);
     if (!is_found)
         return is_asked ? error_new(ERROR_NOT_FOUND, "no member runs on this host, and none is set up")
@@ -305,6 +310,53 @@ int context_apply(struct shell *shell, const struct invocation *line)
 {
     shell->found = (struct shell_found){0};
     struct error *error = apply(shell, line);
+    int status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
+    error_free(error);
+    return status;
+}
+
+/* ---- Where credentials go ---- */
+
+static struct error *limit_recipients(struct shell *shell, struct client_options *options)
+{
+    struct host host;
+    host_init(&host, environment_get(shell->environment, HOST_ROOT_VARIABLE));
+    host_scan(&host);
+    options->recipients = host_trusted_users(&host);
+    host_deinit(&host);
+    bool is_guessed =
+        options->endpoint_count == 1 && strcmp(options->endpoints[0], shell->guess.endpoint) == 0;
+    if (is_guessed) {
+        /* A stranger may name an address that is not its own, and an authority that vouches for anybody. */
+        uid_t owner = shell->guess.stranger;
+        if (owner == 0) (void)host_find_owner(options->endpoints[0], &owner);
+        if (peer_users_has(&options->recipients, owner)) return NULL;
+        return error_wrap(peer_users_refuse(owner), "%s is not trusted", options->endpoints[0]);
+    }
+    /* Who runs a member that was named may run the others, too. */
+    for (size_t i = 0; i < options->endpoint_count; i++) {
+        uid_t owner;
+        if (host_find_owner(options->endpoints[i], &owner)) peer_users_add(&options->recipients, owner);
+    }
+    options->named = options->endpoints;
+    options->named_count = options->endpoint_count;
+    return NULL;
+}
+
+int context_guard(struct shell *shell, const struct invocation *line, struct client_options *options)
+{
+    bool has_credentials = options->token != NULL || flag_string(&line->flags, "user")[0] != 0;
+    bool explores =
+        (line->command->properties & COMMAND_FINDS_CLUSTER) != 0 && shell->streams.manner != SHELL_SCRIPTED;
+    bool names_endpoints = shell->found.note == NULL && flag_changed(&line->flags, "endpoints");
+    const struct flag_value *endpoints = flag_find(&line->flags, "endpoints");
+    if (names_endpoints && endpoints->list_size == 1 &&
+        strcmp(endpoints->list[0], shell->guess.endpoint) == 0)
+        shell->guess = (struct shell_guess){0};
+    bool follows_guess =
+        shell->guess.endpoint[0] != 0 && !names_endpoints && shell_needs_own_client(shell, &line->flags);
+    if (!has_credentials || (!explores && !follows_guess)) return SHELL_OK;
+    struct error *error = limit_recipients(shell, options);
     int status = error == NULL ? SHELL_OK : shell_fail(shell, SHELL_BAD_CONNECTION, "%s", error->text);
     error_free(error);
     return status;

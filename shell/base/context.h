@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "base/flag.h"
 
+struct client_options;
 struct shell;
 struct invocation;
 
@@ -68,5 +69,11 @@ struct error *contexts_refuse(const struct contexts *contexts, const char *name)
  * COMMAND_FINDS_CLUSTER takes the current context, or else the local member. Options on the line stay. Sets
  * shell->found. SHELL_OK, or an exit code after the error was printed. */
 int context_apply(struct shell *shell, const struct invocation *line) __attribute__((warn_unused_result));
+/* The rule for where a password or token goes when the tools find endpoints by themselves, on this host or in the
+ * member list: to those that the operator has named, and on this host otherwise only to the sockets of
+ * host_trusted_users. Fails at once if the endpoint that was found is another's, and sets options->recipients for all
+ * later connections. etcd's one-shot commands behave as etcd's unless they have --local. */
+int context_guard(struct shell *shell, const struct invocation *line, struct client_options *options)
+    __attribute__((warn_unused_result));
 
 #endif

@@ -109,6 +109,12 @@ struct shell_found {
     const char *obstacle; /* the note, if something is missing; else NULL */
 };
 
+/* The endpoint that was last taken from this host or by default. It lasts for the session. */
+struct shell_guess {
+    char endpoint[512]; /* "": the host was not looked at */
+    uid_t stranger;     /* whose process has named it; 0: no stranger's */
+};
+
 /* The state of a shell, for the functions below and for commands. */
 struct shell {
     struct shell_streams streams;
@@ -122,6 +128,7 @@ struct shell {
     bool is_prepared;              /* options and style are set for the current command */
     struct client_options options; /* memory in the arena */
     struct shell_found found;
+    struct shell_guess guess;
     struct blocking_client *client; /* opened when the command asks for it */
     struct source *source;          /* the stored data that it reads; NULL: a cluster */
     bool client_is_own;             /* it is not the session's client */

@@ -31,8 +31,9 @@ static struct report_program program_of(struct shell *shell, const struct invoca
         if (flag == NULL || !flag->changed) continue;
         if (getenv(environment_name(flag->flag, shell->arena)) != NULL) continue; /* that still applies */
         flag_value_text(&value, flag);
-        size_t size = strcmp(repeated[i], "user") == 0 ? strcspn(buf_string(&value), ":") : value.size;
-        buf_printf(&name, " --%s=%.*s", repeated[i], (int)size, buf_string(&value));
+        const char *text = host_unpinned(shell->arena, buf_string(&value));
+        size_t size = strcspn(text, strcmp(repeated[i], "user") == 0 ? ":" : "");
+        buf_printf(&name, " --%s=%.*s", repeated[i], (int)size, text);
         buf_deinit(&value);
     }
     for (size_t i = 0; i < shell->options.endpoint_count; i++)

@@ -53,6 +53,12 @@ static void on_state(void *context, enum grpc_channel_state state, const struct 
     if (connection->balanced) operation_wake(&client->waiting);
 }
 
+static struct error *admit(void *context, int socket)
+{
+    const struct connection *connection = context;
+    return connection->is_named ? NULL : peer_users_admit(&connection->client->recipients, socket);
+}
+
 static struct connection *connection_new(struct client *client, const struct endpoint *endpoint,
                                          bool balanced)
 {
@@ -185,6 +191,7 @@ static void set_options(struct client *client, const struct client_options *opti
         .keepalive_timeout = or_default(options->keep_alive_timeout, default_keep_alive_timeout),
         .logger = client->logger,
         .on_state = on_state,
+        .admit = admit,
         .dial = reads_file ? options->dial_file : NULL,
         .authority = reads_file ? "localhost" : NULL,
     };
@@ -198,7 +205,10 @@ static void connect_all(struct client *client, const struct client_options *opti
     for (size_t i = 0; i < options->endpoint_count; i++) {
         struct endpoint endpoint;
         if (!endpoint_parse(options->endpoints[i], &endpoint)) continue;
-        client->connections[client->connection_count++] = connection_new(client, &endpoint, true);
+        struct connection *connection = connection_new(client, &endpoint, true);
+        client->connections[client->connection_count++] = connection;
+        for (size_t k = 0; k < options->named_count; k++)
+            connection->is_named |= strcmp(options->named[k], options->endpoints[i]) == 0;
     }
 }
 
@@ -259,6 +269,7 @@ struct error *client_new(struct loop *loop, const struct client_options *options
         release(client);
         return error;
     }
+    if (!secure || options->tls.insecure_skip_verify) client->recipients = options->recipients;
     connect_all(client, options);
     *result = client;
     return NULL;

@@ -23,6 +23,7 @@
 #include "client/endpoint.h"
 #include "client/error.h"
 #include "client/method.h"
+#include "net/peer_user.h"
 
 struct client;
 struct loop;
@@ -53,6 +54,11 @@ struct client_options {
     const char *password;
     const char *token; /* an existing token (JWT) to use instead; never refreshed */
     struct client_tls_options tls;
+    /* If set, an endpoint on this host is used only while its socket belongs to one of these users, unless its
+     * certificate is verified, or it is among both `endpoints` and `named`. Each new connection is checked. */
+    struct peer_users recipients;
+    const char *const *named;
+    size_t named_count;
     /* Connects to the only endpoint if that is a file (source/source.h). Such a client reaches no
      * server, so a command for all members of a backup does not go to the live ones. */
     struct error *(*dial_file)(const char *path, int *descriptor);

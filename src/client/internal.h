@@ -42,6 +42,7 @@ struct connection {
     struct grpc_channel *channel;
     struct error *failure; /* the last failure, with gRPC's text; NULL: connected or not tried yet */
     bool balanced;         /* an endpoint of the client itself, used by calls without a fixed endpoint */
+    bool is_named;         /* as in client_options */
     bool retired;          /* a former endpoint of the client; closed once unused */
     struct operation_list waiting; /* operations that need this connection and wait for it */
     LIST_ENTRY(connection) pinned; /* in client.others, unless balanced */
@@ -91,6 +92,7 @@ struct client {
     LIST_HEAD(, connection) others;            /* connections only for calls with a fixed endpoint */
     struct grpc_channel_config channel_config; /* settings shared by all channels */
     char *user, *password, *token;
+    struct peer_users recipients;
     struct tls *tls;   /* NULL: not needed */
     char *server_name; /* expected in certificates; NULL: the endpoint's host */
     uint64_t token_generation;

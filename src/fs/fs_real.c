@@ -325,7 +325,7 @@ static struct error *real_open(struct fs *fs, const char *path, unsigned flags, 
 {
     (void)fs;
     int mode = (flags & FS_UMASK_MODE) != 0 ? UMASK_FILE_MODE : FILE_MODE;
-    int open_flags = O_CLOEXEC | ((flags & FS_WRITE) != 0 ? O_RDWR : O_RDONLY);
+    int open_flags = O_CLOEXEC | O_NONBLOCK | O_NOCTTY | ((flags & FS_WRITE) != 0 ? O_RDWR : O_RDONLY);
     if ((flags & FS_CREATE) != 0) open_flags |= O_CREAT;
     if ((flags & FS_EXCLUSIVE) != 0) open_flags |= O_EXCL;
     if ((flags & FS_TRUNCATE) != 0) open_flags |= O_TRUNC;
@@ -333,6 +333,12 @@ static struct error *real_open(struct fs *fs, const char *path, unsigned flags, 
     do descriptor = open(path, open_flags, mode);
     while (descriptor < 0 && errno == EINTR);
     if (descriptor < 0) return fs_real_creation_error(errno, "open", path);
+    struct stat status;
+    if (fstat(descriptor, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISCHR(status.st_mode))) {
+        close(descriptor);
+        return error_new(ERROR_INVALID, "open %s: it is a %s, not a file", path,
+                         S_ISFIFO(status.st_mode) ? "pipe" : "device");
+    }
     struct real_file *real = mem_alloc(sizeof(*real));
     *real = (struct real_file){.base = {.vtable = &real_file_vtable},
                                .descriptor = descriptor,

@@ -85,6 +85,10 @@ static void on_dialed(void *context, struct transport *transport, struct error *
 {
     struct grpc_channel *channel = context;
     channel->dialing = NULL;
+    if (error == NULL && channel->config.admit != NULL) {
+        error = channel->config.admit(channel->config.context, transport_socket(transport));
+        if (error != NULL) transport_close(transport, NULL);
+    }
     if (error != NULL) {
         loop_timer_clear(channel->loop, &channel->timer);
         dialing_failed(channel, error);

@@ -42,6 +42,8 @@ struct grpc_channel_config {
     const char *server_name; /* expected in the server's certificate; NULL: the host of the address; copied */
     /* Optional; makes a connected socket for the address at once, instead of transport_connect. */
     struct error *(*dial)(const char *address, int *descriptor);
+    /* Optional; sees each connected socket before anything is sent. An error ends the attempt. */
+    struct error *(*admit)(void *context, int socket);
     int64_t connect_timeout;   /* ns, including the TLS handshake; 0: 20 s */
     int64_t backoff_base;      /* ns; 0: 1 s. Pauses grow by a factor of 1.6, with 20 % jitter */
     int64_t backoff_limit;     /* ns; 0: 120 s */

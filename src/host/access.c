@@ -3,32 +3,69 @@
 
 #include <netdb.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 /* Enough for a tunnel to another continent. It is only waited for if something listens and says nothing. */
 enum { PROBE_MILLISECONDS = 1000 };
+
+/* Returns a connected socket that does not block, or -1. */
+static int connect_to(const struct sockaddr *address, socklen_t size)
+{
+    int line = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (line < 0) return -1;
+    struct pollfd ready = {.fd = line, .events = POLLOUT};
+    (void)connect(line, address, size);
+    if (poll(&ready, 1, PROBE_MILLISECONDS) == 1 && ready.revents == POLLOUT) return line;
+    close(line);
+    return -1;
+}
+
+static int dial(const struct host_url *url)
+{
+    if (url->is_socket) {
+        struct sockaddr_un address = {.sun_family = AF_UNIX};
+        snprintf(address.sun_path, sizeof(address.sun_path), "%s", url->name);
+        return connect_to((const struct sockaddr *)&address, sizeof(address));
+    }
+    struct addrinfo *found;
+    int line = -1;
+    if (getaddrinfo(url->name, url->port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0)
+        return -1;
+    for (const struct addrinfo *at = found; at != NULL && line < 0; at = at->ai_next)
+        line = connect_to(at->ai_addr, at->ai_addrlen);
+    freeaddrinfo(found);
+    return line;
+}
 
 /* Whether HTTP/2 is answered there without TLS. */
 static bool answers_plainly(const struct host_url *url)
 {
     enum { FRAME_TYPE = 3, SETTINGS = 4 };
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
-    struct addrinfo *found;
-    if (getaddrinfo(url->name, url->port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0)
-        return false;
     uint8_t answer[FRAME_TYPE + 1];
-    int line = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (line >= 0) (void)connect(line, found->ai_addr, found->ai_addrlen);
-    bool answers = line >= 0 &&
-                   poll(&(struct pollfd){.fd = line, .events = POLLOUT}, 1, PROBE_MILLISECONDS) == 1 &&
-                   send(line, preface, sizeof(preface) - 1, MSG_NOSIGNAL) > 0 &&
+    int line = dial(url);
+    if (line < 0) return false;
+    bool answers = send(line, preface, sizeof(preface) - 1, MSG_NOSIGNAL) > 0 &&
                    poll(&(struct pollfd){.fd = line, .events = POLLIN}, 1, PROBE_MILLISECONDS) == 1 &&
                    recv(line, answer, sizeof(answer), 0) == sizeof(answer) && answer[FRAME_TYPE] == SETTINGS;
-    if (line >= 0) close(line);
-    freeaddrinfo(found);
+    close(line);
     return answers;
+}
+
+bool host_find_owner(const char *endpoint, uid_t *user)
+{
+    struct arena *arena = arena_new();
+    const struct host_url url = host_url_parse(arena, endpoint);
+    int line = url.is_socket || host_is_own(url.name) ? dial(&url) : -1;
+    arena_free(arena);
+    if (line < 0) return false;
+    bool is_found = peer_user_of(line, user) == PEER_HERE;
+    close(line);
+    return is_found;
 }
 
 /* ---- The address ---- */
@@ -153,8 +190,8 @@ static bool is_locked_out(const struct host *host, struct arena *arena, const st
     return false;
 }
 
-/* NULL: several run, and they may belong to different clusters. Members in a network of their own count only
- * if no other runs. */
+/* NULL: several run, and they may belong to different clusters. Strangers' members, and those in a network of
+ * their own, count only if no other runs. */
 static const struct host_member *pick(const struct host *host, struct arena *arena,
                                       const struct host_url *usual)
 {
@@ -163,6 +200,7 @@ static const struct host_member *pick(const struct host *host, struct arena *are
     bool is_clear = true;
     for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++) {
         const struct host_member *member = &host->members[i];
+        if (member->is_strangers && !host->members[0].is_strangers) break;
         if (listens_at(member, arena, usual, true) || listens_at(member, arena, usual, false)) return member;
         if (member == first || member->has_own_network > first->has_own_network) continue;
         if (is_locked_out(host, arena, member)) continue;
@@ -209,6 +247,7 @@ static void describe(const struct host *host, const struct host_member *member, 
         return;
     }
     access->endpoint = host_url_text(arena, &url);
+    access->member = member;
     if (url.is_secure) denied = host_find_credentials(member, arena, access);
     bool lacks = url.is_secure && host_wants_certificate(member) && access->cert[0] == 0;
     const char *taken = arena_printf(arena, "local member %s at %s", name, access->endpoint);

@@ -12,11 +12,23 @@
 #include <openssl/x509v3.h>
 #include <unistd.h>
 
+/* The installer's keys for clients are often root's alone. They are not shown, only used towards their member. */
+static int open_credential(const struct host_member *member, const char *path)
+{
+    return member->is_strangers ? host_member_open(member, path) : host_open(path);
+}
+
+static bool is_readable(const struct host_member *member, const char *path)
+{
+    int file = open_credential(member, path);
+    return file >= 0 && close(file) == 0;
+}
+
 /* The certificates of a file, which may be none. Free them with free_chain. */
-static STACK_OF(X509) * read_chain(const char *path)
+static STACK_OF(X509) * read_chain(const struct host_member *member, const char *path)
 {
     struct arena *arena = arena_new();
-    struct bytes text = host_read(arena, path);
+    struct bytes text = host_read_opened(arena, open_credential(member, path));
     STACK_OF(X509) *chain = sk_X509_new_null();
     BIO *file = text.data == NULL ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
     for (X509 *next; file != NULL && (next = PEM_read_bio_X509(file, NULL, NULL, NULL)) != NULL;)
@@ -45,9 +57,10 @@ static bool verifies(X509_STORE *store, STACK_OF(X509) * chain, unsigned long fl
 }
 
 /* Whether the authorities vouch for the certificate in this use, which is one of OpenSSL's XKU_ flags. */
-static enum fit fit_of(const char *certificate, const char *authorities, uint32_t use)
+static enum fit fit_of(const struct host_member *member, const char *certificate, const char *authorities,
+                       uint32_t use)
 {
-    STACK_OF(X509) *chain = read_chain(certificate), *trusted = read_chain(authorities);
+    STACK_OF(X509) *chain = read_chain(member, certificate), *trusted = read_chain(member, authorities);
     X509_STORE *store = X509_STORE_new();
     for (int i = 0; i < sk_X509_num(trusted); i++) X509_STORE_add_cert(store, sk_X509_value(trusted, i));
     bool is_for_it =
@@ -83,7 +96,7 @@ static const char *server_certificate(const struct host_member *member)
 
 bool host_certificate_names(const struct host_member *member, const char *name)
 {
-    STACK_OF(X509) *chain = read_chain(server_certificate(member));
+    STACK_OF(X509) *chain = read_chain(member, server_certificate(member));
     X509 *own = sk_X509_value(chain, 0);
     bool names = own == NULL || X509_check_ip_asc(own, name, 0) == 1 ||
                  X509_check_host(own, name, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
@@ -108,15 +121,15 @@ static const char *find_authority(const struct host_member *member, struct arena
     const char *const candidates[] = {member->settings[HOST_CA], member->settings[HOST_PEER_CA],
                                       beside(arena, own, "ca.crt"), beside(arena, own, "ca.pem"),
                                       beside(arena, own, "server-ca.crt")};
-    if (is_denied(own) && access(candidates[0], R_OK) == 0) return candidates[0];
+    if (is_denied(own) && is_readable(member, candidates[0])) return candidates[0];
     for (size_t i = 0; i < sizeof(candidates) / sizeof(candidates[0]); i++)
-        if (fit_of(own, candidates[i], XKU_SSL_SERVER) != FIT_NOT) return candidates[i];
+        if (fit_of(member, own, candidates[i], XKU_SSL_SERVER) != FIT_NOT) return candidates[i];
     if (is_denied(candidates[0]) || is_denied(own)) {
         *denied = is_denied(candidates[0]) ? candidates[0] : own;
         return "";
     }
     /* Without its authority, the certificate that the member has on this disk vouches for itself. */
-    return access(own, R_OK) == 0 ? own : "";
+    return is_readable(member, own) ? own : "";
 }
 
 struct pair {
@@ -158,10 +171,10 @@ const char *host_find_credentials(const struct host_member *member, struct arena
     size_t count = list_pairs(member, arena, pairs);
     enum fit best = FIT_NOT;
     for (size_t i = 0; i < count && best != FIT_WELL; i++) {
-        enum fit fit = fit_of(pairs[i].cert, authority, XKU_SSL_CLIENT);
-        if (fit <= best || !host_member_may_read(member, pairs[i].key)) continue;
+        enum fit fit = fit_of(member, pairs[i].cert, authority, XKU_SSL_CLIENT);
+        if (fit <= best) continue;
         if (denied_key == NULL && is_denied(pairs[i].key)) denied_key = pairs[i].key;
-        if (access(pairs[i].key, R_OK) != 0) continue;
+        if (!is_readable(member, pairs[i].key)) continue;
         best = fit;
         found->cert = pairs[i].cert;
         found->key = pairs[i].key;
@@ -171,4 +184,12 @@ const char *host_find_credentials(const struct host_member *member, struct arena
     return is_denied(authority)                     ? authority
            : is_denied(member->settings[HOST_CERT]) ? member->settings[HOST_CERT]
                                                     : NULL;
+}
+
+void host_pin_certificates(struct host_access *access, struct arena *arena)
+{
+    const char **paths[] = {&access->ca, &access->cert, &access->key};
+    if (access->member == NULL || !access->member->is_strangers) return;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+        *paths[i] = host_pin(arena, host_member_open(access->member, *paths[i]));
 }

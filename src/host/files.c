@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -66,12 +67,21 @@ struct words host_glob(const struct host *host, struct arena *arena, const char 
     return paths;
 }
 
-/* Pipes and devices are not opened: that may wait, or have effects. */
-static int open_regular(const char *path, struct stat *status)
+/* O_PATH opens no device, and the descriptor leads to the same file whatever becomes of its name. */
+int host_open(const char *path)
 {
-    if (stat(path, status) != 0) return -1;
+    struct stat status;
+    char again[sizeof("/proc/self/fd/2147483647")];
+    int handle = open(path, O_PATH | O_CLOEXEC), file = -1;
+    if (handle < 0) return -1;
+    snprintf(again, sizeof(again), "/proc/self/fd/%d", handle);
     errno = EINVAL;
-    return S_ISREG(status->st_mode) ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+    if (fstat(handle, &status) == 0 && S_ISREG(status.st_mode))
+        file = open(again, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int failure = errno;
+    close(handle);
+    errno = failure;
+    return file;
 }
 
 /* Closes the file. Returns 0 or an errno. */
@@ -89,8 +99,11 @@ static int read_rest(int file, size_t most, struct buf *out)
 
 struct bytes host_read(struct arena *arena, const char *path)
 {
-    struct stat status;
-    int file = open_regular(path, &status);
+    return host_read_opened(arena, host_open(path));
+}
+
+struct bytes host_read_opened(struct arena *arena, int file)
+{
     if (file < 0) return BYTES_EMPTY;
     struct buf text = {0};
     int failure = read_rest(file, FILE_MAX, &text);
@@ -102,12 +115,12 @@ struct bytes host_read(struct arena *arena, const char *path)
     return content;
 }
 
-int host_read_tail(const char *path, size_t most, struct buf *out)
+int host_read_tail(int file, size_t most, struct buf *out)
 {
     struct stat status;
-    int file = open_regular(path, &status);
     if (file < 0) return errno;
-    bool is_cut = status.st_size > (off_t)most && lseek(file, -(off_t)most, SEEK_END) > 0;
+    bool is_cut =
+        fstat(file, &status) == 0 && status.st_size > (off_t)most && lseek(file, -(off_t)most, SEEK_END) > 0;
     struct buf tail = {0};
     int failure = read_rest(file, most, &tail);
     const uint8_t *end = is_cut && tail.size > 0 ? memchr(tail.data, '\n', tail.size) : NULL;
@@ -125,10 +138,10 @@ void host_note_denied(struct host *host, const char *path)
 
 /* ---- YAML ---- */
 
-const struct document_value *host_read_yaml(struct arena *arena, const char *path)
+const struct document_value *host_read_yaml(struct arena *arena, int file)
 {
     const struct document_value *root;
-    struct bytes text = host_read(arena, path);
+    struct bytes text = host_read_opened(arena, file);
     if (text.data == NULL) return NULL;
     struct error *error = document_read(arena, text, &root);
     if (error == NULL) return root;
@@ -137,11 +150,11 @@ const struct document_value *host_read_yaml(struct arena *arena, const char *pat
     return NULL;
 }
 
-const char *host_config_mistake(struct arena *arena, const char *path)
+const char *host_config_mistake(struct arena *arena, const char *path, int file)
 {
     const struct document_value *root;
     const char *fault = NULL;
-    struct bytes text = host_read(arena, path);
+    struct bytes text = host_read_opened(arena, file);
     if (text.data != NULL) {
         struct error *error = document_read(arena, text, &root);
         /* etcd's preamble would push the line's number out of a finding. */

@@ -88,7 +88,7 @@ static void note_mistake(struct host *host, struct arena *arena, const char *pat
 
 static void read_manifest(struct host *host, struct arena *arena, const char *path)
 {
-    const struct document_value *pod = host_read_yaml(arena, path);
+    const struct document_value *pod = host_read_yaml(arena, host_open(path));
     if (host_yaml_entry(pod, "spec") == NULL && strstr(host_base_name(path), "etcd") != NULL)
         note_mistake(host, arena, path);
     const struct document_value *spec = host_yaml_entry(pod, "spec"),
@@ -123,7 +123,7 @@ static const char *rancher_folder(const struct host *host, struct arena *arena, 
 {
     const char *settings =
         host_path(host, arena, arena_printf(arena, "/etc/rancher/%s/config.yaml", product));
-    const char *folder = host_yaml_text(host_read_yaml(arena, settings), "data-dir");
+    const char *folder = host_yaml_text(host_read_yaml(arena, host_open(settings)), "data-dir");
     for (size_t i = 0; i < arguments->count; i++) {
         const char *word = word_string(arguments, i);
         if (host_starts_with(word, "--data-dir=")) folder = strchr(word, '=') + 1;

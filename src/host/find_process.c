@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <dirent.h>
+#include <elf.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -132,13 +133,43 @@ static unsigned long status_number(struct bytes status, const char *label)
     return at == NULL ? 0 : strtoul(at + strlen(label), NULL, 10);
 }
 
+/* A program such as sudo becomes root, but its command line is still that of the user who has started it. */
+static void find_starter(const struct process *process, struct host_user *user)
+{
+    unsigned long entry[2], values[AT_SECURE + 1] = {0};
+    struct bytes vector = host_read(process->arena, file_of(process, "auxv"));
+    for (size_t at = 0; at + sizeof(entry) <= vector.size; at += sizeof(entry)) {
+        memcpy(entry, vector.data + at, sizeof(entry));
+        if (entry[0] <= AT_SECURE) values[entry[0]] = entry[1];
+    }
+    if (values[AT_SECURE] != 0 && values[AT_UID] != 0)
+        *user = (struct host_user){.id = (uid_t)values[AT_UID], .group = (gid_t)values[AT_GID]};
+}
+
+static struct host_user read_user(const struct process *process, struct bytes status)
+{
+    struct host_user user = {.id = (uid_t)status_number(status, "\nUid:"),
+                             .group = (gid_t)status_number(status, "\nGid:")};
+    const char *at = strstr((const char *)status.data, "\nGroups:");
+    for (at = at == NULL ? "" : at + strlen("\nGroups:"); user.group_count < HOST_GROUPS_MAX;) {
+        at += strspn(at, " \t");
+        if (!isdigit((unsigned char)*at)) break;
+        user.groups[user.group_count++] = (gid_t)strtoul(at, NULL, 10);
+        at += strspn(at, "0123456789");
+    }
+    find_starter(process, &user);
+    return user;
+}
+
 /* The name of the control group shows the container or the unit. Returns the unit, or NULL. */
 static const char *read_group(const struct process *process, struct host_member *member)
 {
     struct words lines =
         host_split(process->arena, host_read(process->arena, file_of(process, "cgroup")), '\n');
     for (size_t i = 0; i < lines.count; i++) {
-        const char *line = word_string(&lines, i), *name = host_base_name(line);
+        const char *line = word_string(&lines, i), *name = host_base_name(line), *path = strchr(line, '/');
+        /* Users name the groups below their own. */
+        if (path == NULL || strstr(path, "/user.slice/") != NULL) continue;
         for (const char *at = name; *at != 0; at++) {
             if (strspn(at, "0123456789abcdef") != CONTAINER_ID_SIZE) continue;
             member->is_pod = strstr(line, "kubepods") != NULL;
@@ -149,7 +180,7 @@ static const char *read_group(const struct process *process, struct host_member 
             return NULL;
         }
         const char *ending = strrchr(name, '.');
-        if (strstr(line, ":/system.slice/") != NULL && ending != NULL && strcmp(ending, ".service") == 0)
+        if (host_starts_with(path, "/system.slice/") && ending != NULL && strcmp(ending, ".service") == 0)
             return name;
     }
     return NULL;
@@ -170,6 +201,8 @@ static void find_output_file(const struct process *process, const char *descript
 static void take_process(const struct process *process, const struct words *command)
 {
     struct arena *arena = process->arena;
+    struct bytes status = host_read(arena, file_of(process, "status"));
+    if (status.data == NULL) return;
     struct host_member member = launch_new_member(arena_printf(arena, "process %d", process->pid));
     struct launch launch = {.arguments = {command->items + 1, command->count - 1},
                             .directory = link_target(arena, file_of(process, "cwd")),
@@ -186,11 +219,10 @@ static void take_process(const struct process *process, const struct words *comm
     } else {
         member.denied = ""; /* what the unit's files say is in there */
     }
-    struct bytes status = host_read(arena, file_of(process, "status"));
-    member.user = (uid_t)status_number(status, "\nUid:");
-    member.group = (gid_t)status_number(status, "\nGid:");
-    member.is_strangers = !is_units && member.user != 0 && member.user != geteuid();
-    member.is_stopped = status.data != NULL && strcasestr((const char *)status.data, "\nState:\tT") != NULL;
+    member.user = read_user(process, status);
+    member.is_strangers =
+        !is_units && member.user.id != 0 && member.user.id != getuid() && member.user.id != host_sudoer();
+    member.is_stopped = strcasestr((const char *)status.data, "\nState:\tT") != NULL;
     const char *waits_in = (const char *)host_read(arena, file_of(process, "wchan")).data;
     member.is_frozen =
         waits_in != NULL && (strstr(waits_in, "refrigerator") != NULL || strstr(waits_in, "freezer") != NULL);
@@ -253,20 +285,19 @@ void host_find_processes(struct host *host, struct arena *arena)
     }
 }
 
-int host_find_program(const struct host *host, struct arena *arena, const char *name, const char *command,
+int host_find_program(struct host *host, struct arena *arena, const char *name, const char *command,
                       struct words *arguments)
 {
     struct words pids = find_named(host, arena, name);
     for (size_t i = 0; i < pids.count; i++) {
-        const char *folder = arena_printf(arena, "%s/proc/%s", host->root, word_string(&pids, i));
-        if (status_number(host_read(arena, arena_printf(arena, "%s/status", folder)), "\nUid:") != 0)
-            continue;
-        *arguments = read_items(arena, arena_printf(arena, "%s/cmdline", folder));
+        const struct process process = {host, arena, (int)strtol(word_string(&pids, i), NULL, 10)};
+        struct bytes status = host_read(arena, file_of(&process, "status"));
+        if (status.data == NULL || read_user(&process, status).id != 0) continue;
+        *arguments = read_items(arena, file_of(&process, "cmdline"));
         /* A program that sets its title has it all in the first word. */
         if (arguments->count > 0 && strchr(word_string(arguments, 0), ' ') != NULL)
             *arguments = host_split(arena, arguments->items[0], ' ');
-        if (arguments->count > 1 && strcmp(word_string(arguments, 1), command) == 0)
-            return (int)strtol(word_string(&pids, i), NULL, 10);
+        if (arguments->count > 1 && strcmp(word_string(arguments, 1), command) == 0) return process.pid;
     }
     *arguments = (struct words){0};
     return 0;

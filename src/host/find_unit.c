@@ -211,7 +211,7 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     const char *errors =
         unit.errors == NULL || strcmp(unit.errors, "inherit") == 0 ? unit.output : unit.errors;
     if (strstr(errors, ":/") != NULL)
-        member->output_file = host_path(host, member->arena, strchr(errors, ':') + 1);
+        member->output_file = member->unit_output = host_path(host, member->arena, strchr(errors, ':') + 1);
     member->origin = arena_printf(member->arena, "%s", path);
     member->unit = arena_printf(member->arena, "%s", name);
     member->denied = arena_printf(member->arena, "%s", denied);
@@ -270,7 +270,7 @@ static void take_file(struct host *host, struct arena *arena, const char *path, 
         return;
     }
     if (is_yaml) {
-        const struct document_value *file = host_read_yaml(arena, path);
+        const struct document_value *file = host_read_yaml(arena, host_open(path));
         if (host_yaml_entry(file, "listen-client-urls") != NULL || host_yaml_entry(file, "data-dir") != NULL)
             take_config_file(host, arena, path);
         return;
@@ -293,7 +293,8 @@ void host_find_files(struct host *host, struct arena *arena)
             const char *path = word_string(&paths, k);
             bool is_yaml = strstr(patterns[i], ".y") != NULL;
             take_file(host, arena, path, is_yaml);
-            if (is_yaml && broken == NULL && host_config_mistake(arena, path)[0] != 0) broken = path;
+            if (is_yaml && broken == NULL && host_config_mistake(arena, path, host_open(path))[0] != 0)
+                broken = path;
         }
     }
     /* Beside a member that does not use it, a broken file is only left over. */

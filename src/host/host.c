@@ -4,7 +4,10 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+enum { NO_GROUP = 65534, STRANGERS_MAX = HOST_MEMBERS_MAX / 2 };
 
 void host_init(struct host *host, const char *root)
 {
@@ -28,6 +31,8 @@ static bool share(const struct host_member *a, const struct host_member *b, enum
 static bool is_same(const struct host_member *a, const struct host_member *b)
 {
     if (a->pid != 0 && b->pid != 0) return false;
+    /* A stranger does not become the service by copying its flags. */
+    if ((a->is_strangers || b->is_strangers) && a->user.id != b->user.id) return false;
     return share(a, b, HOST_DATA_DIR) || share(a, b, HOST_CONFIG_FILE) ||
            (a->unit[0] != 0 && strcmp(a->unit, b->unit) == 0) ||
            (share(a, b, HOST_NAME) && share(a, b, HOST_LISTEN_URLS) &&
@@ -42,7 +47,7 @@ static void adopt(const char **text, struct arena *arena, const char *other)
 /* Adds what another account of the same member knows. */
 static void merge(struct host_member *known, const struct host_member *other)
 {
-    if (other->last_pid == 0 && host_starts_with(known->origin, "process") && !known->is_strangers)
+    if (other->last_pid == 0 && host_starts_with(known->origin, "process"))
         known->origin = arena_string(known->arena, bytes_from_string(other->origin));
     /* The pattern of a pod has the logs of its earlier containers, too. */
     if (other->is_pod && other->last_pid == 0) known->log_pattern = "";
@@ -50,6 +55,8 @@ static void merge(struct host_member *known, const struct host_member *other)
     adopt(&known->log_file, known->arena, other->log_file);
     adopt(&known->output_file, known->arena, other->output_file);
     adopt(&known->unit, known->arena, other->unit);
+    adopt(&known->unit_output, known->arena, other->unit_output);
+    known->is_strangers &= other->is_strangers;
     known->is_pod |= other->is_pod;
     if (known->last_pid == 0) known->last_pid = other->last_pid;
 }
@@ -59,28 +66,54 @@ static void keep(struct host *host, struct host_member *member)
     size_t at = 0;
     while (at < host->count && !is_same(&host->members[at], member)) at++;
     if (at < host->count) merge(&host->members[at], member);
-    if (at == host->count && at < HOST_MEMBERS_MAX)
+    if (at == host->count && at < (member->is_strangers ? STRANGERS_MAX : HOST_MEMBERS_MAX))
         host->members[host->count++] = *member;
     else
         arena_free(member->arena);
 }
 
+/* Root if there is no such folder. One that this user cannot see is taken to belong to the owner of its parent. */
+static struct host_user owner_of(struct arena *arena, const char *folder)
+{
+    struct stat status;
+    char *path = arena_printf(arena, "%s", folder);
+    while (stat(path, &status) != 0) {
+        char *slash = strrchr(path, '/');
+        if (errno != EACCES || slash == NULL) return (struct host_user){0};
+        *slash = 0;
+    }
+    return (struct host_user){.id = status.st_uid, .group = NO_GROUP};
+}
+
 void host_add(struct host *host, const struct launch *launch, struct host_member *member)
 {
-    if (launch_describe(launch, host, member))
-        keep(host, member);
-    else
+    if (!launch_describe(launch, host, member)) {
         arena_free(member->arena);
+        return;
+    }
+    if (member->pid == 0) member->user = owner_of(member->arena, member->settings[HOST_DATA_DIR]);
+    keep(host, member);
+}
+
+struct peer_users host_trusted_users(const struct host *host)
+{
+    struct peer_users users = {0};
+    peer_users_add(&users, 0);
+    peer_users_add(&users, getuid());
+    peer_users_add(&users, host_sudoer());
+    for (size_t i = 0; i < host->count; i++)
+        if (!host->members[i].is_strangers) peer_users_add(&users, host->members[i].user.id);
+    return users;
 }
 
 /* A package that is only installed has a unit, but no data. A manifest is there to be run. */
 static int rank_of(const struct host_member *member)
 {
-    if (member->pid != 0) return 0;
+    if (member->pid != 0) return member->is_strangers ? 1 : 0;
     char *path = mem_printf("%s/member", member->settings[HOST_DATA_DIR]);
     bool has_data = access(path, F_OK) == 0 || errno == EACCES;
     free(path);
-    return has_data || member->is_pod ? 1 : 2;
+    return has_data || member->is_pod ? 2 : 3;
 }
 
 static void sort_members(struct host *host)

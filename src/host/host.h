@@ -5,18 +5,24 @@
  * not members. The same member in several places counts once, and its process knows best.
  *
  * All paths in the results can be opened by this program: they begin with the root, and those of a container
- * are translated. So are those of sockets among the URLs at which a member listens. Nothing is written. A host belongs to one thread at a time. */
+ * are translated. So are those of sockets among the URLs at which a member listens. Nothing is written. A host
+ * belongs to one thread at a time.
+ *
+ * Anybody can start a process that is called etcd, with any flags. So what a member names is opened with the rights
+ * of its user (rights.c), and a process is a stranger's unless it is root's, the operator's, or that of an installed
+ * service: it is in the service's control group, or its user owns the data directory that root's files name. */
 #ifndef HOST_HOST_H
 #define HOST_HOST_H
 
 #include "base/arena.h"
+#include "net/peer_user.h"
 
 #include <sys/types.h>
 
 /* The variable that names the folder in which the host's files are mounted, as in a debugging container. */
 #define HOST_ROOT_VARIABLE "HOST_ROOT"
 
-enum { HOST_MEMBERS_MAX = 64 };
+enum { HOST_MEMBERS_MAX = 64, HOST_GROUPS_MAX = 64 };
 
 /* The options of a member that matter here. host_setting_name gives their flags. */
 enum host_setting {
@@ -40,6 +46,12 @@ enum host_setting {
     HOST_SETTINGS,
 };
 
+struct host_user {
+    uid_t id;
+    gid_t group, groups[HOST_GROUPS_MAX];
+    size_t group_count;
+};
+
 /* No text is NULL; "": none, or not known. */
 struct host_member {
     struct arena *arena;
@@ -51,6 +63,7 @@ struct host_member {
     const char *unit;                     /* of systemd */
     const char *log_file;                 /* of --log-outputs */
     const char *output_file;              /* to which stderr or stdout is led */
+    const char *unit_output;              /* the file to which its unit leads them */
     const char *log_pattern;              /* of a container's log files, for host_glob */
     const char *program;                  /* as the kernel names it */
     bool is_pod;
@@ -59,19 +72,17 @@ struct host_member {
     int tracer;      /* the debugger that holds it; 0: none does */
     int pid;         /* 0: it does not run */
     int last_pid;    /* at an earlier scan */
-    /* Anybody can start a process with any flags. Unless root, this user or systemd has started it, only
-     * files that its user may read are taken. */
     bool is_strangers;
-    uid_t user;
-    gid_t group;
-    bool has_own_network; /* its addresses are those of a container */
+    struct host_user user; /* of its process, or else the owner of its data directory */
+    bool has_own_network;  /* its addresses are those of a container */
 };
 
 struct host {
     char *root;    /* "": the real one */
     char *denied;  /* a place that may describe a member, but which this user may not read; or NULL */
     char *mistake; /* what is wrong with a manifest that cannot be read; or NULL */
-    struct host_member members[HOST_MEMBERS_MAX]; /* running ones first, then those with data */
+    struct host_member
+        members[HOST_MEMBERS_MAX]; /* running ones first, strangers' behind; then those with data */
     size_t count;
 };
 
@@ -92,8 +103,9 @@ const struct host_member *host_member_at(const struct host *host, const char *en
 struct host_access {
     const char *endpoint; /* always an address of this host, or of a container on it */
     const char *ca, *cert, *key;
-    const char *note; /* one line that says what was taken, or what is missing */
-    bool is_complete; /* nothing is missing */
+    const char *note;                 /* one line that says what was taken, or what is missing */
+    bool is_complete;                 /* nothing is missing */
+    const struct host_member *member; /* that was chosen, until the next scan; or NULL */
 };
 
 /* Chooses the member that a user who names no endpoint means. Returns false if there is none or, unless it
@@ -101,5 +113,15 @@ struct host_access {
  * else. */
 bool host_choose(const struct host *host, const char *default_endpoint, bool insists, struct arena *arena,
                  struct host_access *access);
+/* Call this before the certificates are used. A stranger could swap its files, so they are opened now and stay open,
+ * and the paths become those of the descriptors. host_unpinned gives the name of such a file, for people. */
+void host_pin_certificates(struct host_access *access, struct arena *arena);
+const char *host_unpinned(struct arena *arena, const char *path);
+
+/* Those whose sockets get credentials although the operator has not named them: root, the operator (also behind
+ * sudo), and the users of the installed members. */
+struct peer_users host_trusted_users(const struct host *host);
+/* Connects to the endpoint if it is on this host, and sends nothing. Returns false if no owner is found. */
+bool host_find_owner(const char *endpoint, uid_t *user);
 
 #endif

@@ -1,4 +1,4 @@
-/* What the files of this folder share: files.c reads below the root, launch.c turns a command line into a
+/* What the files of this folder share: files.c reads below the root, rights.c for a member, launch.c turns a command line into a
  * member, find_*.c look in one kind of place each, address.c and credentials.c serve access.c. */
 #ifndef HOST_HOST_INTERNAL_H
 #define HOST_HOST_INTERNAL_H
@@ -13,15 +13,19 @@
 const char *host_path(const struct host *host, struct arena *arena, const char *path);
 /* The paths below the root that match the pattern, sorted. */
 struct words host_glob(const struct host *host, struct arena *arena, const char *pattern);
+/* Opens a regular file for reading, and nothing else: a pipe may wait, and a device may act. -1 with errno set. */
+int host_open(const char *path);
 /* The content of a regular file, up to a MiB, without a byte order mark. data is NULL with errno set if it
  * cannot be read; otherwise a zero follows it. */
 struct bytes host_read(struct arena *arena, const char *path);
-/* Appends the whole lines among the last `most` bytes. Returns 0 or an errno. */
-int host_read_tail(const char *path, size_t most, struct buf *out);
+/* The same from the result of host_open or host_member_open, which is closed. */
+struct bytes host_read_opened(struct arena *arena, int file);
+/* Takes such a result, too. Appends the whole lines among the last `most` bytes. Returns 0 or an errno. */
+int host_read_tail(int file, size_t most, struct buf *out);
 /* NULL with errno set if the file cannot be read or is no YAML. */
-const struct document_value *host_read_yaml(struct arena *arena, const char *path);
+const struct document_value *host_read_yaml(struct arena *arena, int file);
 /* Why etcd cannot take this file as its --config-file; "": no reason is seen. */
-const char *host_config_mistake(struct arena *arena, const char *path);
+const char *host_config_mistake(struct arena *arena, const char *path, int file);
 /* Both accept NULL. NULL and "": there is no such entry. */
 const struct document_value *host_yaml_entry(const struct document_value *block, const char *key);
 const char *host_yaml_text(const struct document_value *block, const char *key);
@@ -33,6 +37,24 @@ void host_journal(const struct host *host, const char *const *arguments, struct 
 struct words host_split(struct arena *arena, struct bytes text, char separator);
 const char *host_base_name(const char *path);
 bool host_starts_with(const char *text, const char *start);
+
+/* ---- rights.c ---- */
+
+/* The user who has called sudo; 0: nobody has. */
+uid_t host_sudoer(void);
+/* The one way to open a file that a member names. It is host_open with the rights of the member's user, and what is
+ * judged is the open file, not its path. errno is EPERM for a file that is not for that user. */
+int host_member_open(const struct host_member *member, const char *path);
+/* Keeps the result of that open for ever. Returns a path that leads to it, or "". */
+const char *host_pin(struct arena *arena, int file);
+
+/* Between these calls, this thread has the rights of the user, if it is root's. They may be nested. */
+struct host_loan {
+    bool is_made, was_dumpable;
+    struct host_user own;
+};
+struct host_loan host_borrow_rights(const struct host_user *user);
+void host_return_rights(struct host_loan *loan);
 
 /* ---- command_line.c ---- */
 
@@ -73,7 +95,6 @@ struct host_member launch_new_member(const char *origin);
 bool launch_describe(const struct launch *launch, const struct host *host, struct host_member *member);
 /* Whether the setting has its default only because a file is missing or invalid. */
 bool host_setting_is_lost(const struct host_member *member, enum host_setting setting);
-bool host_member_may_read(const struct host_member *member, const char *path);
 
 /* ---- host.c, find_*.c ---- */
 
@@ -90,7 +111,7 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *unit, st
 /* Whether a process has this in its name. */
 bool host_runs(const struct host *host, struct arena *arena, const char *name);
 /* The process of root that has `name` in its name and `command` as its first argument; 0: none. */
-int host_find_program(const struct host *host, struct arena *arena, const char *name, const char *command,
+int host_find_program(struct host *host, struct arena *arena, const char *name, const char *command,
                       struct words *arguments);
 
 /* ---- address.c ---- */

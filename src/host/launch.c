@@ -196,9 +196,10 @@ static bool is_file(const char *path, const struct stat *wanted)
 
 /* The path under which we can open what the member calls `path`; "": there is none. A path through the
  * process comes last, because it ends with the process. */
-static const char *translate(const struct launch *launch, const struct host *host, struct arena *arena,
-                             const char *path)
+static const char *translate(const struct launch *launch, const struct host *host,
+                             const struct host_member *member, const char *path)
 {
+    struct arena *arena = member->arena;
     if (path[0] == 0 || (path[0] != '/' && launch->directory == NULL)) return "";
     while (host_starts_with(path, "./")) path += 2;
     if (path[0] != '/')
@@ -210,16 +211,14 @@ static const char *translate(const struct launch *launch, const struct host *hos
     if (launch->process_root == NULL) return mounted == NULL ? "" : mounted;
     struct stat seen;
     const char *through = arena_printf(arena, "%s%s", launch->process_root, path);
-    if (stat(through, &seen) != 0) return mounted == NULL ? through : mounted;
-    return is_file(direct, &seen) ? direct : is_file(mounted, &seen) ? mounted : through;
-}
-
-bool host_member_may_read(const struct host_member *member, const char *path)
-{
-    struct stat status;
-    if (!member->is_strangers || stat(path, &status) != 0) return true;
-    return status.st_uid == member->user ||
-           (status.st_gid == member->group && (status.st_mode & S_IRGRP) != 0);
+    /* The member's user may have no way to the folder of a volume but through the process. */
+    struct host_loan loan = host_borrow_rights(&member->user);
+    const char *found = stat(through, &seen) != 0 ? (mounted == NULL ? through : mounted)
+                        : is_file(direct, &seen)  ? direct
+                        : is_file(mounted, &seen) ? mounted
+                                                  : through;
+    host_return_rights(&loan);
+    return found;
 }
 
 /* ---- Settings ---- */
@@ -268,8 +267,8 @@ static void find_log_file(const struct launch *launch, const struct host *host, 
     for (size_t i = 0; i < outputs.count; i++) {
         const char *output = word_string(&outputs, i);
         if (is_one_of(output, streams) || host_starts_with(output, "/dev/")) continue;
-        const char *path = translate(launch, host, member->arena, output);
-        if (path[0] == 0 || !host_member_may_read(member, path)) continue;
+        const char *path = translate(launch, host, member, output);
+        if (path[0] == 0) continue;
         member->log_file = path;
         return;
     }
@@ -284,7 +283,7 @@ static const char *translate_sockets(const struct launch *launch, const struct h
     struct buf all = {0};
     for (size_t i = 0; i < urls.count; i++) {
         struct host_url url = host_url_parse(arena, word_string(&urls, i));
-        const char *path = url.is_socket ? translate(launch, host, arena, url.name) : "";
+        const char *path = url.is_socket ? translate(launch, host, member, url.name) : "";
         if (strlen(path) >= sizeof((struct sockaddr_un){0}.sun_path) && url.name[0] != '/' &&
             member->pid != 0)
             path = arena_printf(arena, "%s/proc/%d/cwd/%s", host->root, member->pid, url.name);
@@ -309,17 +308,18 @@ struct host_member launch_new_member(const char *origin)
                                  .unit = "",
                                  .log_file = "",
                                  .output_file = "",
+                                 .unit_output = "",
                                  .log_pattern = "",
                                  .program = "etcd"};
     for (size_t i = 0; i < HOST_SETTINGS; i++) member.settings[i] = "";
     return member;
 }
 
-static const char *variable_path(const struct launch *launch, const struct host *host, struct arena *arena,
-                                 const char *name)
+static const char *variable_path(const struct launch *launch, const struct host *host,
+                                 const struct host_member *member, const char *name)
 {
     const char *path = host_variable(&launch->variables, name);
-    return path == NULL ? "" : translate(launch, host, arena, path);
+    return path == NULL ? "" : translate(launch, host, member, path);
 }
 
 bool launch_describe(const struct launch *launch, const struct host *host, struct host_member *member)
@@ -331,27 +331,28 @@ bool launch_describe(const struct launch *launch, const struct host *host, struc
     /* With a file, etcd ignores all flags and variables. */
     const char *named = given_value(launch, arena, &settings[HOST_CONFIG_FILE]);
     bool has_file = named != NULL && named[0] != 0;
-    const char *path = has_file ? translate(launch, host, arena, named) : "";
-    if (!host_member_may_read(member, path)) return false;
-    const struct document_value *file = has_file ? host_read_yaml(arena, path) : NULL;
+    const char *path = has_file ? translate(launch, host, member, named) : "";
+    const struct document_value *file =
+        has_file ? host_read_yaml(arena, host_member_open(member, path)) : NULL;
+    if (has_file && file == NULL && errno == EPERM) return false;
     if (has_file && file == NULL && errno == EACCES) member->denied = path;
     if (member->pid != 0)
         member->mistake = "";
     else if (member->mistake[0] == 0 && path[0] != 0)
-        member->mistake = host_config_mistake(arena, path);
+        member->mistake = host_config_mistake(arena, path, host_member_open(member, path));
     for (size_t i = 0; i < HOST_CONFIG_FILE; i++) {
         const struct setting *setting = &settings[i];
         const char *value = has_file ? file_value(file, arena, setting) : given_value(launch, arena, setting);
         if (value == NULL || value[0] == 0) value = setting->initial;
         if (i == HOST_DATA_DIR && value[0] == 0 && (!has_file || file != NULL))
             value = arena_printf(arena, "%s.etcd", member->settings[HOST_NAME]);
-        member->settings[i] = setting->kind == KIND_PATH ? translate(launch, host, arena, value)
+        member->settings[i] = setting->kind == KIND_PATH ? translate(launch, host, member, value)
                                                          : arena_string(arena, bytes_from_string(value));
     }
     member->settings[HOST_CONFIG_FILE] = path;
     member->settings[HOST_LISTEN_URLS] = translate_sockets(launch, host, member);
-    member->client_cert = variable_path(launch, host, arena, "ETCDCTL_CERT");
-    member->client_key = variable_path(launch, host, arena, "ETCDCTL_KEY");
+    member->client_cert = variable_path(launch, host, member, "ETCDCTL_CERT");
+    member->client_key = variable_path(launch, host, member, "ETCDCTL_KEY");
     find_log_file(launch, host, member);
     return true;
 }

@@ -390,25 +390,28 @@ static int64_t time_of(const char *path)
     return stat(path, &status) != 0 ? 0 : status.st_mtim.tv_sec * SECOND + status.st_mtim.tv_nsec;
 }
 
-/* `name` may be NULL. `is_framed`: each line has a time. */
-static bool read_file(struct member_log *log, const char *path, const char *name, bool is_framed)
+/* `file` is the result of opening the path. `name` may be NULL. `is_framed`: each line has a time. */
+static bool read_file(struct member_log *log, int file, const char *path, const char *name, bool is_framed)
 {
     struct buf text = {0};
-    int failure = host_read_tail(path, TAIL_SIZE, &text);
+    int failure = host_read_tail(file, TAIL_SIZE, &text);
     if (log->problem == NULL || failure == EACCES)
         log->problem = failure == EACCES ? arena_printf(log->arena, "%s needs sudo", path)
-                       : failure != 0    ? arena_printf(log->arena, "%s: %s", path, strerror(failure))
-                                         : arena_printf(log->arena, "%s is empty", path);
+                       : failure == EPERM
+                           ? arena_printf(log->arena, "%s is not for the member's user to read", path)
+                       : failure != 0 ? arena_printf(log->arena, "%s: %s", path, strerror(failure))
+                                      : arena_printf(log->arena, "%s is empty", path);
     return add_source(log, name, &text, is_framed ? 0 : time_of(path));
 }
 
 static void read_own_file(struct member_log *log, const struct host_member *member, const char *path)
 {
-    if (path[0] == 0 || read_file(log, path, path, false) || log->count > 0) return;
+    if (path[0] == 0 || read_file(log, host_member_open(member, path), path, path, false) || log->count > 0)
+        return;
     /* logrotate leaves an empty file */
     const char *rotated = arena_printf(log->arena, "%s.1", path);
-    if (host_member_may_read(member, rotated) && access(rotated, R_OK) == 0)
-        (void)read_file(log, rotated, rotated, false);
+    int file = host_member_open(member, rotated);
+    if (file >= 0) (void)read_file(log, file, rotated, rotated, false);
 }
 
 /* Each start of a container has a file. The one before the newest shows how the run before has ended. */
@@ -432,11 +435,11 @@ static void read_container(struct member_log *log, const struct host *host, cons
         return;
     }
     size_t own = log->count;
-    if (before.path != NULL) (void)read_file(log, before.path, NULL, true);
+    if (before.path != NULL) (void)read_file(log, host_open(before.path), before.path, NULL, true);
     size_t first = log->count;
     if (own == 0) log->problem = NULL;
     /* The words of the container before must not be taken for those of a silent one. */
-    if (!read_file(log, newest.path, NULL, true)) {
+    if (!read_file(log, host_open(newest.path), newest.path, NULL, true)) {
         log->count = own;
         return;
     }

@@ -208,8 +208,8 @@ static struct kill find_kill(const struct inquest *inquest)
     if (!read_ring(inquest, &kill)) {
         struct buf text = {0};
         struct member_log log = {0};
-        (void)host_read_tail(host_path(inquest->host, inquest->arena, "/var/log/kern.log"), KERNEL_LOG_MAX,
-                             &text);
+        (void)host_read_tail(host_open(host_path(inquest->host, inquest->arena, "/var/log/kern.log")),
+                             KERNEL_LOG_MAX, &text);
         host_journal(inquest->host, (const char *const[]){"--dmesg", "--lines=1000", NULL}, &text);
         member_log_parse(&log, buf_bytes(&text));
         for (size_t i = 0; i < log.count; i++)
@@ -293,8 +293,8 @@ static size_t count_segments(struct arena *arena, const char *directory, int64_t
 
 enum data { DATA_UNKNOWN, DATA_NONE, DATA_PARTIAL, DATA_WHOLE };
 
-static enum data describe_data(struct arena *arena, const struct host_member *member, const char *label,
-                               struct buf *out)
+static enum data look_at_data(struct arena *arena, const struct host_member *member, const char *label,
+                              struct buf *out)
 {
     const char *directory = member->settings[HOST_DATA_DIR], *log = member->settings[HOST_WAL_DIR];
     struct stat database;
@@ -323,6 +323,15 @@ static enum data describe_data(struct arena *arena, const struct host_member *me
                           segments == 1 ? "file" : "files", written != 0 ? ", written" : "",
                           ago(arena, written)));
     return has_database && segments > 0 ? DATA_WHOLE : DATA_PARTIAL;
+}
+
+static enum data describe_data(struct arena *arena, const struct host_member *member, const char *label,
+                               struct buf *out)
+{
+    struct host_loan loan = member->is_strangers ? host_borrow_rights(&member->user) : (struct host_loan){0};
+    enum data data = look_at_data(arena, member, label, out);
+    host_return_rights(&loan);
+    return data;
 }
 
 static bool describe_disks(struct arena *arena, const struct host_member *member, const char *label,

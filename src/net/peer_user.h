@@ -1,0 +1,36 @@
+/* peer_user: which user of this host has the other end of a connection. The kernel is asked, so nothing that a
+ * process says of itself counts. Any thread. */
+#ifndef NET_PEER_USER_H
+#define NET_PEER_USER_H
+
+#include "base/error.h"
+
+#include <sys/types.h>
+
+enum peer_place {
+    PEER_ELSEWHERE, /* on another host, or in another network namespace */
+    PEER_HERE,
+    PEER_UNPROVED, /* the address is this host's, but the kernel lists no socket for it */
+};
+
+/* For a TCP or unix socket that has connected. Sets `user` only for PEER_HERE. */
+enum peer_place peer_user_of(int socket, uid_t *user);
+
+enum { PEER_USERS_MAX = 16 };
+
+/* The users whose sockets may be told a secret. Zero-initialised, it admits everybody. */
+struct peer_users {
+    uid_t ids[PEER_USERS_MAX];
+    size_t count;
+};
+
+/* Does nothing if the set is full. */
+void peer_users_add(struct peer_users *users, uid_t user);
+bool peer_users_has(const struct peer_users *users, uid_t user);
+/* NULL if the other end is elsewhere, or belongs to one of the users. Otherwise the error says whose it is. */
+struct error *peer_users_admit(const struct peer_users *users, int socket)
+    __attribute__((warn_unused_result));
+/* The error for an endpoint that belongs to this user. */
+struct error *peer_users_refuse(uid_t user) __attribute__((returns_nonnull, warn_unused_result));
+
+#endif
