@@ -78,10 +78,11 @@ AC_SUBST([SANITIZER_LDFLAGS])
 
 dnl What the compiler offers of OpenSSF's "Compiler Options Hardening Guide for C and C++". Sanitizers check more, and the fortified
 dnl functions would hide accesses from them. CFLAGS and LDFLAGS come later on the command line, so they can override each of these.
+dnl -fno-delete-null-pointer-checks is left out: with it gcc ignores returns_nonnull, and warns of paths that do not exist.
 AC_ARG_ENABLE([hardening], [AS_HELP_STRING([--disable-hardening], [compile without stack protector, FORTIFY_SOURCE and the like])])
 AS_IF([test "x$enable_hardening" != xno && test -z "$SANITIZERS"], [
   AX_APPEND_COMPILE_FLAGS([-fPIE -fstack-protector-strong -fstack-clash-protection -fcf-protection=full -mbranch-protection=standard \
-    -ftrivial-auto-var-init=zero -fstrict-flex-arrays=3 -fno-delete-null-pointer-checks -fno-strict-overflow -fno-strict-aliasing \
+    -ftrivial-auto-var-init=zero -fstrict-flex-arrays=3 -fno-strict-overflow -fno-strict-aliasing \
     -Wformat-security -Wtrampolines], [HARDENING_CFLAGS], [-Wall -Werror])
   dnl A packager's own level stands. Without optimization, or with an old compiler, glibc warns of a level that it cannot give.
   AS_CASE(["$CPPFLAGS $CFLAGS"], [*_FORTIFY_SOURCE*], [], [
