@@ -42,10 +42,12 @@ class Client:
         "compact_": ("KV/Compact", rpc.CompactionRequest, rpc.CompactionResponse),
         "grant_": ("Lease/LeaseGrant", rpc.LeaseGrantRequest, rpc.LeaseGrantResponse),
         "revoke_": ("Lease/LeaseRevoke", rpc.LeaseRevokeRequest, rpc.LeaseRevokeResponse),
+        "renew": ("Lease/LeaseKeepAlive", rpc.LeaseKeepAliveRequest, rpc.LeaseKeepAliveResponse),  # a stream of one message
         "time_to_live": ("Lease/LeaseTimeToLive", rpc.LeaseTimeToLiveRequest, rpc.LeaseTimeToLiveResponse),
         "leases_": ("Lease/LeaseLeases", rpc.LeaseLeasesRequest, rpc.LeaseLeasesResponse),
         "status_": ("Maintenance/Status", rpc.StatusRequest, rpc.StatusResponse),
         "hash_kv_": ("Maintenance/HashKV", rpc.HashKVRequest, rpc.HashKVResponse),
+        "defragment": ("Maintenance/Defragment", rpc.DefragmentRequest, rpc.DefragmentResponse),
         "alarm": ("Maintenance/Alarm", rpc.AlarmRequest, rpc.AlarmResponse),
         "member_list_": ("Cluster/MemberList", rpc.MemberListRequest, rpc.MemberListResponse),
         "member_add_": ("Cluster/MemberAdd", rpc.MemberAddRequest, rpc.MemberAddResponse),
@@ -144,6 +146,11 @@ class Client:
         method = self.channel.stream_stream("/etcdserverpb.Watch/Watch", rpc.WatchRequest.SerializeToString,
                                             rpc.WatchResponse.FromString)
         return method(iter(requests), timeout, self.metadata)
+
+    def watch_once(self, create):
+        """Like watch() with a single WatchCreateRequest, but with this client's timeout, and without a thread that sends."""
+        method = self.channel.unary_stream("/etcdserverpb.Watch/Watch", rpc.WatchRequest.SerializeToString, rpc.WatchResponse.FromString)
+        return method(rpc.WatchRequest(create_request=create), self.timeout, self.metadata)
 
     def keep_alive(self, lease):
         method = self.channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive",

@@ -1,0 +1,428 @@
+"""The faults. Each is a generator: it begins the fault, yields while that lasts, and ends it. It returns without yielding if the
+cluster offers no occasion for it.
+
+Kills, pauses, power failures and anything on the network may strike any number of members at once: Raft must survive all of that.
+"""
+import contextlib
+import enum
+import http.client
+import itertools
+import json
+import shutil
+import threading
+import time
+from collections.abc import Callable
+from typing import NamedTuple
+
+from harness.client import grpc
+from harness.programs import OURS, run
+
+from .disk import hanging_syncs
+from .history import Calm
+from .limits import Limit
+from .relays import MISHAPS, Mishaps, Partition, SlowAccept
+from .world import TIMEOUT, Machine
+
+FEWEST, MOST = 3, 5  # members
+SHORT_GAP = 0.3      # seconds; a proxy's restart
+
+
+class Role(enum.Enum):
+    OVERLAPS = enum.auto()  # may begin in any state
+    FRAMES = enum.auto()    # begins in a sound cluster, and others may strike while it lasts
+    ALONE = enum.auto()     # begins in a sound cluster, and nothing else happens
+
+
+class Fault(NamedTuple):
+    name: str
+    run: Callable
+    weight: int
+    role: Role
+    needs: Limit  # the absence of these limits
+    needs_partner: bool
+
+
+FAULTS = []
+
+
+def fault(weight, role=Role.OVERLAPS, needs=Limit.NONE, needs_partner=False):
+    def register(function):
+        FAULTS.append(Fault(function.__name__.replace("_", "-"), function, weight, role, needs, needs_partner))
+        return function
+    return register
+
+
+def _pick(world, rng, among, count=1):
+    """The leader is the first in half of the cases."""
+    order = rng.sample(among, len(among))
+    if rng.random() < 0.5:
+        leader = world.leader()
+        order.sort(key=lambda member: member is not leader)
+    return order[:count]
+
+
+@contextlib.contextmanager
+def _victims(world, rng, counts=(1, 1, 1, 1, 2, MOST)):
+    """Members whose process no other fault has."""
+    victims = _pick(world, rng, [member for member in world.members if not member.is_taken], rng.choice(counts))
+    for victim in victims:
+        victim.is_taken = True
+    yield victims
+    for victim in victims:
+        victim.is_taken = False
+
+
+def _between(some, others):
+    return frozenset(pair for one in some for other in others if one is not other for pair in ((one, other), (other, one)))
+
+
+# ---- processes and disks ----
+
+@fault(5)
+def kill(world, rng):
+    with _victims(world, rng) as victims:
+        world.kill(*victims)
+        yield victims
+        for victim in victims:
+            world.start(victim)
+
+
+@fault(1)
+def stop(world, rng):
+    with _victims(world, rng, counts=(1,)) as victims:
+        for victim in victims:
+            world.stop(victim)
+        yield victims
+        for victim in victims:
+            world.start(victim)
+
+
+@fault(4)
+def pause(world, rng):
+    with _victims(world, rng, counts=(1, 1, 1, 2)) as victims:
+        world.supervise()
+        for victim in victims:
+            victim.freeze()
+        yield victims
+        for victim in victims:
+            victim.thaw()
+
+
+@fault(2)
+def hanging_disk(world, rng):
+    if world.has_disks:
+        with _victims(world, rng, counts=(1, 1, 2)) as victims, contextlib.ExitStack() as stack:
+            for victim in victims:
+                stack.enter_context(hanging_syncs(world.sandbox, victim.pid))
+            yield victims
+
+
+@fault(4)
+def power_failure(world, rng):
+    """Their peers hear nothing of it."""
+    if not world.has_disks:
+        return
+    with _victims(world, rng, counts=(1, 1, 2, MOST)) as victims, contextlib.ExitStack() as silence:
+        with contextlib.ExitStack() as stack:
+            for victim in victims:
+                stack.enter_context(hanging_syncs(world.sandbox, victim.pid))
+            time.sleep(rng.choice((0.05, 0.2, 0.5)))
+            silence.enter_context(world.network.under(Partition(_between(victims, world.members), is_silent=True)))
+            for victim in victims:
+                victim.process.kill()  # it ends only when its syncs are released, and makes none of them
+        world.kill(*victims)
+        for victim in victims:
+            victim.disk.lose_power()
+        yield victims
+        for victim in victims:
+            world.start(victim)
+
+
+# ---- the network ----
+
+@fault(6)
+def partition(world, rng):
+    order = _pick(world, rng, world.members, MOST)
+    shape, pairs = rng.choice((
+        ("one from all", _between(order[:1], order)),
+        ("one from all", _between(order[:1], order)),
+        ("two from the rest", _between(order[:2], order[2:])),
+        ("one from all but one", _between(order[:1], order[2:])),
+        ("outwards", frozenset((order[0], other) for other in order[1:])),
+        ("inwards", frozenset((other, order[0]) for other in order[1:])),
+        ("at random", frozenset(pair for pair in itertools.permutations(order, 2) if rng.random() < 0.4))))
+    is_silent = rng.random() < 0.5
+    with world.network.under(Partition(pairs, is_silent)):
+        yield f"{shape}, by {'silence' if is_silent else 'reset'}: {sorted(pairs, key=str)}"
+
+
+@fault(6)
+def bad_connections(world, rng):
+    members, chance = _pick(world, rng, world.members, rng.choice((1, MOST))), rng.choice((0.01, 0.05, 0.2))
+    kinds = tuple(rng.sample(sorted(MISHAPS), rng.choice((1, 2, len(MISHAPS)))))
+    with world.network.under(Mishaps(frozenset(members), kinds, chance, rng)):
+        yield f"{members}, {chance:.0%} of {', '.join(kinds)}"
+
+
+@fault(4)
+def lost_streams(world, rng):
+    """A member sends on connections that its peers open. Without them it falls back on single requests, which have mishaps."""
+    members, seconds = _pick(world, rng, world.members, rng.choice((1, 2))), rng.choice((1, 3, 6))
+    kinds = ("lost answer", rng.choice(sorted(MISHAPS)))
+    with world.network.under(SlowAccept(frozenset(members), seconds)), \
+            world.network.under(Mishaps(frozenset(members), kinds, rng.choice((0.05, 0.2)), rng)):
+        yield f"connections to {members} take {seconds} s; {', '.join(kinds)}"
+
+
+def _settle(world):
+    """Returns the leader and a Calm, once every voter has applied a new write within that leader's term."""
+    def view():
+        statuses = world.statuses(voters)
+        views = {(status.leader, status.raftTerm) for status in statuses.values()}
+        return len(statuses) == len(voters) and len(views) == 1 and views.pop()
+
+    def look():
+        before, began = view(), world.now()
+        world.spread_write(voters, pause=0.01)
+        leader = before and next((voter for voter in voters if voter.member_id == before[0]), None)
+        return leader and view() == before and (leader, Calm(began, world.now(), term=before[1]))
+    voters = world.voters()
+    return world.wait("all voters follow one leader", look)
+
+
+def _may_elect_early(world, leader, manner):
+    """Members of ours replace a leader of ours at once if both its peer port and its client URL reject them."""
+    if manner == "silence":
+        return False
+    seems_gone = manner == "kill" or world.schedule.shares_proxy
+    return Limit.ELECTS_EARLY in world.limits() or leader.release.ours and world.schedule.fast_election and seems_gone
+
+
+@contextlib.contextmanager
+def _cut_off(world, member, manner):
+    if manner == "kill":
+        world.kill(member)
+        yield
+        world.start(member)
+        return
+    with world.network.under(Partition(_between([member], world.members), is_silent=manner == "silence")):
+        if manner == "refusal":
+            world.network.close_port(member)
+        yield
+        world.network.open_port(member)
+
+
+def _calm_leader(world, rng, manner):
+    """Returns the leader of a cluster in which every timer has just been reset. In a mixed cluster it is mostly not ours."""
+    if (foreign := [voter for voter in world.voters() if voter.release is not OURS]) and rng.random() < 0.7:
+        _hand_over(world, rng.choice(foreign))
+    leader, calm = _settle(world)
+    if not _may_elect_early(world, leader, manner):
+        world.history.append(calm)
+    return leader
+
+
+def _look_at_terms(world, seconds):
+    end = world.now() + seconds
+    while world.now() < end:
+        time.sleep(0.1)
+        world.statuses(world.voters())
+
+
+@fault(4, Role.ALONE)
+def isolated_leader(world, rng):
+    """For as long as it may take to step down, and more."""
+    manner = rng.choice(("silence", "reset", "refusal", "refusal", "kill"))
+    leader = _calm_leader(world, rng, manner)
+    with _cut_off(world, leader, manner):
+        _look_at_terms(world, world.schedule.election_timeout)
+        yield f"{leader} ({leader.release}), by {manner}"
+        time.sleep(world.schedule.election_timeout)
+
+
+@fault(2, Role.ALONE)
+def proxy_restart(world, rng):
+    manner = rng.choice(("reset", "refusal"))
+    leader = _calm_leader(world, rng, manner)
+    with _cut_off(world, leader, manner):
+        _look_at_terms(world, SHORT_GAP)
+    _look_at_terms(world, world.schedule.election_timeout - SHORT_GAP)
+    yield f"{leader} ({leader.release}), by {manner}"
+
+
+# ---- what operators do ----
+
+def _hand_over(world, target):
+    if leader := world.leader():
+        with contextlib.suppress(grpc.RpcError):
+            leader.patient(TIMEOUT).move_leader(target.member_id)
+
+
+@fault(1)
+def move_leader(world, rng):
+    target = rng.choice(world.voters())
+    _hand_over(world, target)
+    yield f"to {target}"
+
+
+@fault(1, Role.FRAMES)
+def compaction(world, rng):
+    """And a defragmentation. The other faults strike while these run."""
+    member = rng.choice(world.voters())
+    revision = world.write(member)
+    world.read_log(member, revision)
+    world.compacted = revision
+    calls = [member.connection.later("compact_", TIMEOUT, revision=revision), rng.choice(world.voters()).connection.later("defragment")]
+    yield f"at revision {revision}"
+    for call in calls:
+        call.exception()
+
+
+@fault(3, Role.FRAMES, needs_partner=True)
+def other_release(world, rng):
+    """An upgrade in place, or the way back to etcd. One member of ours always stays."""
+    partner, ours = world.schedule.partner, [member for member in world.members if member.release is OURS]
+    candidates = world.others(*ours) + (ours if not partner.ours and len(ours) > 1 else [])
+    if candidates:
+        member, = _pick(world, rng, candidates)
+        rng.choice((world.stop, world.kill))(member)
+        member.release = partner if member.release is OURS else OURS
+        world.start(member)
+        yield f"{member} becomes {member.release}"
+
+
+# ---- changes of members ----
+
+def _listed(member):
+    """By peer URL: the id, and whether it is a learner. The peer port tells that even on a learner."""
+    try:
+        answer = member.http("/members", port=member.peer_port, timeout=TIMEOUT)
+    except (OSError, http.client.HTTPException):
+        return None
+    rows = json.loads(answer.text) if answer.status == 200 else None
+    return rows and {row["peerURLs"][0]: (row["id"], row.get("isLearner", False)) for row in rows}
+
+
+def _change(world, rng, what, call, is_done):
+    """Sends the change, yields while it is under way, and repeats it until all members know it."""
+    members = world.members
+
+    def send():
+        with contextlib.suppress(grpc.RpcError):
+            call(rng.choice([member for member in members if member.is_voter]).patient(TIMEOUT))
+
+    def look():
+        if not all(done := [(listed := _listed(member)) and is_done(listed) for member in members]) and not any(done):
+            send()
+        return all(done)
+    sender = threading.Thread(target=send)
+    sender.start()
+    yield what
+    sender.join()
+    world.network.mend()
+    world.wait(f"all know of the change: {what}", look)
+
+
+def _add(world, rng):
+    member, is_learner = Machine(world, rng.choice((OURS, world.schedule.partner))), rng.random() < 0.6
+    yield from _change(world, rng, f"add {member} ({member.release}){' as a learner' * is_learner}",
+                       lambda client: client.member_add(member.relay_url, is_learner), lambda listed: member.relay_url in listed)
+    member.member_id = world.wait(f"the id of {member}", lambda: _listed(world.members[0]))[member.relay_url][0]
+    world.members = [*world.members, member]
+    world.start(member)
+    world.wait(f"{member} joins", lambda: member.patient(TIMEOUT).status_())
+    member.is_voter = not is_learner
+
+
+def promote(world, rng, member):
+    yield from _change(world, rng, f"promote {member}", lambda client: client.member_promote(member.member_id),
+                       lambda listed: listed[member.relay_url] == (member.member_id, False))
+    member.is_voter = True
+
+
+def _remove(world, rng, member):
+    """It may end at any moment from now on, so no other fault gets it."""
+    world.members = world.others(member)
+    yield from _change(world, rng, f"remove {member}", lambda client: client.member_remove(ID=member.member_id),
+                       lambda listed: member.relay_url not in listed)
+    member.kill()
+
+
+@fault(5, Role.FRAMES)
+def member_change(world, rng):
+    learners = world.others(*world.voters())
+    spare = [member for member in world.members if any(other.release is OURS for other in world.others(member))]
+    if learners and rng.random() < 0.8:
+        yield from promote(world, rng, learners[0])
+    elif learners or len(world.members) == MOST or len(world.members) > FEWEST and rng.random() < 0.5:
+        if candidates := [member for member in learners or spare if member in spare]:
+            yield from _remove(world, rng, *_pick(world, rng, candidates))
+    else:
+        yield from _add(world, rng)
+
+
+# ---- members that are resumed from older copies ----
+#
+# Such a member has forgotten entries that it has acknowledged and votes that it has given, and cannot know that. If members like it
+# elect one that lacks a committed entry, writes are lost, in any Raft. So only two kinds are drawn, in which that cannot happen
+# whatever the timing. In both, nothing may be lost and nobody may need an operator. The members do not change after the copy.
+
+def _copy(world, member):
+    """As a snapshot of a running machine."""
+    world.supervise()
+    member.freeze()
+    run("cp", "-a", "--sparse=always", member.data, member.data.with_name("copy"))
+    member.thaw()
+
+
+def _resume(world, member):
+    shutil.rmtree(member.data)
+    member.data.with_name("copy").rename(member.data)
+    run("sync", "--file-system", member.data)
+    world.start(member)
+
+
+@fault(3, Role.FRAMES, needs=Limit.NO_ROLLBACKS)
+def minority_rolled_back(world, rng):
+    """Before they start, all other voters have applied a later write. So every majority has a member that knows more than they
+    have ever promised."""
+    victims = _pick(world, rng, world.members, rng.randint(1, (len(world.voters()) - 1) // 2))
+    for victim in victims:
+        _copy(world, victim)
+    yield f"copies of {victims}"
+    world.recover()
+    world.kill(*victims)
+    if rng.random() < 0.5:  # the leader that they have acknowledged to is gone
+        _hand_over(world, rng.choice([voter for voter in world.voters() if voter not in victims]))
+    world.spread_write([voter for voter in world.voters() if voter not in victims])
+    world.tell(f"  {victims} start from their copies")
+    for victim in victims:
+        _resume(world, victim)
+    world.recover()
+
+
+@fault(3, Role.FRAMES, needs=Limit.NO_ROLLBACKS)
+def majority_rolled_back(world, rng):
+    """All but the leader, which has every committed entry. Until they have caught up, they reach only this leader, so nobody is
+    elected without its vote. It is paused meanwhile, or runs on and may step down."""
+    for member in world.members:
+        _copy(world, member)
+    yield "copies of all"
+    world.recover()
+    leader, calm = _settle(world)
+    victims = world.others(leader)
+    with world.network.under(Partition(_between(victims, victims), is_silent=False)):
+        with world.network.under(Partition(_between([leader], victims), is_silent=False)), contextlib.ExitStack() as paused:
+            if rng.random() < 0.7:
+                leader.freeze()
+                paused.callback(leader.thaw)
+            terms = [status.raftTerm for status in world.statuses(victims).values()]
+            if terms == [calm.term] * len(victims):  # else there may have been a later leader
+                world.kill(*victims)
+                world.tell(f"  {victims} start from their copies; {leader} leads{', paused' * leader.frozen}")
+                for victim in victims:
+                    _resume(world, victim)
+                time.sleep(rng.choice((0, 0.3, 1.5)) * world.schedule.election_timeout)
+        world.spread_write([leader, *(voter for voter in world.voters() if voter is not leader)])
+    for member in world.members:
+        shutil.rmtree(member.data.with_name("copy"), ignore_errors=True)

@@ -1,0 +1,34 @@
+"""What a cluster cannot be held to because one of its members is not today's server. Everything else holds for every mix."""
+import enum
+
+from harness.programs import ETCD35, ETCD36, ETCD37, FIRST_RELEASE, LAST_RELEASE, SECOND_RELEASE
+
+
+class Limit(enum.Flag):
+    NONE = 0
+    NO_ROLLBACKS = enum.auto()     # no member is resumed from an older copy
+    REPEATS_WRITES = enum.auto()   # a write that is sent to such a member may be applied twice
+    ELECTS_EARLY = enum.auto()     # while one is a member, a reset or a refusal may cause an election at once
+    LEASES_BY_CLOCK = enum.auto()  # only renewals in a history.Calm are binding
+    MAY_EXIT = enum.auto()         # it is started again, as a supervisor would do
+
+
+ETCD = ETCD35, ETCD36, ETCD37
+EARLIER = FIRST_RELEASE, SECOND_RELEASE, LAST_RELEASE
+
+KNOWN = (
+    (ETCD, Limit.NO_ROLLBACKS, "as a follower it panics, and as a leader it never sends again what a follower has acknowledged"),
+    (ETCD, Limit.LEASES_BY_CLOCK, "as a leader it renews leases until it notices that it is deposed, however late that is"),
+    (ETCD, Limit.MAY_EXIT, "its crashes are not our subject"),
+    (EARLIER, Limit.NO_ROLLBACKS, "it fences a member that is behind"),
+    (EARLIER, Limit.REPEATS_WRITES, "it sends a proposal again if a reused connection closes without an answer"),
+    (EARLIER, Limit.ELECTS_EARLY, "it campaigns whenever the leader's port rejects it, and no option stops that"),
+)
+
+
+def limits_of(*releases):
+    limits = Limit.NONE
+    for affected, limit, _reason in KNOWN:
+        if any(release in affected for release in releases):
+            limits |= limit
+    return limits
