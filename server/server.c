@@ -337,8 +337,11 @@ static struct error *wait_for_member(struct server *server, const struct member_
 
 static struct error *make_engine(struct server *server)
 {
-    if (server->accounting == NULL)
-        server->accounting = accounting_new(server->member.id, server->metrics.audit);
+    if (server->accounting == NULL) {
+        struct audit *audit = server->metrics.audit;
+        if (audit != NULL) audit_set_member(audit, server->member.id, server->member.directory.member);
+        server->accounting = accounting_new(server->member.id, audit);
+    }
     configure_node(server);
     struct engine_config config = {
         .node = &server->node_config,

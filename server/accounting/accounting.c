@@ -3,6 +3,7 @@
 
 #include "accounting/summary.h"
 #include "api/message.h"
+#include "cluster/cluster.h"
 #include "server/engine/rpc.h"
 
 #include <stdlib.h>
@@ -298,34 +299,54 @@ static bool find_author(struct accounting *accounting, const struct node_effect 
     return true;
 }
 
-static void on_effect(void *context, struct node *node, const struct node_effect *effect)
+/* The calls whose entries change something. Others have API_METHOD_RANGE, which has no entry. */
+static enum api_method_id method_of_entry(enum node_apply_kind kind)
 {
-    struct accounting *accounting = context;
-    struct unawaited author;
-    (void)node;
-    ledger_advance(accounting->ledger, effect->at);
-    if (effect->kind == NODE_APPLY_LEASE_REVOKE) ledger_lease_ended(accounting->ledger, effect->lease);
-    if (!find_author(accounting, effect, &author)) {
-        /* The entry of an expired lease names root, too. */
-        bool is_doubtful =
-            effect->kind == NODE_APPLY_LEASE_REVOKE && bytes_equal(effect->user, BYTES_LITERAL("root"));
-        if (effect->change_count > 0 && !is_doubtful)
-            authors_add_user(accounting->authors, effect->revision, effect->user);
-        return;
+    static const struct {
+        enum node_apply_kind kind;
+        enum api_method_id method;
+    } methods[] = {
+#define SAME(name) {NODE_APPLY_##name, API_METHOD_##name}
+#define AUTH(name)                                                                                           \
+    {                                                                                                        \
+        NODE_APPLY_AUTH_##name, API_METHOD_##name                                                            \
     }
-    if (effect->change_count > 0) authors_add(accounting->authors, effect->revision, author.caller);
-    if (accounting->audit == NULL) return;
-    /* A write that finds the quota used up waits for the alarm's entry instead of its own. */
-    bool is_over_quota = effect->kind == NODE_APPLY_ALARM && author.method != API_METHOD_ALARM;
-    enum api_error status = is_over_quota ? API_ERROR_NO_SPACE : effect->status;
-    audit_add(accounting->audit,
+        SAME(PUT),
+        SAME(DELETE_RANGE),
+        SAME(TXN),
+        SAME(LEASE_GRANT),
+        SAME(LEASE_REVOKE),
+        SAME(ALARM),
+        SAME(AUTH_ENABLE),
+        SAME(AUTH_DISABLE),
+        AUTH(USER_ADD),
+        AUTH(USER_CHANGE_PASSWORD),
+        AUTH(USER_DELETE),
+        AUTH(USER_GRANT_ROLE),
+        AUTH(USER_REVOKE_ROLE),
+        AUTH(ROLE_ADD),
+        AUTH(ROLE_DELETE),
+        AUTH(ROLE_GRANT_PERMISSION),
+        AUTH(ROLE_REVOKE_PERMISSION),
+        {NODE_APPLY_COMPACTION, API_METHOD_COMPACT},
+#undef SAME
+#undef AUTH
+    };
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+        if (methods[i].kind == kind) return methods[i].method;
+    return API_METHOD_RANGE;
+}
+
+static void audit_effect(struct audit *audit, const struct node_effect *effect, enum api_method_id method,
+                         const struct caller *caller)
+{
+    audit_add(audit,
               &(struct audit_record){
-                  .method = author.method,
-                  .caller = author.caller,
-                  .request = !is_over_quota    ? effect->encoded
-                             : effect->request ? effect->request->raw
-                                               : BYTES_EMPTY,
-                  .error = status == API_OK ? BYTES_EMPTY : bytes_from_string(api_error_text(status)),
+                  .method = method,
+                  .caller = caller,
+                  .request = effect->encoded,
+                  .error = effect->status == API_OK ? BYTES_EMPTY
+                                                    : bytes_from_string(api_error_text(effect->status)),
                   .revision = effect->revision,
                   .lease = effect->lease,
                   .changes = effect->changes,
@@ -333,14 +354,97 @@ static void on_effect(void *context, struct node *node, const struct node_effect
               });
 }
 
+/* Of such an entry of this member, all that is known is in it. */
+static void audit_without_author(struct audit *audit, const struct node_effect *effect)
+{
+    enum api_method_id method = method_of_entry(effect->kind);
+    if (method == API_METHOD_RANGE) return;
+    struct caller *caller = caller_new(&(struct caller_names){.user = effect->user});
+    audit_effect(audit, effect, method, caller);
+    caller_unref(caller);
+}
+
+/* A write that finds the quota used up waits for an alarm's entry instead of its own. Each such write raises the same
+ * alarm, which is a change only the first time. */
+static void audit_alarm(struct accounting *accounting, const struct node_effect *effect,
+                        const struct unawaited *author, bool is_due)
+{
+    bool is_news = !bytes_equal(effect->encoded, buf_bytes(&accounting->last_alarm));
+    bool is_asked = author != NULL && author->method == API_METHOD_ALARM;
+    buf_clear(&accounting->last_alarm);
+    buf_append_bytes(&accounting->last_alarm, effect->encoded);
+    if (is_asked || (is_due && is_news))
+        audit_effect(accounting->audit, effect, API_METHOD_ALARM, is_asked ? author->caller : NULL);
+    if (author == NULL || is_asked) return;
+    audit_add(accounting->audit,
+              &(struct audit_record){.method = author->method,
+                                     .caller = author->caller,
+                                     .request = effect->request != NULL ? effect->request->raw : BYTES_EMPTY,
+                                     .error = bytes_from_string(api_error_text(API_ERROR_NO_SPACE)),
+                                     .revision = effect->revision});
+}
+
+static void on_effect(void *context, struct node *node, const struct node_effect *effect)
+{
+    struct accounting *accounting = context;
+    struct unawaited author;
+    (void)node;
+    ledger_advance(accounting->ledger, effect->at);
+    if (effect->kind == NODE_APPLY_LEASE_REVOKE) ledger_lease_ended(accounting->ledger, effect->lease);
+    bool has_author = find_author(accounting, effect, &author);
+    /* The entry of an expired lease names root, too. */
+    bool is_doubtful =
+        effect->kind == NODE_APPLY_LEASE_REVOKE && bytes_equal(effect->user, BYTES_LITERAL("root"));
+    if (effect->change_count > 0 && has_author)
+        authors_add(accounting->authors, effect->revision, author.caller);
+    else if (effect->change_count > 0 && !is_doubtful)
+        authors_add_user(accounting->authors, effect->revision, effect->user);
+    if (accounting->audit == NULL) return;
+    bool is_due = audit_take_entry(accounting->audit, effect->proposal, effect->index, effect->revision) !=
+                  AUDIT_NOT_DUE;
+    if (effect->kind == NODE_APPLY_ALARM)
+        audit_alarm(accounting, effect, has_author ? &author : NULL, is_due);
+    else if (has_author)
+        audit_effect(accounting->audit, effect, author.method, author.caller);
+    else if (is_due)
+        audit_without_author(accounting->audit, effect);
+}
+
+/* Those of this run are recorded when their calls end, because only the call knows who has asked. */
+static void on_member_change(void *context, uint64_t proposal, uint64_t index,
+                             const struct cluster_change *change)
+{
+    struct accounting *accounting = context;
+    if (accounting->audit == NULL ||
+        audit_take_entry(accounting->audit, proposal, index, 0) != AUDIT_DUE_FROM_BEFORE)
+        return;
+    const struct cluster_member *member = &change->member;
+    Etcdserverpb__MemberAddRequest add = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
+    Etcdserverpb__MemberUpdateRequest update = ETCDSERVERPB__MEMBER_UPDATE_REQUEST__INIT;
+    bool adds = change->kind == CLUSTER_ADD || change->kind == CLUSTER_ADD_LEARNER;
+    add.islearner = change->kind == CLUSTER_ADD_LEARNER;
+    add.peerurls = update.peerurls = member->peer_urls.items;
+    add.n_peerurls = member->peer_urls.count;
+    update.n_peerurls = change->kind == CLUSTER_UPDATE ? member->peer_urls.count : 0;
+    update.id = member->id; /* the only field of a removal and a promotion */
+    audit_add(accounting->audit,
+              &(struct audit_record){.method = adds                             ? API_METHOD_MEMBER_ADD
+                                               : change->kind == CLUSTER_UPDATE ? API_METHOD_MEMBER_UPDATE
+                                               : change->kind == CLUSTER_REMOVE ? API_METHOD_MEMBER_REMOVE
+                                                                                : API_METHOD_MEMBER_PROMOTE,
+                                     .request = encode(accounting, adds ? &add.base : &update.base)});
+}
+
 static bool has_lease(void *node, int64_t id)
 {
     return node_has_lease(node, id);
 }
 
-static void on_installed(void *context, struct node *node)
+static void on_position(void *context, struct node *node, const struct node_position *position)
 {
-    ledger_check_leases(((struct accounting *)context)->ledger, has_lease, node);
+    struct accounting *accounting = context;
+    if (position->event == NODE_INSTALLED) ledger_check_leases(accounting->ledger, has_lease, node);
+    if (accounting->audit != NULL) audit_take_position(accounting->audit, position);
 }
 
 /* ---- watches ---- */
@@ -516,7 +620,8 @@ struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
         .on_effect = on_effect,
         .on_expiry = on_expiry,
         .on_watch_request = on_watch_request,
-        .on_installed = on_installed,
+        .on_member_change = on_member_change,
+        .on_position = on_position,
         .answer = answer,
         .name_caller = name_caller,
         .context = accounting,
@@ -527,7 +632,6 @@ struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
     accounting->authors = authors_new();
     accounting->unawaited = mem_zalloc(UNAWAITED_MAX, sizeof(*accounting->unawaited));
     accounting->audit = audit;
-    if (audit != NULL) audit_set_member(audit, member_id);
     return accounting;
 }
 
@@ -540,6 +644,7 @@ void accounting_free(struct accounting *accounting)
     slow_log_free(accounting->slow_log);
     ledger_free(accounting->ledger);
     buf_deinit(&accounting->scratch);
+    buf_deinit(&accounting->last_alarm);
     pthread_mutex_destroy(&accounting->users);
     free(accounting);
 }

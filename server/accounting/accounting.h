@@ -23,7 +23,7 @@ struct engine;
 struct ledger_stream;
 struct watch_message;
 
-/* `audit` is borrowed, and may be NULL. */
+/* `audit` is borrowed, and may be NULL. It has been told its member. */
 struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
     __attribute__((returns_nonnull, warn_unused_result));
 /* The engine must have stopped, and all connections must be closed. */

@@ -48,7 +48,7 @@ struct note {
     uint64_t bytes_in, bytes_out;
 };
 
-/* An entry that was proposed here, for which no request waits. */
+/* Who has asked for an entry for which no request waits. If it is overwritten, only the user in the entry is known. */
 struct unawaited {
     uint64_t proposal; /* 0: none */
     enum api_method_id method;
@@ -69,6 +69,7 @@ struct accounting {
     struct slow_log *slow_log;
     struct authors *authors;
     struct buf scratch;
+    struct buf last_alarm;       /* the message of the last such entry */
     struct unawaited *unawaited; /* by the last bits of the proposal, because their ids are consecutive */
 };
 

@@ -7,6 +7,7 @@
 #include "base/wire.h"
 #include "mvcc/store.h"
 #include "net/loop.h"
+#include "node/observer.h"
 #include "server/accounting/audit_file.h"
 
 #include <inttypes.h>
@@ -25,7 +26,17 @@ struct prefix {
 };
 
 /* The lists of a line. */
-enum list { LIST_KEYS, LIST_KEYS_BASE64, LIST_DELETED, LIST_DELETED_BASE64, LIST_RANGES, LIST_FIELDS, LISTS };
+enum list {
+    LIST_KEYS,
+    LIST_KEYS_BASE64,
+    LIST_DELETED,
+    LIST_DELETED_BASE64,
+    LIST_RANGES,
+    LIST_LEASES,
+    LIST_PEER_URLS,
+    LIST_FIELDS,
+    LISTS
+};
 
 struct audit {
     struct audit_file *file;
@@ -35,6 +46,11 @@ struct audit {
     size_t prefix_count;
     bool has_included_prefix;
     const char *member;
+
+    uint64_t member_id, first_proposal; /* of this run */
+    struct audit_past past;
+    struct audit_mark now;
+    bool is_stopping;
 
     int64_t second;  /* of `time` */
     struct buf time; /* a time in that second */
@@ -119,7 +135,7 @@ struct error *audit_open(const struct audit_options *options, const struct logge
 void audit_close(struct audit *audit)
 {
     if (audit == NULL) return;
-    audit_file_close(audit->file);
+    audit_file_close(audit->file, audit->is_stopping ? &audit->now : NULL);
     for (size_t i = 0; i < LISTS; i++) buf_deinit(&audit->lists[i]);
     buf_deinit(&audit->line);
     buf_deinit(&audit->time);
@@ -128,8 +144,10 @@ void audit_close(struct audit *audit)
     free(audit);
 }
 
-void audit_set_member(struct audit *audit, uint64_t id)
+void audit_set_member(struct audit *audit, uint64_t id, const char *folder)
 {
+    audit->member_id = id;
+    audit->past = audit_file_recall(audit->file, folder, id);
     audit->member = arena_printf(audit->arena, "\",\"member\":\"%" PRIx64 "\",\"event\":\"", id);
 }
 
@@ -340,13 +358,19 @@ static const struct {
     {"peerURLs", "peer_url", false},
     {"target", "target", false},
     {"prefix", "prefix", false},
+    {"version", "version", false},
+    {"physical", "physical", false},
+    {"no_password", "no_password", false},
+    {"ignore_value", "ignore_value", false},
+    {"ignore_lease", "ignore_lease", false},
     {"ID", "id", true},
     {"memberID", "id", true},
     {"targetID", "id", true},
 };
 
-static void list_field(struct audit *audit, const ProtobufCFieldDescriptor *descriptor,
-                       const struct wire_field *field)
+/* Anybody can be refused, so only those who may change something decide how long a line is. */
+static void list_field(struct audit *audit, const struct audit_record *record,
+                       const ProtobufCFieldDescriptor *descriptor, const struct wire_field *field)
 {
     struct buf *out = &audit->lists[LIST_FIELDS];
     for (size_t i = 0; i < sizeof(allowed_fields) / sizeof(allowed_fields[0]); i++) {
@@ -358,7 +382,8 @@ static void list_field(struct audit *audit, const ProtobufCFieldDescriptor *desc
                 : NULL;
         buf_append_byte(out, ',');
         if (field->type == WIRE_LENGTH)
-            write_bytes(out, name, caller_cut(field->bytes));
+            write_bytes(out, name,
+                        event_of(record) == AUDIT_CHANGE ? field->bytes : caller_cut(field->bytes));
         else if (choice != NULL)
             write_bytes(out, name, bytes_from_string(choice->name));
         else if (descriptor->type == PROTOBUF_C_TYPE_BOOL)
@@ -371,7 +396,7 @@ static void list_field(struct audit *audit, const ProtobufCFieldDescriptor *desc
 }
 
 /* Lists the keys in a message and in those within it, which the check of requests has limited in depth. Of a
- * repeated field only the first value is shown, and of a transaction only the keys. */
+ * transaction only the keys and leases are shown. */
 static void list_request(struct audit *audit, const struct audit_record *record,
                          const ProtobufCMessageDescriptor *descriptor, struct bytes message)
 {
@@ -389,13 +414,21 @@ static void list_request(struct audit *audit, const struct audit_record *record,
         else if (strcmp(about->name, "range_end") == 0)
             range_end = field.bytes;
         else if (record->method != API_METHOD_TXN && field.number != previous)
-            list_field(audit, about, &field);
+            list_field(audit, record, about, &field);
+        if (descriptor == &etcdserverpb__put_request__descriptor && strcmp(about->name, "lease") == 0)
+            buf_printf(&audit->lists[LIST_LEASES], ",\"%016" PRIx64 "\"", field.value);
+        if (strcmp(about->name, "peerURLs") == 0 && event_of(record) == AUDIT_CHANGE) {
+            buf_append_byte(&audit->lists[LIST_PEER_URLS], ',');
+            write_quoted(&audit->lists[LIST_PEER_URLS], field.bytes, QUOTING_ESCAPED);
+        }
     }
     if (descriptor == &authpb__permission__descriptor && !has_first_field(message))
         buf_append_string(&audit->lists[LIST_FIELDS], ",\"permission\":\"READ\""); /* it is 0, and not sent */
     if (key.size + range_end.size == 0) return;
     if (record->change_count > 0) { /* the keys that have changed are listed already */
-        if (range_end.size > 0) list_range(audit, key, range_end);
+        bool deletes = descriptor == &etcdserverpb__delete_range_request__descriptor;
+        if (deletes && range_end.size > 0 && wants_range(audit, key, range_end))
+            list_range(audit, key, range_end);
         return;
     }
     if (natures[record->method] != NATURE_KEYS || wants_range(audit, key, range_end))
@@ -452,8 +485,8 @@ static void write_text(struct buf *out, const char *name, struct bytes text)
 
 static void write_lists(struct audit *audit)
 {
-    static const char *const names[LISTS] = {"keys",           "keys_base64", "deleted",
-                                             "deleted_base64", "ranges",      "request"};
+    static const char *const names[LISTS] = {"keys",   "keys_base64", "deleted",   "deleted_base64",
+                                             "ranges", "leases",      "peer_urls", "request"};
     for (size_t i = 0; i < LISTS; i++) {
         struct buf *list = &audit->lists[i];
         if (list->size == 0) continue;
@@ -468,15 +501,20 @@ static void write_lists(struct audit *audit)
         buf_printf(&audit->line, ",\"keys_left_out\":%zu", audit->key_count - audit->listed_count);
 }
 
+static void begin_line(struct audit *audit, const char *event)
+{
+    buf_clear(&audit->line);
+    buf_append_string(&audit->line, "{\"ts\":\"");
+    write_time(audit);
+    buf_append_string(&audit->line, audit->member);
+    buf_append_string(&audit->line, event);
+}
+
 static void write_line(struct audit *audit, enum audit_event event, const struct audit_record *record)
 {
     struct buf *line = &audit->line;
     bool has_expired = record->method == API_METHOD_LEASE_REVOKE && record->caller == NULL;
-    buf_clear(line);
-    buf_append_string(line, "{\"ts\":\"");
-    write_time(audit);
-    buf_append_string(line, audit->member);
-    buf_append_string(line, event_names[event]);
+    begin_line(audit, event_names[event]);
     buf_append_string(line, "\",\"operation\":\"");
     buf_append_string(line, has_expired ? "LeaseExpire" : api_method(record->method)->name);
     buf_append_byte(line, '"');
@@ -493,7 +531,8 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
     if (record->is_unconfirmed) buf_append_string(line, ",\"unconfirmed\":true");
     write_text(line, "error", record->error);
     buf_append_string(line, "}\n");
-    audit_file_add(audit->file, buf_bytes(line));
+    int64_t revision = event == AUDIT_CHANGE ? audit->now.revision : 0;
+    audit_file_add(audit->file, buf_bytes(line), (struct audit_span){revision, revision});
     if (line->capacity > SCRATCH_KEPT) buf_deinit(line);
 }
 
@@ -524,7 +563,7 @@ void audit_add(struct audit *audit, const struct audit_record *record)
     if (event == AUDIT_EVENTS || !audit_wants(audit, event)) return;
     clear_lists(audit);
     list_changes(audit, record);
-    if (record->change_count == 0 || record->method == API_METHOD_DELETE_RANGE)
+    if (record->change_count == 0 || nature == NATURE_KEYS)
         list_request(audit, record, api_method(record->method)->request, record->request);
     bool had_keys = record->change_count > 0 || (nature == NATURE_KEYS && record->request.size > 0);
     bool needs_key =
@@ -535,4 +574,48 @@ void audit_add(struct audit *audit, const struct audit_record *record)
 void audit_drop_refusal(struct audit *audit)
 {
     if (audit_wants(audit, AUDIT_REFUSAL)) audit_file_drop(audit->file);
+}
+
+/* ---- completeness ---- */
+
+/* Changes of leases, users and members leave the revision as it is, so both ends belong to the gap. */
+static void mark_gap(struct audit *audit, int64_t from, int64_t to, const char *reason)
+{
+    const struct audit_span gap = {from < 1 ? 1 : from < to ? from : to, to};
+    if (!audit_wants(audit, AUDIT_CHANGE)) return;
+    begin_line(audit, "dropped");
+    buf_printf(&audit->line,
+               "\",\"lines\":%" PRId64 ",\"from_revision\":%" PRId64 ",\"to_revision\":%" PRId64
+               ",\"reason\":\"%s\"}\n",
+               gap.to - gap.from, gap.from, gap.to, reason);
+    audit_file_add(audit->file, buf_bytes(&audit->line), gap);
+}
+
+void audit_take_position(struct audit *audit, const struct node_position *position)
+{
+    const struct audit_past *past = &audit->past;
+    int64_t recorded =
+        past->whole.revision > past->last_revision ? past->whole.revision : past->last_revision;
+    /* Nobody can have asked anything of a member that joins. */
+    bool joins = !past->is_known && audit->now.index == 0;
+    if (position->event == NODE_STARTED) audit->first_proposal = position->next_proposal;
+    if (position->event == NODE_STARTED && position->index > past->whole.index &&
+        position->revision >= past->last_revision)
+        mark_gap(audit, recorded, position->revision, "start");
+    if (position->event == NODE_INSTALLED && !joins)
+        mark_gap(audit, audit->now.revision, position->revision, "snapshot");
+    audit->is_stopping = position->event == NODE_STOPPING;
+    audit->now = (struct audit_mark){position->index, position->revision};
+}
+
+enum audit_duty audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index, int64_t revision)
+{
+    /* An entry is applied again if the database had not committed it when the member was killed. */
+    int64_t last = audit->past.last_revision;
+    bool is_recorded = index <= audit->past.whole.index || audit->now.revision < last;
+    audit->now = (struct audit_mark){index, revision != 0 ? revision : audit->now.revision};
+    if (!node_proposal_is_of(proposal, audit->member_id)) return AUDIT_NOT_DUE;
+    return proposal >= audit->first_proposal ? AUDIT_DUE
+           : is_recorded                     ? AUDIT_NOT_DUE
+                                             : AUDIT_DUE_FROM_BEFORE;
 }

@@ -2,6 +2,11 @@
  *
  * Nothing of a request is written but its keys and the fields that a list in audit.c allows, so neither a value nor
  * a password can get into a line, whatever fields requests may gain. Only the node's thread may use it.
+ *
+ * A member answers for the entries that it has proposed, in whichever run. It knows them by their ids, so no table
+ * can overflow and lose one. Each gets a line when it is applied here. Where the member's state moves without that, by
+ * a snapshot or by a run whose last lines are lost, a line marks the revisions in between as a gap.
+ * tests/sim/test_sim_audit.c checks this.
  */
 #ifndef SERVER_ACCOUNTING_AUDIT_H
 #define SERVER_ACCOUNTING_AUDIT_H
@@ -14,6 +19,7 @@
 struct audit;
 struct metrics_writer;
 struct mvcc_change;
+struct node_position;
 
 /* The options --audit-log-*. Lists are separated by commas. */
 struct audit_options {
@@ -27,7 +33,8 @@ struct error *audit_open(const struct audit_options *options, const struct logge
                          struct audit **audit) __attribute__((warn_unused_result));
 /* NULL is allowed. */
 void audit_close(struct audit *audit);
-void audit_set_member(struct audit *audit, uint64_t id);
+/* `folder` is the data directory's folder "member". */
+void audit_set_member(struct audit *audit, uint64_t id, const char *folder);
 /* Any thread. */
 void audit_write_metrics(struct metrics_writer *writer, struct audit *audit);
 
@@ -44,6 +51,17 @@ struct audit_record {
     const struct mvcc_change *changes;
     size_t change_count;
 };
+
+/* Marks the gap before the position, if there is one. */
+void audit_take_position(struct audit *audit, const struct node_position *position);
+
+enum audit_duty {
+    AUDIT_NOT_DUE, /* another member has proposed the entry, or an earlier run has recorded it */
+    AUDIT_DUE,
+    AUDIT_DUE_FROM_BEFORE, /* an earlier run has proposed it */
+};
+/* Call it for each entry that is applied. `revision` is that afterwards; 0: unchanged. */
+enum audit_duty audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index, int64_t revision);
 
 /* Whether any record of this event can be wanted. `audit` may be NULL. */
 bool audit_wants(const struct audit *audit, enum audit_event event);

@@ -10,13 +10,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <jansson.h>
 #include <limits.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3 };
+enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3, TAIL_MAX = 1 << 20, MARK_SIZE = 64 };
 
 #define BATCH_TIME (2 * MILLISECOND)
 #define RETRY_TIME SECOND
@@ -25,6 +27,8 @@ enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3 };
 struct audit_file {
     const struct logger *logger;
     struct log_rotation *output;
+    char *path;       /* NULL: it is no regular file */
+    char *mark_path;  /* NULL: not known yet */
     size_t piece_max; /* bytes of a write, unless a line is longer */
     pthread_t thread;
     metric_counter written, dropped; /* lines */
@@ -32,8 +36,10 @@ struct audit_file {
     pthread_mutex_t lock;
     pthread_cond_t wake;
     struct buf waiting;
-    uint64_t lost; /* lines since the last batch that are not in `waiting` */
-    bool is_full;  /* it takes no more lines, so that the gap is at its end */
+    struct audit_span waiting_span, lost_span;
+    struct audit_mark end; /* index 0: not known */
+    uint64_t lost;         /* lines since the last batch that are not in `waiting` */
+    bool is_full;          /* it takes no more lines, so that the gap is at its end */
     bool is_idle, is_closing;
     int64_t
         stuck_at; /* monotonic; when to say that the batch which is being written is stuck; 0: there is none */
@@ -41,10 +47,18 @@ struct audit_file {
     /* The writing thread's own. */
     struct buf batch;
     uint64_t unreported; /* lines that were lost after the file's last one */
-    bool is_torn;        /* the file ends within a line */
+    struct audit_span unreported_span;
+    bool is_torn; /* the file ends within a line */
     bool is_failing;
     int64_t complained; /* of that, for the last time; monotonic */
 };
+
+static void widen(struct audit_span *span, struct audit_span other)
+{
+    if (other.to == 0) return;
+    if (span->to == 0 || other.from < span->from) span->from = other.from;
+    if (other.to > span->to) span->to = other.to;
+}
 
 static uint64_t count_lines(struct bytes text)
 {
@@ -86,16 +100,21 @@ static void report_loss(struct audit_file *file)
     if (file->unreported == 0) return;
     buf_append_string(&line, "{\"ts\":\"");
     text_local_time(&line, clock_wall());
-    buf_printf(&line, "\",\"event\":\"dropped\",\"lines\":%" PRIu64 "}\n", file->unreported);
+    buf_printf(&line, "\",\"event\":\"dropped\",\"lines\":%" PRIu64, file->unreported);
+    if (file->unreported_span.to != 0)
+        buf_printf(&line, ",\"from_revision\":%" PRId64 ",\"to_revision\":%" PRId64,
+                   file->unreported_span.from, file->unreported_span.to);
+    buf_append_string(&line, "}\n");
     if (write_text(file, buf_bytes(&line)) == line.size) {
         log_warn(file->logger, "dropped lines of the audit log", LOG_UINT("dropped-lines", file->unreported));
         file->unreported = 0;
+        file->unreported_span = (struct audit_span){0};
     }
     buf_deinit(&line);
 }
 
 /* In pieces of whole lines, because the file is only rotated between two writes. */
-static void write_lines(struct audit_file *file, struct bytes lines)
+static void write_lines(struct audit_file *file, struct bytes lines, struct audit_span span)
 {
     report_loss(file);
     while (lines.size > 0 && !file->is_failing) {
@@ -106,9 +125,93 @@ static void write_lines(struct audit_file *file, struct bytes lines)
         metric_add(&file->written, count_lines(bytes_of(lines.data, size)));
         lines = bytes_of(lines.data + size, lines.size - size);
     }
+    if (lines.size > 0) widen(&file->unreported_span, span);
     file->unreported += count_lines(lines);
     metric_add(&file->dropped, count_lines(lines));
 }
+
+/* ---- from one run to the next ---- */
+
+/* Of one size, so that it can be written on a full disk. A failure only makes the next run mark a wider gap. */
+static void write_mark(const char *path, struct audit_mark mark)
+{
+    char text[MARK_SIZE];
+    int size = snprintf(text, sizeof(text), "1 %020" PRIu64 " %020" PRId64 "\n", mark.index, mark.revision);
+    int descriptor = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
+    if (descriptor < 0) return;
+    if (write(descriptor, text, (size_t)size) == size) (void)fdatasync(descriptor);
+    close(descriptor);
+}
+
+static bool read_mark(const char *path, struct audit_mark *mark)
+{
+    char text[MARK_SIZE] = "", *at = NULL;
+    int descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (descriptor < 0) return false;
+    (void)!read(descriptor, text, sizeof(text) - 1);
+    close(descriptor);
+    struct audit_mark read = {.index = strtoull(text + 1, &at, 10)};
+    read.revision = strtoll(at, &at, 10);
+    if (text[0] == '1' && text[1] == ' ' && *at == '\n' && read.revision >= 0) *mark = read;
+    return true;
+}
+
+static void finish(const struct audit_file *file)
+{
+    if (file->unreported > 0 || file->end.index == 0 || file->mark_path == NULL) return;
+    int descriptor = file->path == NULL ? -1 : open(file->path, O_WRONLY | O_CLOEXEC | O_NONBLOCK);
+    bool is_durable = descriptor < 0 || fdatasync(descriptor) == 0;
+    if (descriptor >= 0) close(descriptor);
+    if (is_durable) write_mark(file->mark_path, file->end);
+}
+
+/* 0: the line is not this member's, or tells of no revision that has changed. */
+static int64_t revision_of_line(struct bytes text, const char *member)
+{
+    json_t *line = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
+    const char *event = json_string_value(json_object_get(line, "event"));
+    const char *writer = json_string_value(json_object_get(line, "member"));
+    int64_t revision = 0;
+    if (event != NULL && writer != NULL && strcmp(writer, member) == 0)
+        revision = json_integer_value(
+            json_object_get(line, strcmp(event, "change") == 0 ? "revision" : "to_revision"));
+    json_decref(line);
+    return revision;
+}
+
+static int64_t read_last_revision(const char *path, uint64_t member_id)
+{
+    char member[MARK_SIZE];
+    int descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (descriptor < 0) return 0;
+    snprintf(member, sizeof(member), "%" PRIx64, member_id);
+    off_t size = lseek(descriptor, 0, SEEK_END);
+    uint8_t *tail = mem_alloc(TAIL_MAX);
+    ssize_t end = pread(descriptor, tail, TAIL_MAX, size > TAIL_MAX ? size - TAIL_MAX : 0);
+    close(descriptor);
+    int64_t revision = 0;
+    while (end > 0 && revision <= 0) {
+        const uint8_t *before = memrchr(tail, '\n', (size_t)end);
+        ssize_t start = before == NULL ? 0 : before + 1 - tail;
+        revision = revision_of_line(bytes_of(tail + start, (size_t)(end - start)), member);
+        end = start - 1;
+    }
+    free(tail);
+    return revision > 0 ? revision : 0;
+}
+
+struct audit_past audit_file_recall(struct audit_file *file, const char *folder, uint64_t member_id)
+{
+    struct audit_past past = {0};
+    file->mark_path = mem_printf("%s/audit", folder);
+    past.is_known = read_mark(file->mark_path, &past.whole);
+    /* Otherwise the file tells of other data, such as those before a restore. */
+    if (past.is_known && file->path != NULL) past.last_revision = read_last_revision(file->path, member_id);
+    if (!past.is_known) write_mark(file->mark_path, past.whole);
+    return past;
+}
+
+/* ---- the thread ---- */
 
 /* The lock is held. */
 static void wait_for_lines(struct audit_file *file)
@@ -134,31 +237,38 @@ static void *run(void *context)
         file->stuck_at = clock_monotonic() + STUCK_TIME;
         struct buf lines = file->waiting;
         uint64_t lost = file->lost;
+        struct audit_span span = file->waiting_span, lost_span = file->lost_span;
         bool is_last = file->is_closing;
+        file->waiting_span = file->lost_span = (struct audit_span){0};
         file->waiting = file->batch;
         file->lost = 0;
         file->is_full = false;
         pthread_mutex_unlock(&file->lock);
-        write_lines(file, buf_bytes(&lines));
+        write_lines(file, buf_bytes(&lines), span);
+        widen(&file->unreported_span, lost_span);
         file->unreported += lost;
         report_loss(file);
         buf_clear(&lines);
         file->batch = lines;
-        if (is_last) return NULL;
+        if (is_last) break;
         nanosleep(&(struct timespec){.tv_nsec = BATCH_TIME}, NULL);
     }
+    finish(file);
+    return NULL;
 }
 
 /* An empty line stands for one that is lost. */
-static void offer(struct audit_file *file, struct bytes line)
+void audit_file_add(struct audit_file *file, struct bytes line, struct audit_span revisions)
 {
     pthread_mutex_lock(&file->lock);
     if (file->waiting.size > 0 && file->waiting.size + line.size > AUDIT_FILE_WAITING_MAX)
         file->is_full = true;
     if (line.size > 0 && !file->is_full) {
         buf_append_bytes(&file->waiting, line);
+        widen(&file->waiting_span, revisions);
     } else {
         file->lost++;
+        widen(&file->lost_span, revisions);
         metric_add(&file->dropped, 1);
     }
     bool wakes = file->is_idle;
@@ -172,14 +282,9 @@ static void offer(struct audit_file *file, struct bytes line)
     if (wakes) pthread_cond_signal(&file->wake);
 }
 
-void audit_file_add(struct audit_file *file, struct bytes line)
-{
-    offer(file, line);
-}
-
 void audit_file_drop(struct audit_file *file)
 {
-    offer(file, BYTES_EMPTY);
+    audit_file_add(file, BYTES_EMPTY, (struct audit_span){0});
 }
 
 /* A member that was killed may have left half a line. */
@@ -246,15 +351,17 @@ struct error *audit_file_open(const char *path, const char *rotation, const stru
         free(file);
         return error_system(failure, "start the thread of the audit log");
     }
+    file->path = is_file ? mem_strdup(path) : NULL;
     *out = file;
     return NULL;
 }
 
-void audit_file_close(struct audit_file *file)
+void audit_file_close(struct audit_file *file, const struct audit_mark *end)
 {
     if (file == NULL) return;
     pthread_mutex_lock(&file->lock);
     file->is_closing = true;
+    if (end != NULL) file->end = *end;
     pthread_cond_signal(&file->wake);
     pthread_mutex_unlock(&file->lock);
     const struct timespec limit = {.tv_sec = clock_wall() / SECOND + CLOSE_SECONDS + 1};
@@ -268,6 +375,8 @@ void audit_file_close(struct audit_file *file)
     pthread_mutex_destroy(&file->lock);
     buf_deinit(&file->waiting);
     buf_deinit(&file->batch);
+    free(file->path);
+    free(file->mark_path);
     free(file);
 }
 

@@ -3,9 +3,12 @@
  * Lines wait in memory, up to AUDIT_FILE_WAITING_MAX bytes, for a thread that writes them in batches. Lines that
  * find no room, or cannot be written, are lost and counted. As soon as the file takes lines again, one says so:
  *
- *     {"ts":"2026-01-02T03:04:05.678901Z","event":"dropped","lines":1200}
+ *     {"ts":"2026-01-02T03:04:05.678901Z","event":"dropped","lines":1200,"from_revision":81,"to_revision":1290}
  *
- * Like the server's log, the file is not synced. It is rotated if it is a regular file (server/log/log_rotation.h).
+ * When the file is closed with nothing missing, it is synced, and the file member/audit in the data directory notes
+ * up to which entry it is whole: "1 INDEX REVISION", where 1 is the format. That file may be missing or damaged.
+ *
+ * Otherwise the file is not synced. It is rotated if it is a regular file (server/log/log_rotation.h).
  */
 #ifndef SERVER_ACCOUNTING_AUDIT_FILE_H
 #define SERVER_ACCOUNTING_AUDIT_FILE_H
@@ -19,15 +22,36 @@ enum { AUDIT_FILE_WAITING_MAX = 8 << 20 };
 struct audit_file;
 struct metrics_writer;
 
+/* Both ends belong to it. Zero is empty. */
+struct audit_span {
+    int64_t from, to;
+};
+
+/* A place in the member's history. */
+struct audit_mark {
+    uint64_t index;
+    int64_t revision;
+};
+
+struct audit_past {
+    bool is_known;           /* an earlier run on this data directory has had an audit log */
+    struct audit_mark whole; /* nothing is missing up to here, unless a line says so */
+    int64_t last_revision;   /* of the last change or gap in the file; 0: it cannot be read, or has none */
+};
+
 /* `path` may also be "stdout", "-" or "stderr". `rotation` is the JSON of log_rotation_parse. */
 struct error *audit_file_open(const char *path, const char *rotation, const struct logger *logger,
                               struct audit_file **file) __attribute__((warn_unused_result));
-/* Writes what waits, but gives up after a few seconds. NULL is allowed. */
-void audit_file_close(struct audit_file *file);
+/* Writes what waits, but gives up after a few seconds. `end`: all lines up to there were added; NULL: that is not
+ * known. `file` may be NULL. */
+void audit_file_close(struct audit_file *file, const struct audit_mark *end);
 
-/* The line ends with a newline, and is copied. Any thread. */
-void audit_file_add(struct audit_file *file, struct bytes line);
-/* Counts a line that was lost before it came here. Any thread. */
+/* What earlier runs of the member have written. `folder` is that of member/audit. Call it once, before any line. */
+struct audit_past audit_file_recall(struct audit_file *file, const char *folder, uint64_t member_id);
+
+/* The line ends with a newline, and is copied. `revisions` are those that it tells of. Any thread. */
+void audit_file_add(struct audit_file *file, struct bytes line, struct audit_span revisions);
+/* Counts a line that was lost before it came here, and that tells of no change. Any thread. */
 void audit_file_drop(struct audit_file *file);
 /* Any thread. */
 void audit_file_write_metrics(struct metrics_writer *writer, struct audit_file *file);

@@ -398,6 +398,7 @@ static void tell_observer(struct node *node, const struct entry_kind *kind,
     observer->on_effect(observer->context, node,
                         &(const struct node_effect){
                             .proposal = application->view.id,
+                            .index = application->entry->index,
                             .kind = (enum node_apply_kind)(kind - kinds),
                             .request = application->waiter,
                             .user = application->view.identity.user,

@@ -72,6 +72,9 @@ struct error *node_apply_conf_change(struct node *node, const struct raft_entry 
         node->removed = true;
         (void)node_hand_over(node); /* otherwise the others would have to wait for an election timeout */
     }
+    const struct node_observer *observer = node->config.observer;
+    if (status == API_OK && observer != NULL)
+        observer->on_member_change(observer->context, conf_change.id, entry->index, &change);
     cluster_change_deinit(&change);
     if (error == NULL) answer(node, conf_change.id, status);
     return error;

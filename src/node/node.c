@@ -86,6 +86,7 @@ void node_stop(struct node *node)
             node_reply(node, request, API_ERROR_STOPPED);
         }
     }
+    node_observe_position(node, NODE_STOPPING);
 }
 
 /* ---- running ---- */
@@ -143,6 +144,7 @@ static struct error *serve(struct node *node)
     node_snapshot_when_due(node);
     if (node->stopped) node->seal_now = true; /* commit what is applied before the member ends */
     node_seal_when_due(node);
+    if (node->stopped) node_observe_position(node, NODE_STOPPING);
     return NULL;
 }
 

@@ -726,6 +726,7 @@ void node_observe_answer(struct node *node, struct node_request *request);
 void node_work_begin(struct node_request *request, uint64_t now);
 void node_work_end(const struct node *node, struct node_request *request);
 /* Answers NODE_ASK_OBSERVER. */
+void node_observe_position(struct node *node, enum node_position_event event);
 void node_ask_observer(struct node *node, struct node_request *request);
 void node_observe(struct node *node, const struct node_observation *observation);
 /* A leader is sending a heartbeat to this member. Warns if it is late. */

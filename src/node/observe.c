@@ -116,6 +116,17 @@ void node_observe_answer(struct node *node, struct node_request *request)
                          });
 }
 
+void node_observe_position(struct node *node, enum node_position_event event)
+{
+    const struct node_observer *observer = node->config.observer;
+    if (observer == NULL || node_backend_is_away(node)) return;
+    observer->on_position(observer->context, node,
+                          &(const struct node_position){.event = event,
+                                                        .index = backend_consistent_index(node->backend),
+                                                        .revision = mvcc_revision(node->store),
+                                                        .next_proposal = node->next_id});
+}
+
 void node_ask_observer(struct node *node, struct node_request *request)
 {
     const struct node_observer *observer = node->config.observer;

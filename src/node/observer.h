@@ -6,6 +6,7 @@
 
 #include "node/node.h"
 
+struct cluster_change;
 struct mvcc_change;
 
 /* A request is leaving the node, with its result. */
@@ -21,7 +22,7 @@ struct node_outcome {
 
 /* An entry other than a change of members was applied, whichever member has proposed it. */
 struct node_effect {
-    uint64_t proposal;
+    uint64_t proposal, index;
     enum node_apply_kind kind;
     const struct node_request *request; /* NULL: nobody waits for it on this member */
     struct bytes user;
@@ -34,6 +35,24 @@ struct node_effect {
     size_t change_count;
 };
 
+/* Where the node stands when the entries before have had no on_effect, or none will follow. */
+struct node_position {
+    enum node_position_event {
+        NODE_STARTED,   /* it has opened its data */
+        NODE_INSTALLED, /* a received snapshot has replaced the state */
+        NODE_STOPPING,  /* it may be told again; the last one counts */
+    } event;
+    uint64_t index; /* of the last entry whose effects the state has */
+    int64_t revision;
+    uint64_t next_proposal;
+};
+
+/* Which member has made a proposal, by the last bits of its id. This holds across restarts, and for etcd. */
+static inline bool node_proposal_is_of(uint64_t proposal, uint64_t member_id)
+{
+    return proposal != 0 && proposal >> 48 == (member_id & 0xffff);
+}
+
 struct node_observer {
     void (*on_outcome)(void *context, struct node *node, const struct node_outcome *outcome);
     void (*on_effect)(void *context, struct node *node, const struct node_effect *effect);
@@ -42,8 +61,10 @@ struct node_observer {
     /* A WatchRequest was handled. `refusal`: NULL, or why the user may not create the watcher. */
     void (*on_watch_request)(void *context, struct node *node, const struct node_identity *identity,
                              const void *watch_request, const char *refusal);
-    /* A received snapshot has replaced the state: the entries in between have had no on_effect. */
-    void (*on_installed)(void *context, struct node *node);
+    /* A change of members was applied, whichever member has proposed it. */
+    void (*on_member_change)(void *context, uint64_t proposal, uint64_t index,
+                             const struct cluster_change *change);
+    void (*on_position)(void *context, struct node *node, const struct node_position *position);
     /* Appends the fields after the header to the response to a NODE_ASK_OBSERVER. */
     void (*answer)(void *context, struct node *node, const struct node_request *request,
                    struct buf *response);

@@ -268,6 +268,7 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
     }
     node_fence_init(node, recovery->origin);
     node_log_version(node);
+    node_observe_position(node, NODE_STARTED);
     *result = node;
     return NULL;
 }

@@ -286,8 +286,7 @@ void node_installed(struct node *node, struct node_state *state)
     node_exchange_state(node, state);
     auth_tokens_forget_all(node->tokens); /* a skipped entry may have ended them */
     watch_hub_restore(node->watches, node->store);
-    if (node->config.observer != NULL)
-        node->config.observer->on_installed(node->config.observer->context, node);
+    node_observe_position(node, NODE_INSTALLED);
     node_doubt_proposals(node);
     node->removed = cluster_is_removed(node->cluster, node->config.member_id);
     node->schema = (struct version){0};

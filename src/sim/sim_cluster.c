@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "member/member.h"
+#include "node/observer.h"
 #include "raft/codec.h"
 
 #include <assert.h>
@@ -234,6 +235,7 @@ static void make_member(struct place *place, const char *initial_cluster,
         .catch_up_entries = options->catch_up_entries != 0 ? options->catch_up_entries : RAFT_POSITION_MAX,
         .lease_checkpoint_interval = options->lease_checkpoint_interval,
         .limits = options->limits,
+        .observer = options->observers == NULL ? NULL : &options->observers[place - cluster->places],
         .watch_progress_interval = options->watch_progress_interval,
         .write_time = options->write_time,
         .read_time = options->read_time,

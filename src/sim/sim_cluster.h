@@ -82,6 +82,7 @@ struct sim_cluster_options {
     uint64_t
         reconnects_one_in; /* of so many proposals, one is under way when its connection is replaced; 0: none */
     const struct logger *logger;
+    const struct node_observer *observers; /* one for each place; may be NULL */
     /* As in struct sim_member_options, with the number of the member. */
     void (*on_reply)(void *context, size_t member, struct node_request *request);
     void (*on_watch)(void *context, size_t member, struct watch_message *message);

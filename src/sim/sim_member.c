@@ -193,6 +193,12 @@ static bool reclaim_raft(void *context)
     return member->busy_until != 0;
 }
 
+static uint64_t standing_clock(void *context)
+{
+    (void)context;
+    return 1;
+}
+
 static void configure(struct sim_member *member, struct node_config *config)
 {
     static const char *const client_urls[] = {"http://127.0.0.1:2379"};
@@ -223,6 +229,8 @@ static void configure(struct sim_member *member, struct node_config *config)
         .seed = rng_next(&member->rng),
         .lease_checkpoint_interval = member->options.lease_checkpoint_interval,
         .logger = member->options.logger,
+        .observer = member->options.observer,
+        .now = member->options.observer != NULL ? standing_clock : NULL,
         .reclaim_raft = reclaim_raft,
         .stand_in_context = member,
     };

@@ -57,6 +57,7 @@ struct sim_member_options {
     bool shortcuts;        /* as in node_config */
     uint64_t plain_one_in; /* at one of this many starts it has none after all, like an etcd; 0: never */
     const struct logger *logger;
+    const struct node_observer *observer; /* borrowed; may be NULL. To it, nothing takes any time */
     /* Receive returned requests and watch responses. Called inside sim_member_run, _crash and _stop. */
     void (*on_reply)(void *context, struct node_request *request);
     void (*on_watch)(void *context, struct watch_message *message);

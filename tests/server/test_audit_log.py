@@ -66,12 +66,12 @@ def test_changes_name_their_keys_and_callers_but_no_values(sandbox):
     assert [brief(line) for line in lines] == [
         change("Put", keys=["/a/1"]),
         change("LeaseGrant", lease="0000000000001234", request={"ttl": 100, "id": "1234"}),
-        change("Put", keys_base64=binary),
+        change("Put", keys_base64=binary, leases=["0000000000001234"]),
         change("Txn", keys=['/b/"\n', "/a/1"], deleted=["/a/1"]),
         change("LeaseRevoke", lease="0000000000001234", keys_base64=binary),
         change("DeleteRange", keys=['/b/"\n'], ranges=[{"key": "/b/", "range_end": "/b0"}]),
         change("Put", keys=["/json"]),
-        change("Compact", request={"revision": revision}),
+        change("Compact", request={"revision": revision, "physical": True}),
         change("Defragment")]
     assert lines[0]["revision"] == revision and re.fullmatch(r"127\.0\.0\.1:\d+", lines[0]["address"])
     assert lines[0]["agent"].startswith("grpc-python") and lines[6]["agent"] == "curl/8"
@@ -125,7 +125,7 @@ def test_a_change_of_members_is_recorded_although_its_client_gave_up(cluster):
         other.freeze()
     with pytest.raises(grpc.RpcError):
         asked.client.raw("/etcdserverpb.Cluster/MemberUpdate", update.SerializeToString(), timeout=1)
-    line = wait_for("it is recorded", lambda: [line for line in lines_of(asked) if line["operation"] == "MemberUpdate"])[0]
+    line = wait_for("it is recorded", lambda: [line for line in lines_of(asked) if line.get("operation") == "MemberUpdate"])[0]
     assert line["event"] == "change" and line["unconfirmed"] and line["request"]["peer_url"] == asked.peer_url
 
 
@@ -222,6 +222,44 @@ def test_writes_that_nobody_waits_for_are_recorded_by_one_member(sandbox):
     assert ["address" in line for line in lines if line.get("keys") == ["late"]] == [True] * is_applied
 
 
+def gaps_of(member):
+    return [(line["from_revision"], line["to_revision"]) for line in lines_of(member) if line["event"] == "dropped"]
+
+
+def test_a_start_marks_what_the_runs_before_may_have_left_out(sandbox):
+    member = start(sandbox)
+    member.client.put(b"recorded")
+    member.stop()
+    member.start(*flags_of(member)).client.put(b"recorded too")
+    member.stop()
+    assert gaps_of(member) == []
+    member.start("--audit-log-path=").client.put(b"unseen")
+    member.stop()
+    member.start(*flags_of(member)).client.put(b"last to reach the disk")
+    assert gaps_of(member) == [(3, 4)]
+    member.client.put(b"lost")
+    member.ctl("defrag")  # the database has it now
+    wait_for("the lines are written", lambda: len(lines_of(member)) == 6)
+    member.kill()
+    text = path_of(member).read_text()
+    path_of(member).write_text(text[:text.index("lost")].rpartition("\n")[0] + "\n")
+    member.start(*flags_of(member)).stop()
+    assert gaps_of(member) == [(3, 4), (5, 6)]
+
+
+def test_a_change_has_all_its_arguments(sandbox):
+    member, name, urls = start(sandbox), "n" * 300, ["http://127.0.0.1:1", "http://127.0.0.1:2"]
+    member.client.put(b"/a")
+    member.ctl("user", "add", name, "--no-password")
+    member.ctl("member", "add", "new", "--learner", f"--peer-urls={','.join(urls)}")
+    member.client.txn(success=[rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"/", range_end=b"0"))])
+    member.stop()
+    lines = {line["operation"]: line for line in lines_of(member)}
+    assert lines["UserAdd"]["request"] == {"name": name, "no_password": True}
+    assert lines["MemberAdd"]["peer_urls"] == urls and lines["MemberAdd"]["request"]["learner"]
+    assert lines["Txn"]["ranges"] == [{"key": "/", "range_end": "0"}]
+
+
 def test_a_disk_that_hangs_stops_nothing_and_the_loss_is_marked(sandbox):
     member, count = sandbox.member(), 300
     path_of(member).parent.mkdir()
@@ -237,6 +275,8 @@ def test_a_disk_that_hangs_stops_nothing_and_the_loss_is_marked(sandbox):
         while sum(line.get("lines", 1) for line in lines) < count:
             lines.append(json.loads(pipe.readline()))
         assert sum(line["lines"] for line in lines if line["event"] == "dropped") == dropped
+        marked = {revision for line in lines if "lines" in line for revision in range(line["from_revision"], line["to_revision"] + 1)}
+        assert marked == set(range(2, count + 2)) - {line.get("revision") for line in lines}
         member.client.put(b"after")
         assert json.loads(pipe.readline())["keys"] == ["after"]
 
@@ -325,7 +365,8 @@ def test_lines_count_as_dropped_while_no_new_file_can_be_opened(sandbox):
     path_of(member).rmdir()
     member.client.put(b"kept")
     member.stop()
-    assert [brief(line) for line in lines_of(member)] == [{"event": "dropped", "lines": 1}, change("Put", keys=["kept"])]
+    assert [brief(line) for line in lines_of(member)] == [{"event": "dropped", "lines": 1, "from_revision": 2, "to_revision": 2},
+                                                          change("Put", keys=["kept"])]
 
 
 def test_a_file_that_another_program_empties_is_not_rotated_early(sandbox):
@@ -342,7 +383,8 @@ def test_a_write_that_the_quota_refuses_is_no_change(sandbox):
     member = start(sandbox, "--quota-backend-bytes=100000", "--audit-log-events=changes,refusals")
     refusal(member.client.put, b"large", b"v" * 200000)
     member.stop()
-    assert [(line["event"], line["operation"], line["keys"]) for line in lines_of(member)] == [("refusal", "Put", ["large"])]
+    assert [(line["event"], line["operation"], line.get("keys")) for line in lines_of(member)] == [
+        ("change", "Alarm", None), ("refusal", "Put", ["large"])]
 
 
 @pytest.mark.parametrize("flag, text", [("--audit-log-events=writes", "is none of changes, reads and refusals"),

@@ -42,7 +42,7 @@ server/options   base api cluster tls
 server/engine    base fs wal backend watch node member net mvcc archive
 server/login     base node grpc
 server/tracing   base net tls grpc
-server/accounting base api mvcc accounting node net grpc server/log server/engine server/conditions
+server/accounting base api mvcc accounting cluster node net grpc server/log server/engine server/conditions
 server/services  base api password mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
                  server/conditions
 server/peer      base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
