@@ -88,7 +88,7 @@ static struct error *write_file(struct edit *edit)
                               folder != NULL && folder[0] != 0 ? folder : "/tmp", edit->format->ending);
     int descriptor = mkstemps(edit->path, (int)strlen(edit->format->ending));
     if (descriptor < 0) return error_system(errno, "create %s", edit->path);
-    struct bytes value = old_value(edit);
+    struct bytes value = edit->after.value;
     errno = ENOSPC;
     int failure =
         value.size == 0 || write(descriptor, value.data, value.size) == (ssize_t)value.size ? 0 : errno;
@@ -181,12 +181,12 @@ static int put_back(struct edit *edit)
     return SHELL_OK;
 }
 
-static int edit_file(struct edit *edit)
+static int edit_file(struct edit *edit, bool has_value)
 {
-    do {
+    for (bool edits = !has_value; edits || (is_changed(edit) && wants_to_fix(edit)); edits = false) {
         struct error *error = run_editor(edit);
         if (error != NULL) return shell_fail_error(edit->shell, SHELL_FAILED, error);
-    } while (is_changed(edit) && wants_to_fix(edit));
+    }
     if (is_changed(edit)) return put_back(edit);
     shell_print(edit->shell, "not changed\n");
     return SHELL_OK;
@@ -210,9 +210,11 @@ static int run_edit(struct shell *shell, const struct invocation *line)
         !shell_confirm(shell, "The value is not text, and an editor may damage it. Edit it?"))
         return SHELL_FAILED;
     if (edit.format == NULL) edit.format = &plain;
+    bool has_value = flag_changed(&line->flags, "value");
+    if (has_value) edit.after.value = bytes_from_string(flag_string(&line->flags, "value"));
     error = write_file(&edit);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
-    status = edit_file(&edit);
+    status = edit_file(&edit, has_value);
     if (status != SHELL_OK && is_changed(&edit))
         shell_print_error(shell, "Your text is kept in %s\n", edit.path);
     else
@@ -225,14 +227,20 @@ static const char *check_edit(const struct invocation *line)
     return line->words.count == 1 && line->words.items[0].size > 0 ? NULL : "edit takes one key";
 }
 
+static const struct flag edit_flags[] = {
+    {"value", 0, FLAG_STRING, "", "take this text as the result of the editor", NULL},
+    {0},
+};
+
 const struct command command_edit = {
     .name = "edit",
     .topic = TOPIC_KEYS,
-    .usage = "<key>",
+    .usage = "[options] <key>",
     .summary = "Edits a value in $VISUAL or $EDITOR, and creates the key if it is new",
     .description =
         "On a terminal it shows what changed and asks. It warns if JSON or YAML no longer parses.\n"
         "The key keeps its lease. If somebody else has changed it meanwhile, nothing is put.",
+    .flags = edit_flags,
     .check = check_edit,
     .run = run_edit,
     .properties = COMMAND_WHOLE_NAME | COMMAND_ASKS,
